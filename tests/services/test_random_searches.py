@@ -38,6 +38,7 @@ service Store:
 SOURCES = ("s", "s", "rows", "groups[x % 2]", "s - t", "{j for j in s where b[j] != 2}")
 STORED = ("a[k]", "a[k]", "b[k]", "k", "-a[k]", "a[k] + b[k]", "a[k] - k", "b[k % 2]")
 GIVEN = ("x", "y", "limit", "x - y", "2")
+LEFT_OUT = ("", " - y", " - {0, 1}", " - t", " - x - {2}")
 SIGNS = ("<", "<=", ">", ">=", "=", "!=")
 
 
@@ -71,6 +72,7 @@ def search(random):
         (stored, stored, f"({stored}, k)", f"(b[k], {stored})", f"x - ({stored})", "0")
     )
     among = f"for k in {source} where {test}"
+    values = f"{{{stored} {among}}}{random.choice(LEFT_OUT)}"
     before = random.choice(("pass", "pass", "a[x] := y", "s += y"))
     type_, *lines = random.choice(
         [
@@ -79,6 +81,9 @@ def search(random):
             ("int", f"return {random.choice(('min', 'max'))}(({stored} {among}), default=99)"),
             ("bool", f"return {random.choice(('any', 'all'))}({test} for k in {source})"),
             ("int", f"return size({{k {among}}})"),
+            ("int", f"return {random.choice(('min', 'max'))}({values}, default=99)"),
+            ("bool", f"return any(v {random.choice(SIGNS)} x for v in {values})"),
+            ("bool", f"let values = {values}", "return values = {}"),
             (
                 "int",
                 f"if {{k {among}}} = {{}}: return 99",

@@ -8,6 +8,7 @@ Recovery is right if, from any such store, the constructor gives what a crash le
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import partial
 
 from accordant.model import layout, system
 from accordant.validation import algebra, functions, logic
@@ -80,20 +81,19 @@ class Durability:
         strays = selected(tuple(writes), lambda write: self._name(write) not in self.variables)
         yield "which variables are written", negate(any_item(strays))
         for name, variable in self.variables.items():
-            own = self.writes_of(name, tuple(writes))
+            own = selected(tuple(writes), partial(self._is_of, name))
             if own or after[name] is not self._semantics.before[name]:
-                yield f"the writes of `{name}`", self.keeps(variable, own, after[name])
+                yield f"the writes of `{name}`", self._keeps(variable, own, after[name])
 
-    def writes_of(self, variable: str, writes: Items) -> Items:
-        """Return those among some writes that are of one variable."""
-        return selected(writes, lambda write: self._name(write) == variable)
+    def _is_of(self, variable: str, write: Value) -> bool:
+        return self._name(write) == variable
 
     def _name(self, write: Value) -> object:
         if isinstance(write, Product) and write.class_ is self._vocabulary.classes["Write"]:
             return getattr(write.parts[0], "value", None)
         return None
 
-    def keeps(self, variable: Variable, writes: Items, after: Value) -> Term:
+    def _keeps(self, variable: Variable, writes: Items, after: Value) -> Term:
         """Return that writes take any place of a variable to its value after the step."""
         types, type_ = _key_types(variable.type), entry_type(variable.type)
         values = [self._semantics.before[variable.name], after]
@@ -103,9 +103,9 @@ class Durability:
             _, key, padded = algebra.generic(of)
             place.append(key)
             valid += (padded, within(key, of))
-            values = [at(value, key) for value in values]
+            values = [_at(value, key) for value in values]
         if isinstance(type_, SetType):
-            types, type_, absent = [*types, type_.element], BOOLEAN, at(absent, place[-1])
+            types, type_, absent = [*types, type_.element], BOOLEAN, _at(absent, place[-1])
         if isinstance(entry_type(variable.type), ListType):
             place.append(POSITIONS)
         stored, right = _Place(Product(tuple(place)), absent).after(writes, values[0])
@@ -173,8 +173,7 @@ def _key_types(type_: Type) -> list[Type]:
     )
 
 
-def at(value: Value, key: Value) -> Value:
-    """Return the entry of an abstract map, or whether a set has an element."""
+def _at(value: Value, key: Value) -> Value:
     if isinstance(value, Set):
         return Atom(algebra.contains(value, key))
     return algebra.entry(value, key) if isinstance(value, Map) else NOTHING

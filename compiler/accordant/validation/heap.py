@@ -58,6 +58,15 @@ class Change:
     condition: Term = TRUE
 
 
+def fills_cache(change: Change) -> bool:
+    """Whether a change only stores the tuple that the property of a list has computed.
+
+    The property returns the same with and without it, so it does not matter when it happens.
+    """
+    slot = str(change.path[-1]) if change.path else ""
+    return change.operation == "set" and slot.rstrip("_").endswith("_whole")
+
+
 class Heap(Paths):
     """Paths with mutable objects. `changes` and `reads` are what loops need to know."""
 

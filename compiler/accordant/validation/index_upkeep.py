@@ -17,13 +17,21 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from accordant.validation import algebra, functions, logic
-from accordant.validation.durability import at
-from accordant.validation.indexes import Dependency, Index, Parts, Path, numbered, row_types
+from accordant.validation.indexes import (
+    Dependency,
+    Index,
+    Parts,
+    Path,
+    any_row,
+    at,
+    numbered,
+    row_types,
+)
 from accordant.validation.logic import FALSE, TRUE, Term, both, implies, negate
 from accordant.validation.nodes import Node
 from accordant.validation.obligations import Goal
 from accordant.validation.paths import Fault
-from accordant.validation.searches import Entry, generic_row
+from accordant.validation.searches import Entry
 from accordant.validation.source import Unsupported
 from accordant.validation.types import ListType, ProductType
 from accordant.validation.values import Product, Value
@@ -98,10 +106,7 @@ class Upkeep:
 
     def _at(self, state: _State, name: str, keys: Sequence[Value]) -> Value:
         absent = self._service.semantics.absent[name]
-        value = abstract(state.values[name], self._service.variable(name).type, absent)
-        for key in keys:
-            value = at(value, key)
-        return value
+        return at(abstract(state.values[name], self._service.variable(name).type, absent), keys)
 
     def _is_stored(self, state: _State) -> Term:
         """Return that the runtime meets the row when it builds the index.
@@ -112,14 +117,13 @@ class Upkeep:
         depth = depth_of(self._source.type)
         if not depth:
             return functions.truth(value)
-        initial = self._service.semantics.absent[self._source.name]
-        for element in self._row.parts[depth:]:
-            initial = at(initial, element)
+        initial = at(self._service.semantics.absent[self._source.name], self._row.parts[depth:])
         return negate(algebra.equal(value, initial))
 
     def _agree(self, name: str, old: _State, new: _State) -> Term:
         """Return that a variable has not changed at any place whose write names the row."""
-        variables, keys, valid = generic_row(row_types(self._service.variable(name).type))
+        variables, place, valid = any_row(row_types(self._service.variable(name).type))
+        keys = place.parts
         reads = (read for read in self._index.reads if read.variable == name)
         named = logic.any_of([self._names_row(read, keys, new) for read in reads])
         if named is FALSE:

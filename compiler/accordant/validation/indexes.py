@@ -8,12 +8,16 @@ An index ranges over the *rows* of its source. A row is the keys of one durable 
 from __future__ import annotations
 
 import ast
+from collections.abc import Sequence
 from typing import Final, Literal, TypeAlias
 
 import msgspec
 
+from accordant.validation import algebra
+from accordant.validation.logic import Row, Term, both
 from accordant.validation.source import Class, Unsupported, plain
-from accordant.validation.types import MapType, SetType, Type
+from accordant.validation.types import MapType, ProductType, SetType, Type
+from accordant.validation.values import Atom, Map, Product, Set, Value
 from accordant.validation.world import depth_of
 
 TABLE: Final = "_INDEXES"
@@ -84,3 +88,23 @@ def row_types(variable: Type) -> list[Type]:
     if isinstance(variable, MapType) and depth_of(variable):
         return [variable.key, *row_types(variable.value)]
     return [variable.element] if isinstance(variable, SetType) else []
+
+
+def any_row(types: Sequence[Type]) -> tuple[Row, Product, Term]:
+    """Return new variables, the keys with these columns, and that they have their types."""
+    type_ = ProductType(tuple(types))
+    variables, row, padded = algebra.generic(type_)
+    assert isinstance(row, Product)
+    return variables, row, both(padded, algebra.within(row, type_))
+
+
+def at(value: Value, keys: Sequence[Value]) -> Value:
+    """Return the entry of an abstract variable; for the element of a set, whether it is there."""
+    for key in keys:
+        if isinstance(value, Set):
+            value = Atom(algebra.contains(value, key))
+        elif isinstance(value, Map):
+            value = algebra.entry(value, key)
+        else:
+            raise Unsupported("a variable that an index reads does not have its type")
+    return value

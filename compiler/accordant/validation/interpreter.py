@@ -11,7 +11,7 @@ from typing import Final
 
 from accordant.validation import algebra, builtins, functions, logic, operations
 from accordant.validation.builtins import Arguments, Routine
-from accordant.validation.heap import Change
+from accordant.validation.heap import fills_cache
 from accordant.validation.library import Encoder, Library, Stored
 from accordant.validation.logic import FALSE, NO_NODE, TAG, TRUE, ZERO, Term, negate
 from accordant.validation.loops import Machine
@@ -649,12 +649,6 @@ class Interpreter(Machine):
         if isinstance(node, ast.SetComp):
             return self.allocate(replace(operations.set_of(self, result), mutable=True))
         return result
-
-
-def fills_cache(change: Change) -> bool:
-    """Whether a change only stores the tuple that the property of a list has computed."""
-    slot = str(change.path[-1]) if change.path else ""
-    return change.operation == "set" and slot.rstrip("_").endswith("_whole")
 
 
 @lru_cache(maxsize=4096)

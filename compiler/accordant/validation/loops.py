@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from accordant.validation import algebra, logic
-from accordant.validation.heap import Change, Heap, changed
+from accordant.validation.heap import Change, Heap, changed, fills_cache
 from accordant.validation.logic import BOOL, FALSE, TRUE, Row, Symbol, Term, both, either, negate
 from accordant.validation.source import Unsupported
 from accordant.validation.values import (
@@ -106,8 +106,11 @@ class Machine(Heap):
                 self.repeat((item,), visit, partly)
                 continue
             start = len(self.changes)
+            before = set(self.heap) if partly else set()
             self.branch(item.condition, partial(visit, item.value))
-            if partly and any(change.operation != "append" for change in self.changes[start:]):
+            # Nothing else sees an object that the item itself has made, such as a record.
+            changes = (change for change in self.changes[start:] if change.cell in before)
+            if any(one.operation != "append" and not fills_cache(one) for one in changes):
                 raise Unsupported("a generator that changes an object may stop early")
 
     def repeat(self, loops: Sequence[Loop], visit: Visit, partly: bool = False) -> None:

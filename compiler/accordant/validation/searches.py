@@ -17,9 +17,7 @@ is code that does something wrong with `found`.
 
 The contract speaks of the present state, but the runtime learns of a change only from its write.
 So it holds under two conditions. index_upkeep.py checks that the table names the entries which a
-write can change. And here, at each search, the writes that were noted through `tracked` must lead
-from the state before the step to the present one. Then whatever has changed between two searches
-was also noted between them.
+write can change, and tracked_writes.py that a search is preceded by the writes of its operation.
 """
 
 from __future__ import annotations
@@ -34,8 +32,9 @@ from typing import Final
 from accordant.validation import algebra, functions, logic, operations
 from accordant.validation.builtins import Arguments, Routine
 from accordant.validation.durability import Durability
-from accordant.validation.indexes import ATTRIBUTE, Dependency, Index, numbered, row_types
-from accordant.validation.interpreter import Interpreter, fills_cache
+from accordant.validation.heap import fills_cache
+from accordant.validation.indexes import ATTRIBUTE, Dependency, Index, any_row, numbered, row_types
+from accordant.validation.interpreter import Interpreter
 from accordant.validation.logic import (
     FALSE,
     INT,
@@ -51,7 +50,7 @@ from accordant.validation.logic import (
 from accordant.validation.queries import Query, Search, search_in
 from accordant.validation.semantics import Semantics
 from accordant.validation.source import Class, Unsupported
-from accordant.validation.types import ProductType, Type
+from accordant.validation.tracked_writes import TrackedWrites
 from accordant.validation.values import (
     NONE,
     NOTHING,
@@ -69,7 +68,7 @@ from accordant.validation.values import (
     substituted,
     without_none,
 )
-from accordant.validation.world import Variable, abstract
+from accordant.validation.world import Variable
 
 _SEARCHER: Final = Product((), Class("the index", "record"))
 """The value of `_index` where the runtime keeps the indexes."""
@@ -129,14 +128,15 @@ class SearchingInterpreter(Interpreter):
         self.reads_index = False
         self._service = service
         self._node: Reference | None = None
-        self._tracked: dict[str, Reference] = {}  # the writes that the index knows, by variable
+        self._tracked: dict[str, TrackedWrites] = {}
 
     def keep_indexes(self, node: Reference) -> None:
         """Let the runtime answer the searches of a node, whose indexes are up to date."""
         self._node = node
-        for index in self._service.indexes:
-            for read in index.reads:
-                self._tracked[read.variable] = self.allocate(Stream((), mutable=True, journal=True))
+        service = self._service
+        for name in dict.fromkeys(read.variable for one in service.indexes for read in one.reads):
+            absent = service.semantics.absent.get(name, NOTHING)
+            self._tracked[name] = TrackedWrites(self, service.variable(name), absent)
 
     # --- the object `_index` ---------------------------------------------------------------------
 
@@ -161,7 +161,7 @@ class SearchingInterpreter(Interpreter):
             case (Reference() as journal,):
                 noted = self.content(journal)
                 if isinstance(noted, Stream) and noted.journal:
-                    self._note(noted)
+                    self.iterate(noted.items, self._note)
                     return Constant(_Tracked(journal))
         raise Unsupported("this call of `tracked`")
 
@@ -170,14 +170,17 @@ class SearchingInterpreter(Interpreter):
         match subject:
             case Constant(value=_Tracked(journal=journal)):
                 super().put(journal, key, value)
-                self._note(Stream((Item(TRUE, self.immutable(value)),)))
+                self._note(self.snapshot(value))
             case _:
                 super().put(subject, key, value)
 
-    def _note(self, writes: Stream) -> None:
-        for name, tracked in self._tracked.items():
-            if own := self._service.durability.writes_of(name, writes.items):
-                self.update(tracked, "append", Stream(own))
+    def _note(self, write: Value) -> None:
+        assert isinstance(write, Product)  # a journal holds nothing but writes
+        variable, keys, value, _ = write.parts
+        if not isinstance(variable, Constant):
+            raise Unsupported("a write does not name one variable")
+        if isinstance(variable.value, str) and variable.value in self._tracked:
+            self._tracked[variable.value].note(keys, value)
 
     # --- searches --------------------------------------------------------------------------------
 
@@ -186,12 +189,19 @@ class SearchingInterpreter(Interpreter):
         search = None if self._node is None else search_in(node)
         if search is None or self.value(search.searcher) is not _SEARCHER:
             return super().value(node)
+        return self._search(search)
+
+    def _search(self, search: Search) -> Value:
+        assert self._node is not None
         indexes = [numbered(self._service.indexes, query.index) for query in search.queries]
         if len({index.source for index in indexes}) > 1:
             raise Unsupported("a search of several variables")
         for name in dict.fromkeys(read.variable for one in indexes for read in self._reads(one)):
-            self._require_tracked(name)
-        variables, row, valid = self._any_row(indexes)
+            value = self.attribute(self._node, self._service.attributes[name])
+            self._tracked[name].require(self.snapshot(value))
+        types = row_types(self._service.variable(indexes[0].source).type) if indexes else []
+        variables, keys, valid = any_row(types)
+        row = keys.parts
         found = [
             self._matches(query, search.kind, variables, row, valid) for query in search.queries
         ]
@@ -214,23 +224,6 @@ class SearchingInterpreter(Interpreter):
         for read in index.reads:
             if read.index is not None:
                 yield from numbered(self._service.indexes, read.index).reads
-
-    def _require_tracked(self, name: str) -> None:
-        assert self._node is not None
-        service = self._service
-        variable = service.variable(name)
-        writes = algebra.items_of(self.content(self._tracked[name]))
-        value = self.snapshot(self.attribute(self._node, service.attributes[name]))
-        if writes or value is not variable.value:
-            now = abstract(value, variable.type, service.semantics.absent[name])
-            stale = negate(service.durability.keeps(variable, writes, now))
-            reason = f"a search runs while the tracked writes of `{name}` differ from its changes"
-            self.fault(stale, "unsupported", reason)
-
-    def _any_row(self, indexes: Sequence[Index]) -> tuple[Row, tuple[Value, ...], Term]:
-        """Return variables, the row with these columns, and that it is one of the source's type."""
-        types = row_types(self._service.variable(indexes[0].source).type) if indexes else []
-        return generic_row(types)
 
     def _matches(
         self, query: Query, kind: str, variables: Row, row: tuple[Value, ...], valid: Term
@@ -345,14 +338,6 @@ class SearchingInterpreter(Interpreter):
         )
         iterations = sorted(raises.free - known, key=lambda variable: variable.number)
         return NOTHING if end is None else end.value, logic.exists(iterations, raises)
-
-
-def generic_row(types: Sequence[Type]) -> tuple[Row, tuple[Value, ...], Term]:
-    """Return new variables, the keys with these columns, and that they have their types."""
-    type_ = ProductType(tuple(types))
-    variables, row, padded = algebra.generic(type_)
-    assert isinstance(row, Product)
-    return variables, row.parts, both(padded, algebra.within(row, type_))
 
 
 def _check_answerable(index: Index, query: Query, kind: str) -> None:
