@@ -28,8 +28,6 @@ TRUSTED = {
     "[proof checker]": [f"{COMPILER}/proofcheck/**/*.py"],
     "[validator]": [f"{COMPILER}/validation/**/*.py"],
     "[indexes]": [
-        f"{COMPILER}/emit/index*.py",
-        f"{COMPILER}/emit/searches.py",
         f"{SERVICES}/index*.py",
         f"{SERVICES}/overlaps.py",
     ],

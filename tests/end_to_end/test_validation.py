@@ -1,4 +1,4 @@
-"""The validator on random specs: the emitter's output never differs, and is mostly validated."""
+"""The validator on random specs: it reads all that the emitter writes, and validates most."""
 
 from itertools import islice
 
@@ -35,7 +35,8 @@ def test_random_specs_validate(first, count):
             checks = checks_of(text)
         except SpecError:  # too large to lower
             continue
-        assert not [c for c in checks if c.status == "differs" or INTERNAL in c.reason], seed
+        assert not [c for c in checks if c.status in ("differs", "unsupported")], seed
+        assert not [c for c in checks if INTERNAL in c.reason], seed
         statuses += (check.status for check in checks)
     assert statuses.count("validated") >= 0.98 * len(statuses) > 0
 

@@ -550,8 +550,8 @@ def test_the_validator_confirms_code_with_searches(text):
     ("old", "new", "status"),
     [
         ("", "", "validated"),
-        ('[("<=", n)]', '[("<", n)]', "unknown"),
-        ("return [[], [self.due.get(_element, 0)]]", "return [[], [0]]", "unknown"),
+        ('[("<=", n)]', '[("<", n)]', "differs"),
+        ("return [[], [self.due.get(_element, 0)]]", "return [[], [0]]", "differs"),
         ('"ascending"', '"descending"', "unknown"),
     ],
     ids=["unchanged", "query", "entry", "table"],

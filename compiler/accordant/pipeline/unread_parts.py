@@ -3,8 +3,9 @@
 The validator reads the methods of the roles, the constructors of values, and the functions that
 these call. Everything else must have the syntax tree that `build` gives it: imports, tables, the
 fields of classes, `Cluster`, the upgrade code, and every function that one of these mentions.
-So must the indexes of a service and the methods that search them, since the validator sees only
-their scans. Comments, docstrings, formatting and the order of definitions do not count.
+So must the entry methods of a service's indexes: the validator reads them, but stored entries are
+named by a digest of their text. Comments, docstrings, formatting and the order of definitions do
+not count.
 
 The validator itself refuses a module that defines a name twice or too late, has a statement that
 defines nothing, or gives a class special methods.
@@ -190,7 +191,8 @@ def _definitions(tree: ast.Module, roles: set[str]) -> _Definitions:
 def _is_read(member: ast.stmt, class_: str, roles: set[str]) -> bool:
     if not isinstance(member, ast.FunctionDef) or class_ == "Cluster":
         return False
-    return (class_ in roles or member.name == "__post_init__") and not _concerns_indexes(member)
+    is_entry = _INDEX_MEMBER.fullmatch(member.name)
+    return (class_ in roles or member.name == "__post_init__") and not is_entry
 
 
 def _concerns_indexes(node: ast.AST) -> bool:

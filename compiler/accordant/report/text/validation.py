@@ -18,13 +18,19 @@ TRUSTED: Final = (
     "the driver",
     "the module's library routines, tables, cluster checks and upgrade code",
 )
-"""What a validated module still relies on."""
+"""What every validated module still relies on."""
 
 UNPROVED: Final = "Validated: NO (built with --unproved)."
 """The statement in the header of a module that was not validated."""
 
 _WIDTH: Final = 100
 _LATE: Final = "the time limit was reached; raise it with --timeout"
+
+
+def trusted(checks: Sequence[Part]) -> list[str]:
+    """Return what a module with these parts relies on. A service may have the part `indexes`."""
+    has_indexes = any(check.name == "indexes" for check in checks)
+    return [*TRUSTED, "the runtime's indexes"] if has_indexes else [*TRUSTED]
 
 
 def statement(checks: Sequence[Part], late: bool = False) -> str:
@@ -38,7 +44,7 @@ def statement(checks: Sequence[Part], late: bool = False) -> str:
         result = f"in part. Not validated: {', '.join(f'{c.title} ({c.status})' for c in rest)}."
     else:
         result = "yes. Z3 has shown that every step of this code is a step of the spec's model."
-    return f"{_fill(f'Validated: {result}')}\n{_fill(_trusted('Trusted'))}"
+    return f"{_fill(f'Validated: {result}')}\n{_fill(_trusted('Trusted', checks))}"
 
 
 def without_statement(module: str) -> str:
@@ -54,7 +60,7 @@ def validation_lines(document: Validation) -> Iterator[str]:
     if document.out_of_time:
         yield f"  note: {_LATE}"
     if document.status != "differs" and len(_open(checks)) < len(checks):
-        yield _fill(_trusted("trusted"), "  ")
+        yield _fill(_trusted("trusted", checks), "  ")
 
 
 def build_lines(validated: Validated, path: str) -> Iterator[str]:
@@ -64,7 +70,7 @@ def build_lines(validated: Validated, path: str) -> Iterator[str]:
     yield from (line for check in _open(checks) for line in _entry(check, path))
     if validated.out_of_time:
         yield f"  note: {_LATE}. The header says so, and differs from that of a full build"
-    yield _fill(_trusted("trusted"), "  ")
+    yield _fill(_trusted("trusted", checks), "  ")
 
 
 def miscompiled(checks: Sequence[Part], path: str) -> str:
@@ -109,8 +115,8 @@ def _count(checks: Sequence[Part]) -> str:
     return f"{len(checks) - rest} of {total} validated" if rest else total
 
 
-def _trusted(label: str) -> str:
-    return f"{label}: {'; '.join(TRUSTED)}."
+def _trusted(label: str, checks: Sequence[Part]) -> str:
+    return f"{label}: {'; '.join(trusted(checks))}."
 
 
 def _fill(text: str, indent: str = "") -> str:
