@@ -5,11 +5,11 @@ import json
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 
+import accordant
 import pytest
 from accordant_runtime import start
 from accordant_runtime.load import load
 
-import accordant
 from tests.compiling import ROOT
 from tests.servers.postgresql import shared
 from tests.services.test_databases import sql

@@ -14,12 +14,11 @@ from random import Random
 import accordant
 import pytest
 from accordant.emit.scans import scans
-from accordant_runtime.replicated import counted_tree
 from accordant_runtime.replicated import declared_commands as commands
 from accordant_runtime.replicated.declared_machine import Machine
 from accordant_runtime.replicated.declared_rows import decoded
 from accordant_runtime.roster import by_role
-from accordant_runtime.services import index_rows, index_upkeep
+from accordant_runtime.services import counted_tree, index_rows, index_upkeep
 from accordant_runtime.services.connection import Unknown
 from accordant_runtime.services.database import DatabaseConnection
 from accordant_runtime.services.declaration import Declaration
@@ -551,8 +550,8 @@ def test_the_validator_confirms_code_with_searches(text):
     ("old", "new", "status"),
     [
         ("", "", "validated"),
-        ('[("<=", n)]', '[("<", n)]', "unknown"),
-        ("return [[], [self.due.get(_element, 0)]]", "return [[], [0]]", "unknown"),
+        ('[("<=", n)]', '[("<", n)]', "differs"),
+        ("return [[], [self.due.get(_element, 0)]]", "return [[], [0]]", "differs"),
         ('"ascending"', '"descending"', "unknown"),
     ],
     ids=["unchanged", "query", "entry", "table"],
