@@ -160,7 +160,7 @@ def test_no_obligation_is_proved_twice_in_a_run(monkeypatch):
 
 @pytest.fixture
 def hard_attempts(monkeypatch):
-    """Let each attempt of the prover fail after some work; return the obligations in their order."""
+    """Let each attempt of the prover fail after some work; return the obligations in order."""
     attempts = []
 
     def run(engines, task, hypotheses, attempt, seconds):
