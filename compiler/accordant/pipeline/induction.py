@@ -389,17 +389,16 @@ class Induction:
             answer = answers[i]
             is_new = among is not None or answer.obligation != self._looked_at
             if is_new and (refuted := self._counterexample(answer, work)) is not None:
-                self._show_step(found, ObligationResult(answer.obligation, refuted, answer.seconds))
+                self._show_step(ObligationResult(answer.obligation, refuted, answer.seconds))
                 found[i] = refuted
                 self._limit = self._limited(self._limit, self.after_failure, 0.5)
                 self._note(answer.goal, refuted, answer.seconds)
             elif among is None:
                 return
 
-    def _show_step(self, found: _Found, result: ObligationResult) -> None:
-        """Report the first counterexample to induction, ahead of the searches for executions."""
-        is_first = not any(isinstance(verdict, Refuted) for verdict in found.values())
-        if is_first and self.options.on_step is not None:
+    def _show_step(self, result: ObligationResult) -> None:
+        """Report a counterexample to induction, ahead of the searches for executions."""
+        if self.options.on_step is not None:
             self.options.on_step(self.model, result)
 
     def _counterexample(self, answer: Answer, work: float) -> Refuted | None:
