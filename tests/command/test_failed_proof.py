@@ -218,7 +218,7 @@ def test_an_undecided_obligation(reason, option):
         for r in report.obligations
     )
     text = text_report(replace(report, obligations=results), "spec.accord")
-    assert "does Applicant.on_granted preserve one_owner?" in text
+    assert "one_owner: Applicant.on_granted" in text
     assert f"not decided: {reason}" in text
     assert option in command_in(text)
     assert run(*command_in(text), *QUICK, "--no-infer").code == 1

@@ -206,8 +206,12 @@ def test_the_quick_answer_is_shown_while_inference_runs(
             refreshed = client.refreshed
             params = types.ExecuteCommandParams("accordant.verify", [uri])
             running = asyncio.ensure_future(client.workspace_execute_command_async(params))
-            await client.until(lambda: client.refreshed >= refreshed + 2)
-            assert await title() == "not proved by the quick check: show the failing step"
+            titles: list[str] = []
+            while "not proved by the quick check: show the failing step" not in titles:
+                await client.until(lambda seen=refreshed: client.refreshed > seen)
+                refreshed = client.refreshed
+                titles.append(await title())
+            assert "not proved so far: show the provisional step" in titles
             assert (await running)["status"] == "proved"
             assert await title() == "proved"
 

@@ -211,6 +211,21 @@ def test_a_job_that_overruns_its_limit_is_killed(
     assert [job.returncode in KILLED for job in jobs] == [True]
 
 
+@pytest.mark.slow
+def test_a_failing_step_is_sent_as_progress_before_the_answer() -> None:
+    Path("lockstep.accord").write_text(LOCKSTEP)
+    messages: list[str] = []
+
+    async def progress(done: float, total: float | None, message: str | None) -> None:
+        messages.append(message or "")
+
+    arguments = {"spec": "lockstep.accord", "quick": True}
+    result = session(lambda one: one.call_tool("verify", arguments, progress_callback=progress))
+    step = "Node.on_request_go does not preserve in_step"
+    assert any(step in message and "Provisional" in message for message in messages)
+    assert step in result.structured_content["report"]
+
+
 @pytest.mark.ci
 def test_progress_arrives_and_cancellation_kills_the_job(stuck: str, jobs: list[Any]) -> None:
     seen: list[float] = []

@@ -61,6 +61,10 @@ class Observed(Call):
             text = partial(_provisional_text, load)
             self._send(Progress(self.protocol, *self._activity, provisional=text))
 
+    def know(self, load: Callable[[], Verification]) -> None:
+        """Offer all that is known as data, which is made only if it is asked for."""
+        self._send(Progress(self.protocol, *self._activity, so_far=partial(_data, load)))
+
     def deliver(self, result: Result) -> None:
         """Report a result."""
         if result.status != UNFINISHED:
@@ -74,6 +78,12 @@ class Observed(Call):
         except Exception as error:
             self.raised = error
             raise
+
+
+def _data(load: Callable[[], Verification]) -> dict[str, Any]:
+    from accordant.document.schema import encode
+
+    return encode(load())
 
 
 def _provisional_text(load: Callable[[], Verification] | None) -> str:

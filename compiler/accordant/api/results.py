@@ -118,6 +118,17 @@ def part_of(result: Result) -> Part:
     return part(result._document, tone, shown, None if steps is None else steps())
 
 
+def text_of(result: Result, width: int) -> str:
+    """Return a result's text, with paragraphs that are no wider than a screen."""
+    from accordant.report.text.layout import WIDTH
+
+    if width >= WIDTH:
+        return result.text
+    from accordant.report.render import text
+
+    return text(result._document, result._extras.details, width)
+
+
 def outcomes_of(result: Result) -> list[Outcome]:
     """Return a result's entries of a JUnit or SARIF report, which may hold several results."""
     from accordant.report.render import outcomes
@@ -146,6 +157,8 @@ class Progress:
 
     Each such text replaces the previous one, and may be empty.
     """
+    so_far: Callable[[], Mapping[str, Any]] | None = field(default=None, kw_only=True)
+    """If set, it returns all that `verify` knows by now, as the data of an unfinished report."""
 
 
 @dataclass(frozen=True, repr=False)

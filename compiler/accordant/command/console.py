@@ -7,13 +7,14 @@ import re
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, TextIO
 
 from accordant_common.text_files import printable
 
 from accordant.document.status import EXIT_CODES
+from accordant.report.text.layout import cut, folded
 
 if TYPE_CHECKING:
     from rich.live import Live
@@ -31,10 +32,27 @@ _NAME: Final = r" {4}\S.{41} | {4}\S.{41,}? (?: |(?=(?:not )?proved$|refuted$))"
 _VERDICT: Final = rf"(?m)^(|{_NAME})({'|'.join(_COLOURS)})(?=[:,; ]|$)"
 """A verdict begins a line, or is in the second column of a list of claims."""
 
+_NARROWEST: Final = 40
+"""Below this width, the labels of a report leave no room for their text."""
+
 
 def color(stream: TextIO) -> bool:
     """Whether to colour what is written to `stream`: a terminal whose user has not said no."""
     return stream.isatty() and "NO_COLOR" not in os.environ and os.environ.get("TERM") != "dumb"
+
+
+def columns() -> int | None:
+    """Return the width of the screen on which the output is read, if there is one.
+
+    What goes through a pipe, as to `less` or `tee`, is read on the terminal of standard error.
+    """
+    if (given := os.environ.get("COLUMNS", "")).isdecimal() and int(given) > 0:
+        return max(_NARROWEST, int(given))
+    for stream in (sys.stdout, sys.stderr):
+        with suppress(OSError, ValueError):
+            if width := os.get_terminal_size(stream.fileno()).columns:
+                return max(_NARROWEST, width)
+    return None
 
 
 def with_colours(report: str) -> str:
@@ -91,7 +109,8 @@ class Bar(Silent):
         """Show a text in place of the last one."""
         from rich.text import Text
 
-        self._preview = [Text(printable(line)) for line in text().splitlines()]
+        lines = folded(text(), self._console.width).splitlines()
+        self._preview = [Text(printable(line)) for line in lines]
 
     def _screen(self) -> Text:
         from rich.text import Text
@@ -110,7 +129,9 @@ class Bar(Silent):
         if total is not None and total > 1:  # a phase with one part has nothing to count
             count = f"{'━' * (12 * min(done, total) // total):─<12} {done:,}/{total:,} "
         clock = f" {timedelta(seconds=seconds)} ", "yellow"
-        parts = self._title, clock, (count, "green"), printable(text)
+        room = self._console.width - len(self._title + clock[0] + count)
+        text = printable(text)
+        parts = self._title, clock, (count, "green"), text if len(text) <= room else cut(text, room)
         return Text.assemble(*parts, no_wrap=True, overflow="ellipsis")
 
     def write(self, text: str, stream: TextIO | None = None) -> None:

@@ -11,12 +11,13 @@ from functools import partial
 from itertools import takewhile
 from typing import Any
 
-from accordant.api.results import Progress, Result, outcomes_of, part_of
-from accordant.command.console import Silent, color, progress, with_colours
+from accordant.api.results import Progress, Result, outcomes_of, part_of, text_of
+from accordant.command.console import Silent, color, columns, progress, with_colours
 from accordant.deadline import OutOfTime
 from accordant.diagnostics import SpecError
 from accordant.document.status import EXIT_CODES, UNFINISHED
 from accordant.report.html.file import PageFile, page_file
+from accordant.report.text.layout import folded
 
 
 class Output:
@@ -28,6 +29,7 @@ class Output:
         self._json = getattr(options, "json", False)
         self._publisher = options.publisher
         self._command, self._page, self._bar = command, page, bar
+        self._columns = columns() if command == "verify" else None
 
     def __call__(self, event: Progress) -> None:
         """Show an event."""
@@ -45,10 +47,11 @@ class Output:
 
     def _show(self, result: Result) -> None:
         if not self._json:
-            before = "" if self.unfinished is None else self.unfinished.text
-            printed = _shared_lines(before, result.text)
+            before = "" if self.unfinished is None else self._text(self.unfinished)
+            whole = self._text(result)
+            printed = _shared_lines(before, whole)
             gap = self._command == "verify" and self.results and self.unfinished is None
-            text = ("\n" if gap else "") + result.text[printed:]
+            text = ("\n" if gap else "") + whole[printed:]
             self._bar.write(with_colours(text) if color(sys.stdout) else text)
         if result.status == UNFINISHED:
             self.unfinished = result
@@ -58,6 +61,17 @@ class Output:
             self.results.append(result)
             self.publish(result)
             self._page.end(partial(part_of, result))
+
+    def _text(self, result: Result) -> str:
+        """Return a result's text, with lines broken between words before the screen breaks them."""
+        if self._columns is None:
+            return result.text
+        text = text_of(result, self._columns)
+        if sys.stdout.isatty() or result.status == UNFINISHED:
+            return folded(text, self._columns)
+        # Scripts read the verdict from the last line, so in a pipe that stays one line.
+        report, gap, verdict = text.removesuffix("\n").rpartition("\n")
+        return f"{folded(report, self._columns)}{gap}{verdict}\n"
 
     def publish(self, result: Result | None) -> None:
         """Add a result to the reports for CI."""

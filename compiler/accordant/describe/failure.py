@@ -1,22 +1,27 @@
-"""A failed proof, reduced to one open obligation and the next command."""
+"""A failed proof, reduced to one failing step for each open claim, and the next command."""
 
 from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from accordant.describe import common
 from accordant.describe.calls import part_of, title
 from accordant.describe.graph import Node, needed_by, proof_graph, results_of
-from accordant.diagnostics import Span
+from accordant.describe.open_claims import failing_steps, stated_name
+from accordant.describe.outline_advice import line_of, remedy
+from accordant.describe.variables import renamed_locals
 from accordant.model.system import Action, Model
 from accordant.prove.obligations import uses_sums
 from accordant.verdict import TIME_RAN_OUT, NotReached, ObligationResult, Refuted, Report, Unknown
 
 _LONGER, _LEAST_SECONDS = 4, 300
 """After a timeout, the next run gets so many times the time, and at least the default."""
+
+_AFTER_TIMEOUT = "`--only CLAIM` works on one claim at a time, and `--profile` shows where the time"
+_AFTER_TIMEOUT += " goes. Or continue from the cached proofs:"
 
 _BY_OUTLINES = "An outline, which is an `invariant` in a task's code, often helps more than"
 _BY_OUTLINES += " inference: see docs/guide/service-proofs.md."
@@ -26,13 +31,15 @@ _BY_OUTLINES += " inference: see docs/guide/service-proofs.md."
 class Failure:
     """What to say about a failed proof.
 
-    `obligation` is the one to work on, if any was attempted. `search` is the search for an
-    execution that violates one of the claims in `searched`. `advice` ends with `command`.
+    `obligation` is the one to work on, if any was attempted. `others` are failing steps, one for
+    each further claim. `search` is the search for an execution that violates one of the claims in
+    `searched`. `advice` ends with `command`.
     """
 
     report: Report
     nodes: Mapping[str, Node]
     obligation: ObligationResult | None
+    others: tuple[ObligationResult, ...]
     search: NotReached | None
     searched: tuple[str, ...]
     advice: str
@@ -40,10 +47,19 @@ class Failure:
 
     @property
     def model(self) -> Model:
-        """The model that has the claim of `obligation`, which may be an inferred one."""
-        attempt, chosen = self.report.inferred.attempt, self.obligation
-        inferred = chosen is not None and self.nodes[chosen.obligation.name].inferred
+        """The model that has the claim of `obligation`."""
+        return self.report.model if self.obligation is None else self.model_of(self.obligation)
+
+    def model_of(self, result: ObligationResult) -> Model:
+        """Return the model that has the claim of an obligation, which may be an inferred one."""
+        attempt = self.report.inferred.attempt
+        inferred = self.nodes[result.obligation.name].inferred
         return (attempt if attempt is not None and inferred else self.report).model
+
+    @property
+    def provisional(self) -> bool:
+        """Whether time ran out in the search for lemmas, which might exclude the failing steps."""
+        return self.report.inferred.cut_short or self.report.inferred.reason == TIME_RAN_OUT
 
     @property
     def lemmas(self) -> list[Node]:
@@ -64,16 +80,22 @@ def failure_of(report: Report, path: str) -> Failure | None:
     if all(result.status != "unknown" for result in results_of(report)):
         return None
     nodes = proof_graph(report)
-    chosen = _chosen(report, nodes)
+    priority = _priority(report, nodes)
+    chosen = max((one for node in nodes.values() for one in node.open), key=priority, default=None)
+    steps = failing_steps(nodes)
+    shown = None if chosen is None else stated_name(nodes[chosen.obligation.name])
+    others = tuple(max(own, key=priority) for name, own in steps.items() if name != shown)
     advice, command, *options = _next(report, chosen, nodes)
     if report.inferred.spellings:
         advice = f"{' '.join(report.inferred.spellings)} Otherwise: {advice}"
     line = common.command(command, path, *options)
-    return Failure(report, nodes, chosen, *_search(report), advice, line)
+    return Failure(report, nodes, chosen, others, *_search(report), advice, line)
 
 
-def _chosen(report: Report, nodes: Mapping[str, Node]) -> ObligationResult | None:
-    """Return the open obligation that has a counterexample and holds up most of the proof.
+def _priority(
+    report: Report, nodes: Mapping[str, Node]
+) -> Callable[[ObligationResult], tuple[int, ...]]:
+    """Return a key that prefers an obligation with a counterexample that holds up most claims.
 
     After inference it is one whose counterexample satisfies the inferred lemmas, if there is one.
     """
@@ -94,13 +116,17 @@ def _chosen(report: Report, nodes: Mapping[str, Node]) -> ObligationResult | Non
             len(waiting),
         )
 
-    return max((one for node in nodes.values() for one in node.open), key=priority, default=None)
+    return priority
 
 
 def is_bookkeeping(model: Model, text: str) -> bool:
-    """Whether a lemma names an answer under way or a late call. Users write an outline instead."""
+    """Whether a lemma names an answer under way, a late call or a local that has got a number.
+
+    Users write an outline instead.
+    """
     names = (name.removeprefix(f"{task.role}.") for task in model.tasks for name in task.mailbox)
     patterns = [rf"\.{re.escape(name)}\b" for name in names]
+    patterns += (rf"\.{name}\b" for task in model.tasks for name in renamed_locals(model, task))
     if model.calls:
         patterns.append(r"\bdelayed\(")
     return any(re.search(pattern, text) for pattern in patterns)
@@ -143,25 +169,25 @@ def _next(
         return f"{advice} thresholds, and closes an open obligation. Add it, then run:", "verify"
     if report.inferred.cut_short:
         advice = "The time limit ended the selection of derived lemmas, which may suffice."
-        return f"{advice} Finished proofs are cached. Give it more time:", *longer
+        return f"{advice} {_AFTER_TIMEOUT}", *longer
     if report.inferred.nearly:
         advice = "The proof would use the lemmas below. A short search did not refute them, but"
         advice += " they may be false. Add those that you believe, to see the step that"
         advice += " each one fails in."
-        if report.model.tasks:
+        if report.model.tasks and not report.model.outlines:
             advice += f" {_BY_OUTLINES}"
         if report.inferred.exhausted or report.inferred.stalled:
             return f"{advice} Inference continues from there:", "verify"
         return f"{advice} Inference continues from there, and may need more time:", *longer
     if chosen is None or chosen.verdict == Unknown("out of time"):
-        return "Give the proof more time:", *longer
+        return f"Time ran out, and no claim is known to fail. {_AFTER_TIMEOUT}", *longer
     name = chosen.obligation.name
     # `--only` infers nothing, and knows only the spec's own names.
     named = not gave_up and any(r.property.name == name for r in results_of(report))
     alone = ("verify", "--only", name) if named else ("verify",)
     if not isinstance(chosen.verdict, Refuted):
-        advice = "The obligation may lack an invariant, or be too hard: then split the claim, or"
-        advice += " `assert` a lemma in the handler."
+        advice = "No claim is known to fail. An undecided obligation may lack an invariant, or be"
+        advice += " too hard: then split the claim, or `assert` a lemma in the handler."
         return f"{advice} This shows where the solver spends its time:", *alone, "--profile"
     if not chosen.verdict.counterexample.real and uses_sums(report.model):
         advice = "The prover does not relate a count to a quorum. Keep the nodes in a set, and test"
@@ -173,18 +199,19 @@ def _next(
         return advice, *alone
     if chosen.obligation.kind == "initial":
         return "Correct the claim or the initial values, then run:", *alone
-    advice = "If the state before the step is unreachable, add an invariant that excludes it"
+    advice = "If the state before the step is unreachable, "
+    advice += remedy(report.model, nodes[name].span, chosen.obligation.action)
     if later := _later_violation(report, nodes[name], nodes):
         advice = f"{later} {advice}"
-    if hint := _task_hint(report.model, nodes[name], chosen.obligation.action):
-        advice += f" ({hint})"
+    # Someone who has written outlines needs no introduction to them.
+    outlines = "" if report.model.outlines else f" {_BY_OUTLINES}"
     if "inference" in report.not_tried:
         return f"{advice}, or let a run without `--quick` look for one, and for a bug:", "verify"
     if not gave_up:
         return f"{advice}, or let inference look for one:", "infer"
     if gave_up == TIME_RAN_OUT and report.model.tasks:
         advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
-        return f"{advice}. {_BY_OUTLINES} Then run:", "verify", "--quick"
+        return f"{advice}.{outlines} Then run:", "verify", "--quick"
     if gave_up == TIME_RAN_OUT:
         advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
         return f"{advice}. Or give both searches more time:", *longer
@@ -193,7 +220,7 @@ def _next(
     elif report.inferred.stalled:
         advice += "; more time is unlikely to help inference"
     if report.model.tasks:
-        return f"{advice}. {_BY_OUTLINES} Then run:", "verify"
+        return f"{advice}.{outlines} Then run:", "verify"
     return f"{advice}. Inference continues from there:", "verify"
 
 
@@ -206,42 +233,7 @@ def _later_violation(report: Report, claim: Node, nodes: Mapping[str, Node]) -> 
         for result in report.obligations
         if claim.name in result.uses and (action := result.obligation.action) is not None
         if result.obligation.name not in report.inferred.derived and report.model.resumes(action)
-        if _line(nodes[result.obligation.name].span) == _line(claim.span)
+        if line_of(nodes[result.obligation.name].span) == line_of(claim.span)
     )
     step = next(filter(None, steps), "the code after an `await`")
     return f"Line {claim.span.line} would fail later, when {step} runs."
-
-
-def _line(span: Span | None) -> tuple[str, int] | None:
-    """Return the file and line of a span. These stay the same when lemmas are appended."""
-    return None if span is None else (span.source.path, span.line)
-
-
-def _task_hint(model: Model, claim: Node, action: Action | None) -> str:
-    """Return where to write what excludes the state before a step that fails to keep a claim."""
-    if action is None or not (where := _outline_place(model, action)):
-        return ""
-    part = part_of(model, action)
-    if part is not None and part[1] == "answered":
-        # The outlines that follow an answer are what that step has to establish.
-        reached = {_line(assertion.span) for assertion in action.assertions}
-        if _line(claim.span) in reached & {_line(one.span) for one in model.outlines}:
-            site = part[0]
-            return (
-                f"a named one on the data that {site.service}.{site.operation} reads, or an "
-                f"`invariant` before line {site.span.line} on what the task knew by then"
-            )
-    return f"what this task knows goes into an `invariant` {where}"
-
-
-def _outline_place(model: Model, action: Action | None) -> str:
-    """Return where an outline can speak of the state before a step of a task; else nothing."""
-    if action is None or action.span is None:
-        return ""
-    if (part := part_of(model, action)) is None:
-        return f"before line {action.span.line}" if model.resumes(action) else ""
-    site, kind = part
-    if kind == "lands":
-        call = f"{site.service}.{site.operation}(…)"
-        return f"before each `await {call}`, and must stay true after the task has ended"
-    return f"{'after' if kind == 'answered' else 'before'} line {site.span.line}"

@@ -101,7 +101,15 @@ def claim_text(lemmas: Mapping[str, str], name: str, span: Span | None) -> str:
         lines = lemmas[name].splitlines()
     elif span is not None:
         lines = list(span.source.lines[span.line - 1 : span.end_line])
-        lines[0] = lines[0][span.column - 1 :]
+        # A span may begin inside an expression, which makes sense only with the rest of its line.
+        follows_colon = lines[0][: span.column - 1].rstrip().endswith(":")
+        if follows_colon and not without_prose(lines[-1][span.end_column - 1 :]).strip():
+            lines[0] = lines[0][span.column - 1 :]
     else:
         return ""
-    return " ".join(_PROSE.sub("", "\n".join(lines)).split())
+    return " ".join(without_prose("\n".join(lines)).split())
+
+
+def without_prose(text: str) -> str:
+    """Return some text of a spec without its docstrings and comments."""
+    return _PROSE.sub("", text)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from textwrap import wrap
 from typing import TYPE_CHECKING
 
 from accordant.describe.common import spec_header
@@ -12,6 +11,7 @@ from accordant.document.proofs import Inference, Lemma
 from accordant.frontend import Compiled
 from accordant.inference.declaration import claims, text_of
 from accordant.report.text.infer import notes
+from accordant.report.text.layout import wrapped
 from accordant.verdict import Report
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ def postponed_notes(report: Report) -> tuple[str, ...]:
         f"Inference stops when a claim is refuted, so {', '.join(names)} may still be provable. "
         "Fix or remove what is refuted, and verify again."
     )
-    return tuple(wrap(text, 96))
+    return tuple(wrapped(text, 96))
 
 
 def _state(one: Compiled, found: Found) -> str | None:

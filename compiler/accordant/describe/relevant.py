@@ -16,6 +16,7 @@ from accordant.describe.clocks import deadlines, milliseconds, readings
 from accordant.describe.executions import describe_step, integer_parameters
 from accordant.describe.graph import claim_text
 from accordant.describe.states import Painter, added, changes, stated
+from accordant.describe.variables import written_instance
 from accordant.diagnostics import Span
 from accordant.document.common import Witness
 from accordant.finite.evaluate import evaluate
@@ -48,29 +49,36 @@ class Relevant:
     after_in_words: tuple[str, ...] = ()
 
 
-def relevant(model: Model, obligation: Obligation, found: Counterexample) -> Relevant:
-    """Return what an invariant has to exclude, and how the step then violates the claim."""
+def relevant(
+    model: Model, obligation: Obligation, found: Counterexample, text: str = ""
+) -> Relevant:
+    """Return what an invariant has to exclude, and how the step then violates the claim.
+
+    A claim that has no place in the spec needs its `text`.
+    """
     step, state = found.step, found.before
     action, arguments = (None, {}) if step is None else (step.action, step.arguments)
-    cells = slice_of(_claim(model, obligation), state, action, arguments, found.after)
+    formula, span = _claim(model, obligation)
+    cells = slice_of(formula, state, action, arguments, found.after)
     painter = Painter(model, state, only=cells.before)
     after: list[str] = []
     if found.after is not None:
         # The claim of a step property is a hidden variable, so all changes are shown then.
         after = _changes(model, state, found.after, cells.after)
         after = after or _changes(model, state, found.after, None)
-    instance = (
-        f"{variable.name} = {painter.naming(variable.sort, value)}"
+    values = (
+        (variable.name, painter.naming(variable.sort, value))
         for variable, value in cells.instance.items()
         if variable.sort != model.positions
     )
+    instance = written_instance(values, text or claim_text({}, obligation.name, span), span)
     before = tuple(_state(painter, state, cells.before))
     return Relevant(
         tuple(_where(painter, state, cells.before | cells.after)),
         before,
         "" if step is None else str(describe_step(painter, step, state)),
         tuple(after),
-        tuple(instance),
+        tuple(f"{name} = {value}" for name, value in instance.items()),
         painter.in_words(before),
         painter.in_words(after, changed=True),
     )
@@ -107,21 +115,23 @@ def witness(model: Model, found: Reachable) -> Witness | None:
         if state is not trace.states[-1]:  # an assertion is a formula over the state before
             still = {*painter.in_words(_state(painter, trace.states[-1], cells.before))}
             values = [one if one in still else f"{one} (before the last step)" for one in values]
-    words = {*re.findall(r"\w+", " ".join((*instance.values(), *values)))}
-    nodes = (naming(r.sort, n) for r in model.roles if r.sort for n in state.carriers[r.sort])
     text = claim_text({}, found.name, span)
     if endless is not None and claim.proof:  # its proof is no part of what is claimed
         text = re.split(rf" proof ?: {claim.proof[0].kind}\b", text)[0]
+    instance = written_instance(instance.items(), text, span)
+    words = {*re.findall(r"\w+", " ".join((*instance.values(), *values)))}
+    nodes = (naming(r.sort, n) for r in model.roles if r.sort for n in state.carriers[r.sort])
     return Witness(
         text, common.place(span), instance, values, [node for node in nodes if node in words]
     )
 
 
-def _claim(model: Model, obligation: Obligation) -> Term:
+def _claim(model: Model, obligation: Obligation) -> tuple[Term, Span | None]:
+    name = obligation.name
     if obligation.kind == "assertion" and obligation.action is not None:
-        return next(a.formula for a in obligation.action.assertions if a.name == obligation.name)
+        return next((a.formula, a.span) for a in obligation.action.assertions if a.name == name)
     claims = model.with_marks.properties
-    return next((claim.formula for claim in claims if claim.name == obligation.name), FALSE)
+    return next(((one.formula, one.span) for one in claims if one.name == name), (FALSE, None))
 
 
 def _where(painter: Painter, state: Structure, cells: Collection[Cell]) -> Iterator[str]:

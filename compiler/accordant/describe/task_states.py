@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
+from accordant.describe.variables import renamed_locals, unnumbered
 from accordant.model.calls import Task
 from accordant.model.system import Model
 from accordant.typecheck.tasks.names import ANSWERED, AWAITS, DELAYED, IDLE
@@ -62,12 +63,22 @@ def _phrases(
         if progress:
             yield f"the call of {name} {progress}"
     else:
-        values = [f"{n} = {part.value}" for n, part in locals_.items() if n in in_scope]
+        shown = [n for n in locals_ if n in in_scope]
+        renamed = renamed_locals(model, task)
+        values = [f"{_local(n, shown, renamed)} = {locals_[n].value}" for n in shown]
         subject = f"{name} ({', '.join(values)})" if values else name
         phrase = f"{subject} {_waiting(model, task, label)}"
         yield f"{phrase}, which {progress}" if progress else phrase
     if label is None or not changed:
         yield from (part.formula for n, part in locals_.items() if n not in in_scope)
+
+
+def _local(name: str, shown: Collection[str], renamed: Collection[str]) -> str:
+    """Return what the spec calls a local. A procedure's may have the name of its caller's."""
+    if name not in renamed:
+        return name
+    written = unnumbered(name)
+    return f"inner {written}" if written in shown else written
 
 
 def _last(variable: str) -> str:

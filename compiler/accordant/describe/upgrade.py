@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from msgspec import convert, structs
 
-from accordant.describe.calls import part_of
+from accordant.describe.calls import part_of, title
 from accordant.describe.common import place as _place
 from accordant.describe.executions import shown_steps, step_numbers, trace_data
 from accordant.describe.histories import history_lines
@@ -20,7 +20,7 @@ from accordant.model.system import Action, Model, Requested
 from accordant.report.text.calls import call_arrow
 from accordant.report.text.sequence_diagram import Event, diagram
 from accordant.report.text.upgrade import STOP, step_text
-from accordant.verdict import Reachable
+from accordant.verdict import Obligation, Reachable
 
 if TYPE_CHECKING:
     from accordant.upgrade import Composed, Version
@@ -29,6 +29,27 @@ if TYPE_CHECKING:
 def labels(count: int) -> list[str]:
     """Return what reports call so many versions, oldest first."""
     return ["old", "new"] if count == 2 else [f"version {number + 1}" for number in range(count)]
+
+
+def claim_title(model: Model, name: str) -> str:
+    """Return what to call a claim of a composition.
+
+    The composition adds assertions, that the old version can represent a stored value, to lines
+    without an `assert`. Their names stay as they are, since certificates have them.
+    """
+    spans = (one.span for action in model.actions for one in action.assertions if one.name == name)
+    span = next(spans, None)
+    if span is None or not name.startswith("assert ") or re.search(r"\bassert\b", span.text):
+        return name
+    return name.replace("assert", "compatibility with the old version", 1)
+
+
+def unproved_obligation(model: Model, obligation: Obligation) -> str:
+    """Return the claim and the step of an obligation of a composition."""
+    claim = claim_title(model, obligation.name)
+    if (action := obligation.action) is None:
+        return f"{claim} initially"
+    return f"{claim} in {title(model, action) or action.name}"
 
 
 def upgrade_execution(model: Model, execution: Reachable, of: Composed | str) -> UpgradeExecution:
@@ -50,6 +71,8 @@ def upgrade_execution(model: Model, execution: Reachable, of: Composed | str) ->
     spans |= {claim.name: claim.span for claim in model.linearizabilities}
     span = spans[execution.name]
     about = {"violates": execution.name, "place": _place(span), "searched": execution.bound}
+    if (named := claim_title(model, execution.name)) != execution.name:
+        about["title"] = named
     found = convert(data | about, UpgradeExecution)
     history = history_lines(model, trace, step_numbers(model, execution))
     return structs.replace(found, text=_text(found, where, history))

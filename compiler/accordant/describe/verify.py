@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, cast
 
 from msgspec import convert, structs
@@ -11,9 +11,11 @@ from msgspec import convert, structs
 from accordant.describe import common
 from accordant.describe.calls import title
 from accordant.describe.common import place, range_of
-from accordant.describe.failure import failure_of, is_bookkeeping
-from accordant.describe.graph import claim_text, proof_graph
+from accordant.describe.failure import Failure, failure_of, is_bookkeeping
+from accordant.describe.graph import Node, claim_text, proof_graph
 from accordant.describe.liveness_proof import liveness_proof
+from accordant.describe.open_claims import undecided
+from accordant.describe.variables import written_instance
 from accordant.diagnostics import Diagnostic, Span
 from accordant.document import proofs as doc
 from accordant.document.common import Exclusion, Execution, Witness
@@ -36,7 +38,6 @@ from accordant.verdict import (
     Impossible,
     LinearizabilityResult,
     NotReached,
-    Obligation,
     ObligationResult,
     PossibilityResult,
     Possible,
@@ -226,20 +227,21 @@ def _declarations(model: Model) -> Iterator[doc.Declaration]:
 
 def _graph(report: Report) -> list[doc.Node]:
     nodes = proof_graph(report)
-    return [
-        doc.Node(
-            node.name,
-            node.kind,
-            node.inferred,
-            node.status,
-            node.text,
-            [name for name in node.needs if name in nodes],
-            [None if (a := one.obligation.action) is None else a.name for one in node.open],
-            None if node.span is None else node.span.line,
-            node.name in report.inferred.derived,
-        )
-        for node in nodes.values()
-    ]
+    return [_node(report, node, nodes) for node in nodes.values()]
+
+
+def _node(report: Report, node: Node, nodes: Mapping[str, Node]) -> doc.Node:
+    return doc.Node(
+        node.name,
+        node.kind,
+        node.inferred,
+        node.status,
+        node.text,
+        [name for name in node.needs if name in nodes],
+        [None if (a := one.obligation.action) is None else a.name for one in node.open],
+        None if node.span is None else node.span.line,
+        node.name in report.inferred.derived,
+    )
 
 
 def _failure(report: Report, path: str) -> doc.Failure | None:
@@ -249,7 +251,7 @@ def _failure(report: Report, path: str) -> doc.Failure | None:
     if (result := failure.obligation) is not None:
         chosen = _obligation(failure.model, result, title(failure.model, result.obligation.action))
         if isinstance(result.verdict, Refuted):
-            shown = _relevant(failure.model, result.obligation, result.verdict)
+            shown = _relevant(failure.model, result, failure.nodes[chosen.name].text)
     return doc.Failure(
         name=None if chosen is None else chosen.name,
         action=None if chosen is None else chosen.action,
@@ -269,12 +271,24 @@ def _failure(report: Report, path: str) -> doc.Failure | None:
         ],
         stalled=report.inferred.stalled,
         cut_short=report.inferred.cut_short,
+        other_steps=[_failing_step(failure, other) for other in failure.others],
+        undecided=[*undecided(report.model, failure.nodes)],
+        provisional=failure.provisional,
+    )
+
+
+def _failing_step(failure: Failure, result: ObligationResult) -> doc.FailingStep:
+    model = failure.model_of(result)
+    node = failure.nodes[result.obligation.name]
+    return doc.FailingStep(
+        _node(failure.report, node, failure.nodes),
+        _obligation(model, result, title(model, result.obligation.action)),
+        _relevant(model, result, node.text),
     )
 
 
 def provisional_step(model: Model, result: ObligationResult) -> doc.ProvisionalStep:
     """Return a counterexample to induction of a claim that has a place in the spec."""
-    assert isinstance(result.verdict, Refuted)
     name = result.obligation.name
     claim = next(one for one in (*model.properties, *assertions_of(model)) if one.name == name)
     assert claim.span is not None
@@ -292,13 +306,14 @@ def provisional_step(model: Model, result: ObligationResult) -> doc.ProvisionalS
         line=claim.span.line,
         derived=derived,
     )
-    return doc.ProvisionalStep(node, goal, _relevant(model, result.obligation, result.verdict))
+    return doc.ProvisionalStep(node, goal, _relevant(model, result, node.text))
 
 
-def _relevant(model: Model, obligation: Obligation, verdict: Refuted) -> doc.Relevant:
+def _relevant(model: Model, result: ObligationResult, text: str) -> doc.Relevant:
     from accordant.describe.relevant import relevant
 
-    found = relevant(model, obligation, verdict.counterexample)
+    assert isinstance(result.verdict, Refuted)
+    found = relevant(model, result.obligation, result.verdict.counterexample, text)
     return convert(found, doc.Relevant, from_attributes=True)
 
 
@@ -505,8 +520,10 @@ def lasso_of(model: Model, found: Reachable, endless: Endless) -> doc.Lasso:
     due = f"after step {endless.since}" if endless.since else "from the initial state"
     values: dict[str, Any] = dict(endless.values)
     what, first = "the premise holds", endless.again + 1
-    if values:
-        what += f" for {', '.join(f'{name} = {value}' for name, value in values.items())}"
+    span = next((one.span for one in model.eventualities if one.name == found.name), None)
+    given = ((name, str(value)) for name, value in endless.values)
+    if written := written_instance(given, claim_text({}, found.name, span), span):
+        what += f" for {', '.join(f'{name} = {value}' for name, value in written.items())}"
     again = f"step {first} repeats" if first == steps else f"steps {first} to {steps} repeat"
     greater = [name for name in endless.raised if model.sort(name).sort in model.orders]
     kinds = (

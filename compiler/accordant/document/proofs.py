@@ -333,6 +333,27 @@ class Lemma(Record, frozen=True):
     bookkeeping: bool = False
 
 
+class FailingStep(Record, frozen=True):
+    """A counterexample to induction of a `claim`, of which the `relevant` part is shown."""
+
+    claim: Node
+    obligation: Obligation
+    relevant: Relevant
+
+
+class Undecided(Record, frozen=True):
+    """An obligation with neither a proof nor a counterexample, so it may well hold.
+
+    `claim` and `step` are in the words of the spec. `name` and `action` identify the obligation.
+    """
+
+    claim: str
+    step: str
+    reason: str
+    name: str
+    action: str | None
+
+
 class Failure(Record, frozen=True):
     """The obligation of a failed proof to work on, and the `command` to run next.
 
@@ -341,7 +362,8 @@ class Failure(Record, frozen=True):
     add: proved quorum facts, or lemmas that are nearly inductive. `exhausted`: inference ran out of
     candidates, not of time. `stalled`: it was stopped, since nothing had improved for a while.
     `cut_short`: the time limit ended the selection of derived lemmas. `lemmas` are proved, and
-    the spec does not state them.
+    the spec does not state them. `other_steps` has a failing step for each further claim that has
+    one. The steps are `provisional` if time ran out in the search for lemmas that exclude them.
     """
 
     name: str | None
@@ -359,14 +381,13 @@ class Failure(Record, frozen=True):
     lemmas: list[Lemma] = []
     stalled: bool = False
     cut_short: bool = False
+    other_steps: list[FailingStep] = []
+    undecided: list[Undecided] = []
+    provisional: bool = False
 
 
-class ProvisionalStep(Record, frozen=True):
+class ProvisionalStep(FailingStep, frozen=True):
     """A counterexample to induction of a `claim`, from a run that was still looking for lemmas."""
-
-    claim: Node
-    obligation: Obligation
-    relevant: Relevant
 
 
 class SlowObligation(Goal, frozen=True):
@@ -412,7 +433,10 @@ class UpgradeStep(Step, frozen=True, kw_only=True):
 
 
 class UpgradeExecution(Execution, frozen=True):
-    """A counterexample to an upgrade, with the `versions` that the nodes start in."""
+    """A counterexample to an upgrade, with the `versions` that the nodes start in.
+
+    `title` is what reports call the claim that it `violates`, if the spec does not state that.
+    """
 
     steps: list[UpgradeStep]  # type: ignore[assignment]  # narrowed, and never changed
     versions: dict[str, str]
@@ -420,6 +444,7 @@ class UpgradeExecution(Execution, frozen=True):
     place: Place | None
     searched: str
     witness: Witness | None = None
+    title: str | None = None
 
 
 class UpgradeMode(Record, frozen=True):
@@ -521,9 +546,10 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     holds for any number of nodes of the `roles`, except that the assumptions in some lines may
     limit the `restricted_roles`. `cycles` take it out of the decidable fragment, and are listed if
     the solver gave up. `rests_on` is the same as `depends_on_assumptions`. A run that was
-    interrupted lists the claims that are `not_decided`, and may have a `provisional` step. A quick
-    run lists the work that was `not_tried`, if that could change the report. A report that is
-    `cached` repeats that of an earlier run, with its `seconds`.
+    interrupted lists the claims that are `not_decided`, and may have a `provisional` step, with
+    those of further claims in `other_provisional`. A quick run lists the work that was `not_tried`,
+    if that could change the report. A report that is `cached` repeats that of an earlier run, with
+    its `seconds`.
     """
 
     selected: list[str]
@@ -560,6 +586,7 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     provisional: ProvisionalStep | None = None
     not_tried: list[str] = []
     cached: bool = False
+    other_provisional: list[ProvisionalStep] = []
 
     @property
     def liveness(self) -> list[ModelChecked]:
@@ -570,6 +597,17 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     def on_demand(self) -> list[Finding]:
         """The notes on the liveness claims that were not checked."""
         return [one for one in self.findings if one.kind == "on_demand"]
+
+    @property
+    def failing_steps(self) -> list[FailingStep]:
+        """A failing step for each claim that has one, the most important first."""
+        if self.provisional is not None:
+            return [self.provisional, *self.other_provisional]
+        failure = self.failure
+        if failure is None or failure.obligation is None or failure.relevant is None:
+            return []
+        claim = next(node for node in self.graph if node.name == failure.name)
+        return [FailingStep(claim, failure.obligation, failure.relevant), *failure.other_steps]
 
     def states(self, fact: Fact) -> bool:
         """Whether a fact is written in the spec, and neither implicit nor inferred."""

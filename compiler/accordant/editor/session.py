@@ -25,7 +25,7 @@ from accordant.editor.completion import complete
 from accordant.editor.documents import Analyst, Document
 from accordant.editor.outline import outline
 from accordant.editor.text import UTF_16, Shift, Text
-from accordant.editor.verdicts import Data, claims, verdicts, whole
+from accordant.editor.verdicts import Data, Verdict, claims, latest_verdicts, whole
 from accordant.editor.verification import VerificationError, verify
 from accordant.typecheck.imports import imported
 
@@ -51,6 +51,7 @@ class Session:
         self.documents: dict[str, Document] = {}
         self.reports: dict[str, tuple[_Version, Data]] = {}  # by document
         self.running: dict[str, asyncio.Task[Data]] = {}
+        self.unfinished: dict[str, tuple[_Version, Data]] = {}  # of those that are running
         self.pages: dict[str, tuple[_Version, Path]] = {}  # the same as pages for a browser
         self.folder = tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True)
 
@@ -240,7 +241,7 @@ class Session:
             return []
         text, protocol = analysis.text, analysis.declarations.protocol
         report = None if analysis.protocol is None else await self._report(uri, text)
-        found = {} if report is None else verdicts(report)
+        found = await self._verdicts(uri, text, report)
         if uri in self.running:
             overall = types.Command("verifying … cancel", CANCEL, arguments=[uri])
         elif report is None:
@@ -263,6 +264,12 @@ class Session:
                 )
             lenses.append(types.CodeLens(text.span(span), command))
         return lenses
+
+    async def _verdicts(self, uri: str, text: Text, report: Data | None) -> dict[str, Verdict]:
+        """Return the verdicts on a text: those of its report, and those of a running check."""
+        version = await self._version(text)
+        kept = self.unfinished.get(uri)
+        return latest_verdicts(report, kept[1] if kept and kept[0] == version else None)
 
     async def _report(self, uri: str, text: Text) -> Data | None:
         """Return the report on a text, if there is one already."""
@@ -329,8 +336,14 @@ class Session:
         page, version = self._place("report.html"), await self._version(text)
         folder = Path(text.source.path).parent
         imports = {Path(file.path).relative_to(folder): file.text for file in version[1]}
+
+        def show_news(unfinished: Data) -> None:
+            self.unfinished[uri] = (version, unfinished)
+            self._refresh()
+
         for quick in (True, False):  # the quick answer is shown while the rest is tried
-            report = await verify(self._file(uri), _bytes(text), page, imports, quick)
+            report = await verify(self._file(uri), _bytes(text), page, imports, quick, show_news)
+            self.unfinished.pop(uri, None)
             if uri in self.documents:
                 self.reports[uri] = (version, report)
                 self.pages[uri] = (version, page)
@@ -342,6 +355,7 @@ class Session:
     def _verified(self, uri: str, task: asyncio.Task[Data]) -> None:
         if self.running.get(uri) is task:
             del self.running[uri]
+            self.unfinished.pop(uri, None)
         if not task.cancelled():
             task.exception()  # told to who asked
         self._refresh()
@@ -361,8 +375,10 @@ class Session:
     async def show(self, uri: str, name: str) -> str | None:
         """Show the execution behind a verdict; return it as text."""
         document = self.documents.get(uri)
-        report = None if document is None else await self._report(uri, document.text)
-        verdict = None if report is None else verdicts(report).get(name)
+        if document is None:
+            return None
+        report = await self._report(uri, document.text)
+        verdict = (await self._verdicts(uri, document.text, report)).get(name)
         if verdict is None or verdict.execution is None:
             return None
         if self._shows_documents():

@@ -4,12 +4,17 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, TypeAlias
 
 from accordant.diagnostics import Span
+from accordant.document import schema
+from accordant.document.proofs import Verification
+from accordant.document.status import UNFINISHED
+from accordant.editor.open_claims import open_claims
 from accordant.report.text.assumptions import topics
 from accordant.report.text.instances import listed
+from accordant.report.text.outlines import outline_of
 from accordant.syntax import tree
 from accordant.typecheck.mentions import nodes
 
@@ -28,12 +33,22 @@ _STATUSES: Final = {
 class Verdict:
     """What is said of one claim; `execution` is the one that shows it, as text, if there is one.
 
-    `link` offers to show that.
+    `link` offers to show that. An assertion has the `line` in which it stands.
     """
 
     title: str
     execution: str | None = None
     link: str = "show how"
+    line: int | None = None
+
+
+def latest_verdicts(report: Data | None, unfinished: Data | None) -> dict[str, Verdict]:
+    """Return the verdicts of a report, brought up to date by those of a check that still runs."""
+    found = {} if report is None else verdicts(report)
+    for name, verdict in ({} if unfinished is None else verdicts(unfinished)).items():
+        if name not in found or verdict.title.startswith(("proved", "refuted")):
+            found[name] = verdict
+    return found
 
 
 def verdicts(report: Data) -> dict[str, Verdict]:
@@ -58,17 +73,23 @@ def verdicts(report: Data) -> dict[str, Verdict]:
         if hollow and result["status"] == "proved":
             title = "proved, but see the first line"
         found[result["name"]] = Verdict(title, shown)
-        if shown is None and (step := _failing_step(report, result["name"], title)):
-            found[result["name"]] = Verdict(title, step, "show the failing step")
+    document = schema.decode(dict(report))
+    assert isinstance(document, Verification)
+    for one in open_claims(document):
+        title = "not proved" if one.fails else "undecided"
+        if report["status"] == UNFINISHED:
+            title += " so far"
+        elif report.get("not_tried"):
+            title += " by the quick check"
+        link = "show the failing step" if one.fails else "show the obligations"
+        if one.provisional:
+            link = "show the provisional step"
+        found[one.name] = Verdict(title, one.text, link)
+    for claim in document.claims:
+        is_here = claim.place is not None and claim.place.file == document.file
+        if claim.kind == "assertion" and claim.place and is_here and claim.name in found:
+            found[claim.name] = replace(found[claim.name], line=claim.place.line)
     return found
-
-
-def _failing_step(report: Data, name: str, title: str) -> str | None:
-    """Return a counterexample to induction of a claim as text, if the report has one."""
-    for one in report["obligations"]:
-        if one["name"] == name and (state := one.get("counterexample")):
-            return f"{name}: {title}. This state may be unreachable.\n\n{state['text']}\n"
-    return None
 
 
 def whole(report: Data) -> str:
@@ -117,6 +138,7 @@ def claims(protocol: tree.Protocol, found: Mapping[str, Verdict]) -> Iterator[tu
     """Yield the name and place of each claim on which `verify` gives a verdict.
 
     An outline has several verdicts. Of those that were `found`, the most telling one stands for it.
+    Other assertions, which include implicit ones, are shown only if they are not proved.
     """
     for declaration in protocol.declarations:
         if isinstance(declaration, tree.ScenarioDeclaration) or (
@@ -130,8 +152,17 @@ def claims(protocol: tree.Protocol, found: Mapping[str, Verdict]) -> Iterator[tu
             ]
             if own:
                 yield min(own, key=lambda name: _rank(found[name])), node.span
+    source = protocol.name.span.source
+    for name, verdict in found.items():
+        if verdict.line and not outline_of(name) and not verdict.title.startswith("proved"):
+            yield name, Span(source, verdict.line, 1, verdict.line, 1)
 
 
-def _rank(verdict: Verdict) -> tuple[bool, bool]:
-    """Order verdicts: refuted, then otherwise not proved, then proved."""
-    return not verdict.title.startswith("refuted"), verdict.title.startswith("proved")
+def _rank(verdict: Verdict) -> tuple[bool, ...]:
+    """Order verdicts: refuted, with a failing step, undecided, otherwise not proved, proved."""
+    return (
+        not verdict.title.startswith("refuted"),
+        verdict.execution is None,
+        verdict.title.startswith("undecided"),
+        verdict.title.startswith("proved"),
+    )

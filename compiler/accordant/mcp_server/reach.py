@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from accordant.document import proofs, runs
 from accordant.document.common import Document
+from accordant.report.text.failure import claim_name
 from accordant.report.text.plurals import plural
 
 
@@ -51,6 +52,12 @@ def _of_verification(document: proofs.Verification) -> Iterator[str]:
     yield from _listed("Refuted by a counterexample", named("refuted"))
     yield from _listed("Scenarios that cannot happen", named("does not happen"))
     yield from _listed("Neither proved nor refuted", named("unknown"))
+    if (failure := document.failure) is not None:
+        failing = [claim_name(step.claim) for step in document.failing_steps]
+        kind = "provisional failing step" if failure.provisional else "failing step"
+        yield from _listed(f"With a {kind}", failing)
+        undecided = (one.claim for one in failure.undecided if one.claim not in failing)
+        yield from _listed("Only undecided, and not known to fail", undecided)
     yield from _listed("Not tried, since `quick` was set", document.not_tried)
     if document.status == "not inductive":
         yield "A counterexample to induction may be unreachable, so it does not show a bug."

@@ -8,7 +8,7 @@ import tempfile
 from contextlib import suppress
 from inspect import getdoc
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 import anyio
 import msgspec
@@ -21,8 +21,11 @@ from mcp.server.lowlevel import Server
 from accordant import library
 from accordant.library.explanations import explanations
 from accordant.library.topics import section
-from accordant.mcp_server.tools import TOOLS, Answer, Explain, Guide, Job, fields, no_verdict
+from accordant.mcp_server.tools import TOOLS, Answer, Explain, Guide, Job, SoFar, fields, no_verdict
 from accordant.version import VERSION
+
+_Message: TypeAlias = str | SoFar | Answer
+"""What a job writes: what it is doing, what it knows, or its result."""
 
 GRACE = 14.0
 """Seconds after its time limit in which a job can still report its verdicts so far."""
@@ -148,6 +151,7 @@ async def _run(
 ) -> Answer:
     """Run a job, and report its progress. However this ends, none of its processes is left."""
     begun, latest = anyio.current_time(), "starting"
+    known = ""
     with tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as scratch:
         async with await anyio.open_process(
             python("accordant.mcp_server.worker", scratch),
@@ -163,17 +167,30 @@ async def _run(
                 await process.stdin.send(msgspec.json.encode((name, job, jobs)) + b"\n")
                 while (now := anyio.current_time()) < (end := begun + job.timeout + GRACE):
                     if now >= due:  # progress has to increase, so it is the time
-                        await context.session.report_progress(now - begun, end - begun, latest)
+                        news = f"{latest}\n{known}".rstrip()
+                        await context.session.report_progress(now - begun, end - begun, news)
                         due = now + 1
                     with anyio.CancelScope(deadline=min(due, end)):
                         line = await lines.receive_until(b"\n", _LONGEST)
-                        message: str | Answer = msgspec.json.decode(line, type=str | Answer)
+                        message: _Message = msgspec.json.decode(line, type=_Message)
                         if isinstance(message, Answer):
                             return message
-                        latest = message
+                        if isinstance(message, str):
+                            latest = message
+                        elif message.text != known:
+                            known = message.text
+                            due = now  # a verdict or a failing step is sent at once
             except (anyio.IncompleteRead, anyio.BrokenResourceError, anyio.DelimiterNotFound):
-                return no_verdict("unknown", "the job ended early; it may have run out of memory")
+                return _stopped("the job ended early; it may have run out of memory", known)
             finally:
                 with suppress(ProcessLookupError, PermissionError):
                     os.killpg(process.pid, signal.SIGKILL)
-    return no_verdict("unknown", "the time limit was reached, and the job was stopped")
+    return _stopped("the time limit was reached, and the job was stopped", known)
+
+
+def _stopped(reason: str, known: str) -> Answer:
+    """Return the answer of a job that did not end by itself, with what it knew by then."""
+    if not known:
+        return no_verdict("unknown", reason)
+    reach = "The job did not finish, so the spec does not pass. The report has what it had found."
+    return Answer("unknown", reach, f"{known}\n{reason}")

@@ -84,7 +84,7 @@ class Verify(DetailedJob, frozen=True):
         bool,
         Meta(
             description="recommended while editing: answer in seconds with the proof, a shallow "
-            "bug or the first failing step, and say what was not tried"
+            "bug or a failing step for each claim, and say what is undecided or was not tried"
         ),
     ] = False
 
@@ -170,6 +170,12 @@ class Answer(Struct, frozen=True):
     report: str
     document: dict[str, Any] | None = None
     counterexamples: list[dict[str, Any]] = []
+
+
+class SoFar(Struct, frozen=True, array_like=True):
+    """The `text` of what a running job knows. It is encoded as an array, unlike an `Answer`."""
+
+    text: str
 
 
 def fields(answer: Answer, job: Job) -> dict[str, Any]:

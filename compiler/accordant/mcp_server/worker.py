@@ -1,4 +1,4 @@
-"""A job's process. It reads the job, and writes lines of JSON: progress texts, then the answer."""
+"""A job's process. It reads the job, and writes lines of JSON: its progress, then the answer."""
 
 from __future__ import annotations
 
@@ -26,13 +26,15 @@ from accordant.diagnostics import SpecError
 from accordant.diagnostics.render import render
 from accordant.document import schema
 from accordant.document.common import Claim, Document
+from accordant.document.proofs import Verification
 from accordant.errors import InternalError, UsageError
 from accordant.frontend import compile_within
 from accordant.mcp_server import tools
 from accordant.mcp_server.folder import confined
 from accordant.mcp_server.reach import reach
-from accordant.mcp_server.tools import Answer, no_verdict
+from accordant.mcp_server.tools import Answer, SoFar, no_verdict
 from accordant.options.settings import SimulateSettings
+from accordant.report.text.verify import provisional_lines
 
 _MOST_ERRORS = 20
 
@@ -56,7 +58,7 @@ def main() -> int:
     assert isinstance(job, tools.Job)
     threading.Thread(target=_end_with_server, daemon=True).start()
 
-    def write(message: str | Answer) -> None:
+    def write(message: str | SoFar | Answer) -> None:
         try:
             output.write(msgspec.json.encode(message) + b"\n")
             output.flush()
@@ -64,7 +66,11 @@ def main() -> int:
             _end_with_server()
 
     def progress(event: Progress) -> None:
-        if event.result is None and event.message:
+        if event.so_far is not None:
+            known = schema.decode(dict(event.so_far()))
+            assert isinstance(known, Verification)
+            write(SoFar("\n".join(provisional_lines(known))))
+        elif event.result is None and event.message:
             count = f"{event.done} of {event.total}: " if event.total else f"{event.done} "
             write(count * bool(event.done) + event.message)
 

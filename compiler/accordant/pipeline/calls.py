@@ -83,6 +83,9 @@ class Call:
     def preview(self, load: Callable[[], Verification] | None) -> None:
         """Offer a provisional document in place of the last one; None withdraws that."""
 
+    def know(self, load: Callable[[], Verification]) -> None:
+        """Offer a document with all that is known, whether it has been reported or not."""
+
 
 def processes(jobs: int | None) -> int:
     """Return the number of processes: one per core by default."""

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from functools import partial
+from collections.abc import Callable, Sequence
+from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from accordant.describe.verify import provisional_step, verification, with_verdicts
-from accordant.document.proofs import Verification
+from accordant.document.proofs import ProvisionalStep, Verification
 from accordant.document.status import UNFINISHED
 from accordant.frontend import Compiled
 from accordant.model.claims import assertions_of, names_of
@@ -18,6 +18,7 @@ from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras
 from accordant.pipeline.proof import prove
 from accordant.pipeline.time_limit import name_of
+from accordant.report.text.failure import claim_name
 from accordant.report.text.verify import is_held_back
 from accordant.verdict import (
     EventualityResult,
@@ -32,15 +33,16 @@ from accordant.verdict import (
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
-_Step = tuple[Model, ObligationResult]
+_Step = Callable[[], ProvisionalStep]
+"""A failing step is described only if someone looks at it."""
 
 
 class Stream:
     """Reports on a spec before its report is complete.
 
     Each final verdict extends an unfinished document. Others have been reached but wait for their
-    turn, since inference may add to them. These and a failing step are in the provisional document,
-    of which each replaces the last.
+    turn, since inference may add to them. These and the failing steps are in the provisional
+    document, of which each replaces the last.
     """
 
     def __init__(self, one: Compiled, settings: VerifySettings, call: Call) -> None:
@@ -51,7 +53,8 @@ class Stream:
         self._only = settings.only
         self._known: list[Result] = []
         self._reached: list[Result] = []
-        self._step: _Step | None = None
+        self._steps: dict[str, _Step] = {}
+        self._model_of_steps: Model | None = None
         empty = verification(report_so_far(one.model, ()), one.source.path)
         self._document = self._empty = replace(empty, status=UNFINISHED)
         actions = {action.name for action in one.model.actions}
@@ -69,7 +72,7 @@ class Stream:
         """Report all that was reached before an interrupt, and the claims without a verdict."""
         if self.ended:
             return
-        document = self._so_far(self._decided(), self._step)
+        document = self._so_far(self._decided(), [*self._steps.values()])
         if upgrade:
             document = replace(document, not_decided=[*(document.not_decided or ()), "the upgrade"])
         self._call.preview(None)
@@ -94,9 +97,15 @@ class Stream:
             self._preview()
 
     def _fail(self, model: Model, result: ObligationResult) -> None:
+        name = result.obligation.name
         claims = (*model.properties, *assertions_of(model))
-        if any(claim.name == result.obligation.name and claim.span for claim in claims):
-            self._step = model, result
+        if not any(claim.name == name and claim.span for claim in claims):
+            return
+        if model is not self._model_of_steps:  # its further lemmas may exclude the earlier steps
+            self._model_of_steps = model
+            self._steps = {}
+        if name not in self._steps:
+            self._steps[name] = cache(partial(provisional_step, model, result))
             self._preview()
 
     def _preview(self) -> None:
@@ -106,8 +115,9 @@ class Stream:
         if is_held_back(self._document, self.details):
             reported.clear()
         news = [r for r in decided if not isinstance(r, FactResult) and name_of(r) not in reported]
-        has_news = bool(news) or self._step is not None
-        self._call.preview(partial(self._so_far, decided, self._step) if has_news else None)
+        load = cache(partial(self._so_far, decided, [*self._steps.values()]))
+        self._call.know(load)
+        self._call.preview(load if news or self._steps else None)
 
     def _decided(self) -> list[Result]:
         """Return the verdicts that further work does not change, and those with a failed proof."""
@@ -122,22 +132,26 @@ class Stream:
                 decided[_key(result)] = result
         return [*decided.values()]
 
-    def _so_far(self, results: Sequence[Result], step: _Step | None) -> Verification:
+    def _so_far(self, results: Sequence[Result], steps: Sequence[_Step]) -> Verification:
         document = with_verdicts(self._empty, self._one.model, results)
         names = {name_of(result) for result in results}
         asked = self._only or self._claims
         left = [name for name in self._claims if name not in names and name in asked]
         document = replace(document, not_decided=left)
-        if step is None:
-            return document
-        model, failed = step
         properties = [result for result in results if isinstance(result, PropertyResult)]
         # Beside an execution, a state that may be unreachable only misleads.
         is_refuted = any(result.status == "refuted" for result in properties)
         is_proved = len(properties) >= len(document.claims)
-        if is_refuted or is_proved or failed.obligation.name in names:
+        if is_refuted or is_proved:
             return document
-        return replace(document, provisional=provisional_step(model, failed))
+        by_claim: dict[str, ProvisionalStep] = {}
+        for step in (load() for load in steps):
+            if step.claim.name not in names:
+                by_claim.setdefault(claim_name(step.claim), step)
+        if not by_claim:
+            return document
+        first, *others = by_claim.values()
+        return replace(document, provisional=first, other_provisional=others)
 
 
 def _says_something(result: Result) -> bool:

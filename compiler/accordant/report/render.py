@@ -23,16 +23,17 @@ from accordant.report.text import (
     validation,
     verify,
 )
+from accordant.report.text.layout import WIDTH
 from accordant.report.text.plurals import plural
 from accordant.report.text.verify import is_refuted
 
 
-def text(document: Document, details: bool = False) -> str:
-    """Return what a command prints. `details` is the option of `verify`."""
+def text(document: Document, details: bool = False, width: int = WIDTH) -> str:
+    """Return what a command prints. `details` and the `width` of paragraphs are for `verify`."""
     lines: Iterable[str]
     match document:
         case proofs.Verification():
-            lines = verify.verify_lines(document, details)
+            lines = verify.verify_lines(document, details, width)
         case proofs.Inference():
             return infer.inference_text(document)
         case proofs.ProofCheck():

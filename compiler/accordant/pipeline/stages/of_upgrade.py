@@ -23,6 +23,7 @@ from msgspec import structs
 
 from accordant.deadline import OutOfTime, limited, time_left
 from accordant.describe.infer import unfinished_notes
+from accordant.describe.upgrade import claim_title, unproved_obligation
 from accordant.diagnostics import SpecError
 from accordant.inference.declaration import Declaration, text_of
 from accordant.lower.payloads import abstract as abstract_payloads
@@ -293,7 +294,8 @@ class _Proof(ProofState):
         if self._opaque or not self._starts:
             return
         first = self._starts[self._own_losses[0]]
-        self._notes += _failures("With the invariants of both versions", first.failed)
+        model = self._composed.model
+        self._notes += _failures(model, "With the invariants of both versions", first.failed)
         if dropped := sorted(self._written - first.kept):
             self._notes.append(f"Not inductive, so not used: {', '.join(dropped)}.")
 
@@ -470,7 +472,7 @@ class _Proof(ProofState):
 
     def refuted(self, execution: Reachable) -> Attempt:
         """Return the verdict with a counterexample."""
-        how = f"{execution.name} is violated"
+        how = f"{claim_title(self._composed.model, execution.name)} is violated"
         if (span := self._row_uses.get(execution.name)) is not None:
             place = f"{span.source.path}:{span.line}"
             how = f"an old node meets a stored value that its version lacks ({place})"
@@ -514,10 +516,7 @@ def _with(invariants: Sequence[Declaration]) -> str:
     return f"with {plural(len(invariants), 'inferred invariant')}"
 
 
-def _failures(premise: str, failed: Sequence[Obligation]) -> list[str]:
+def _failures(model: Model, premise: str, failed: Sequence[Obligation]) -> list[str]:
     lines = [f"{premise}, these obligations are not proved:"] if failed else []
-    for one in failed:
-        lines.append(
-            f"  {one.name} {'initially' if one.action is None else f'in {one.action.name}'}"
-        )
+    lines += (f"  {unproved_obligation(model, one)}" for one in failed)
     return lines

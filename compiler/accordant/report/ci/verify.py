@@ -27,7 +27,7 @@ from accordant.report.ci.independent_checks import of_check
 from accordant.report.ci.outcome import Outcome, Result
 from accordant.report.ci.upgrade import of_upgrade
 from accordant.report.text.assumptions import covered_sizes
-from accordant.report.text.failure import name_for_users
+from accordant.report.text.failure import CUT_SHORT, name_for_users
 from accordant.report.text.infer import notes
 from accordant.report.text.instances import (
     event_text,
@@ -212,13 +212,16 @@ def _open_property(document: Verification, one: Property, outcome: Outcome) -> O
         return replace(outcome, message=f"{one.name} is not proved: its proof depends on {cause}")
     broken = [o for o in open_ if o.status == "refuted"]
     if not broken:
-        return replace(outcome, message=f"{one.name} is not proved")
+        return replace(outcome, message=f"{one.name} is not proved: undecided, not known to fail")
     places = {action.name: action.place for action in document.actions}
     steps = tuple(
         Located(violation(structs.replace(o, name=names[o.name])), places.get(o.action or ""))
         for o in broken
     )
     message = f"{one.name} is not proved: not inductive; {steps[0].text}"
+    if document.failure is not None and document.failure.provisional:
+        message = f"{one.name} is not proved: time ran out; provisionally, {steps[0].text}"
+        outcome = replace(outcome, result="unknown", details=f"{CUT_SHORT}\n{details}")
     related = tuple(step for step in steps if step.place is not None)
     return replace(outcome, message=message, related=related)
 

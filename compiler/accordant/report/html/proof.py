@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
-from accordant.document.proofs import Node, Relevant, Verification
+from accordant.document.proofs import Failure, Node, Relevant, Verification
 from accordant.report.html.document import GraphNode, NextStep, Tone
+from accordant.report.text.failure import CUT_SHORT, broken, name_for_users
 from accordant.report.text.plurals import plural
 
 _TONES: Final[Mapping[str, Tone]] = {
@@ -27,6 +28,7 @@ def graph_of(data: Verification, execution: Callable[[str], int | None]) -> tupl
     for node in data.graph:
         members.setdefault(boxes.get(node.name, node.name), []).append(node)
     nodes, titles = [], {one.name: one.title or one.name for one in data.actions}
+    failing = {one.name for one in data.obligations if one.status == "refuted"}
     for name, group in members.items():
         worst = max(group, key=lambda node: list(_TONES).index(node.status))
         needs = (boxes.get(other, other) for node in group for other in node.needs)
@@ -37,13 +39,14 @@ def graph_of(data: Verification, execution: Callable[[str], int | None]) -> tupl
         )
         shown = (execution(node.name) for node in group)
         named = (f"{n.name} ({n.status})" for n in group if n.status == worst.status)
+        is_undecided = worst.status == "open" and failing.isdisjoint(n.name for n in group)
         nodes.append(
             GraphNode(
                 name=name,
                 kind=worst.kind,
                 inferred=worst.inferred,
                 status=worst.status,
-                tone=_TONES[worst.status],
+                tone="open" if is_undecided else _TONES[worst.status],
                 text="; ".join(named) if len(group) > 1 else worst.text,
                 needs=tuple(other for other in dict.fromkeys(needs) if other != name),
                 open=tuple(dict.fromkeys(actions)),
@@ -70,6 +73,14 @@ def _boxes(data: Verification) -> dict[str, str]:
     }
 
 
+def _undecided(failure: Failure) -> Iterator[str]:
+    """Yield each claim that has undecided obligations, with the steps of these."""
+    steps: dict[str, list[str]] = {}
+    for one in failure.undecided:
+        steps.setdefault(one.claim, []).append(one.step)
+    yield from (f"{claim}: {', '.join(dict.fromkeys(own))}" for claim, own in steps.items())
+
+
 def next_step(data: Verification) -> NextStep | None:
     """Return the open obligation with its relevant state, and the next command."""
     failure = data.failure
@@ -81,12 +92,15 @@ def next_step(data: Verification) -> NextStep | None:
         "inference gave up": [failure.inference or ""],
         "checked completely": [f"{one.sizes} ({plural(one.states, 'state')})" for one in complete]
         or ["no instance"],
-        "open claim": [failure.name or ""],
+        "provisional": [CUT_SHORT] if failure.provisional and failure.relevant else [],
+        "open claim": [name_for_users(step.claim) for step in data.failing_steps[:1]],
         "where": state.where,
         "before": state.before,
-        "step": [state.step or failure.action or ""],
+        "step": [state.step],
         "after": state.after,
         "false for": state.instance,
+        "other failing steps": [broken(one) for one in failure.other_steps],
+        "undecided, not known to fail": [*_undecided(failure)],
     }
     given = {label: tuple(items) for label, items in lines.items() if any(items)}
     name = failure.name or ""

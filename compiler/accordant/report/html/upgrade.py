@@ -50,10 +50,10 @@ def _execution(title: str, trace: UpgradeExecution, data: Verification) -> Execu
     plain = execution(
         trace,
         dict.fromkeys(step.action for step in trace.steps),
-        title=f"{title.capitalize()}: {trace.violates} is violated",
+        title=f"{title.capitalize()}: {trace.title or trace.violates} is violated",
         tone="bad",
         remarks=(f"Versions at first: {first}.", trace.searched),
-        ending=f"{trace.violates} is false here",
+        ending=f"{trace.title or trace.violates} is false here",
         ending_lines=lines(trace.place),
         witness=trace.witness,
     )

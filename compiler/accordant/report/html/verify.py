@@ -31,6 +31,7 @@ from accordant.report.html.executions import (
 from accordant.report.html.proof import graph_of, next_step
 from accordant.report.html.runs import unchecked_claims
 from accordant.report.html.upgrade import with_upgrade
+from accordant.report.text.failure import CUT_SHORT
 from accordant.report.text.instances import operation_text, seen, skipped
 from accordant.report.text.plurals import plural
 from accordant.report.text.verify import counts, is_refuted
@@ -304,7 +305,11 @@ class _Executions:
         if (failure := self._data.failure) is not None:
             chosen = failure.name, failure.action
             refuted.sort(key=lambda o: (o.name, o.action) != chosen)
-        for one in [o for o in refuted if o.name not in self._shows][:_MOST_STEPS]:
+        refuted = [o for o in refuted if o.name not in self._shows]
+        # Each claim gets one step before any gets a second.
+        first = {one.name: one for one in reversed(refuted)}
+        refuted.sort(key=lambda one: first[one.name] is not one)
+        for one in refuted[: max(_MOST_STEPS, len(first))]:
             name = one.name
             assert one.counterexample is not None
             title = f"{name} does not hold initially"
@@ -319,6 +324,8 @@ class _Executions:
                     "properties. That state may be unreachable."
                 )
             ]
+            if failure is not None and failure.provisional:
+                remarks.append(CUT_SHORT)
             if searched:
                 remarks.append(f"No execution that violates {name} was found.")
             shown = broken_step(one.counterexample, self._handlers, title=title, remarks=remarks)

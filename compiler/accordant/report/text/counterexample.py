@@ -18,19 +18,23 @@ HINT: Final = "`--details` has all verdicts, executions and diagrams; `--report 
 
 
 def short_lines(
-    execution: Execution, file: str, witnesses: Iterable[Witness | None], lasso: Lasso | None = None
+    execution: Execution,
+    file: str,
+    witnesses: Iterable[Witness | None],
+    lasso: Lasso | None = None,
+    width: int = WIDTH,
 ) -> Iterator[str]:
     """Yield an execution of the spec in `file`, and why the claims are false at its end."""
     where, _, rest = execution.text.partition("\n\n")[0].partition("\nsteps")
-    yield from Block("where", [line.strip() for line in where.splitlines()[1:]], 6).lines(WIDTH)
-    width, marks = len(str(len(execution.steps))), dict[int, list[str]]()
+    yield from Block("where", [line.strip() for line in where.splitlines()[1:]], 6).lines(width)
+    digits, marks = len(str(len(execution.steps))), dict[int, list[str]]()
     if lasso is not None:
         marks = lasso_marks(lasso.since, lasso.again, len(execution.steps), lasso.stable)
     yield from (f"  {mark}" for mark in marks.get(0, ()))
     for number, step in enumerate(execution.steps, 1):
-        yield f"  {number:>{width}}. {_step(step, file)}"
-        margin = " " * (width + 6)
-        yield from (margin + line for line in packed([*_effects(step)], WIDTH - len(margin)))
+        yield f"  {number:>{digits}}. {_step(step, file)}"
+        margin = " " * (digits + 6)
+        yield from (margin + line for line in packed([*_effects(step)], width - len(margin)))
         yield from (f"  {mark}" for mark in marks.get(number, ()))
     yield from "".join(rest.partition("operations on ")[1:]).splitlines()
     yield from [f"  {lasso.text}"] if lasso is not None else ()
@@ -45,7 +49,7 @@ def short_lines(
             ),
             Block("at the end", one.values, 4),
         ):
-            yield from block.lines(WIDTH)
+            yield from block.lines(width)
 
 
 def _line(place: Place, file: str) -> str:

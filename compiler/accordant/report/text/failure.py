@@ -1,23 +1,29 @@
-"""A failed proof on one screen: what is proved, what was checked, one open step, and what next."""
+"""A failed proof in short: what is proved, what was checked, what is open, and what next."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from textwrap import shorten, wrap
 from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.document.proofs import Failure, Node, Obligation, Relevant, Verification
-from accordant.report.text.obligations import question, violation
+from accordant.document.proofs import FailingStep, Failure, Node, Verification
+from accordant.report.text.layout import WIDTH as WIDTH
+from accordant.report.text.layout import cut, wrapped
+from accordant.report.text.obligations import violation
 from accordant.report.text.outlines import outline_of
 from accordant.report.text.plurals import plural
+from accordant.report.text.undecided import undecided_lines
 
-WIDTH: Final = 100
 HEIGHT: Final = 27
-"""Lines at most, without lemmas. The title, the verdict and a blank line make that 30."""
+"""Lines at most, without lemmas and further open claims. Title and verdict make that 30."""
+
+CUT_SHORT: Final = "Provisional: time ran out in the search for lemmas that may exclude this step."
+
+_WITH_STATE: Final = 5
+"""So many further failing steps are shown with their states."""
 
 _LEMMA_LINES: Final = 8
 """Lines at most for the proved lemmas."""
@@ -53,7 +59,9 @@ class Block:
             lines = packed([*self.items[:kept], more], room, self.separator)
         if len(lines) > self.height:  # one item is too long
             lines = lines[: self.height]
-            lines[-1] = f"{lines[-1][: room - 2]} …"
+            lines[-1] = cut(lines[-1], room)
+        if lines and len(self.label) >= _LABEL - 2:  # such as the place in another file
+            return [f"  {self.label.rstrip()}", *_labelled("", lines)]
         return _labelled(self.label, lines)
 
 
@@ -70,7 +78,7 @@ def packed(items: Sequence[str], room: int, separator: str = ";") -> list[str]:
         if lines and separator and len(lines[-1]) + len(item) < room:
             lines[-1] += f" {item}"
         else:
-            lines += wrap(item, room, break_on_hyphens=False)
+            lines += wrapped(item, room)
     return lines
 
 
@@ -83,13 +91,33 @@ def failure_lines(
     """
     lemmas = _lemma_lines(failure, width) if hint else []
     parts: list[Block | str] = [*_status(report, failure), *lemmas]
-    if failure.obligation is not None:
-        node = next(node for node in report.graph if node.name == failure.obligation.name)
-        parts += ["", *_step(report, node, failure.obligation, failure.relevant, width)]
-    parts += ["", *wrap(f"Next: {failure.advice}", width), f"    {failure.command}"]
+    steps = report.failing_steps
+    if steps:
+        note = wrapped(CUT_SHORT, width) if failure.provisional else []
+        parts += ["", *note, *step_parts(report, steps[0], width)]
+    further = [*_other_steps(report, steps[1:], failure.provisional, width)]
+    if failure.undecided:
+        further += ["", *undecided_lines(failure.undecided, width)]
+    parts += [*further, "", *wrapped(f"Next: {failure.advice}", width), f"    {failure.command}"]
     if hint:
-        parts.append(_HINT)
-    return fitted(parts, width, HEIGHT + len(lemmas))
+        parts += wrapped(_HINT, width)
+    return fitted(parts, width, HEIGHT + len(lemmas) + len(further))
+
+
+def _other_steps(
+    report: Verification, steps: Sequence[FailingStep], provisional: bool, width: int
+) -> Iterator[str]:
+    """Yield the failing steps of further claims, each in a few lines."""
+    for number, step in enumerate(steps):
+        heading = "Provisional, too: " if provisional else "Also, "
+        yield from ("", *wrapped(f"{heading}{broken(step)}:", width))
+        heights = {"step": 2}
+        if number < _WITH_STATE:
+            heights |= {"before": 4, "state": 4, "after": 2}
+        for block in _state_blocks(report, step):
+            if block.label in heights:
+                block.height = heights[block.label]
+                yield from block.lines(width)
 
 
 def _lemma_lines(failure: Failure, width: int) -> list[str]:
@@ -101,7 +129,7 @@ def _lemma_lines(failure: Failure, width: int) -> list[str]:
     lines: list[str] = []
     left = len(is_hidden)
     for text in (text for text, hidden in is_hidden.items() if not hidden):
-        own = wrap(text, width - _LABEL, subsequent_indent="    ", break_on_hyphens=False)
+        own = wrapped(text, width - _LABEL, rest="    ")
         if len(lines) + len(own) > _LEMMA_LINES:
             break
         lines += own
@@ -120,15 +148,12 @@ def _formula(name: str, declaration: str) -> str:
     return re.sub(rf"^\w+ {re.escape(name)}:", "", declaration).strip()
 
 
-def provisional_parts(report: Verification, note: str) -> list[Block | str]:
-    """Return the failing step of an unfinished run after a note on it, if there is such a step."""
+def provisional_parts(report: Verification, note: str, width: int) -> list[Block | str]:
+    """Return the failing steps of an unfinished run after a note on them, if there are any."""
     if (step := report.provisional) is None:
         return []
-    return [
-        "",
-        *wrap(note, WIDTH),
-        *_step(report, step.claim, step.obligation, step.relevant, WIDTH),
-    ]
+    others = Block("also", [broken(other) for other in report.other_provisional], 6, "")
+    return ["", *wrapped(note, width), *step_parts(report, step, width), others]
 
 
 def fitted(parts: Sequence[Block | str], width: int, height: int) -> list[str]:
@@ -159,10 +184,13 @@ def _status(report: Verification, failure: Failure) -> Iterator[Block]:
     if lines := sorted({one.place.line for one in report.rests_on}):
         yield Block("assuming", [f"line {line}" for line in lines], 1, ",")
     stated = [node for node in nodes if not _is_lemma(node)]
-    open_ = [_open(node) for node in stated if node.status == "open"]
+    failing = {claim_name(step.claim) for step in report.failing_steps}
+    open_ = [node for node in stated if node.status == "open"]
+    yield Block("open", [_open(report, node) for node in open_ if node.name in failing], 2, ",")
+    undecided = [node.name for node in open_ if node.name not in failing]
     if lemmas := sum(_is_lemma(node) and node.status == "open" for node in nodes):
-        open_.append(f"{plural(lemmas, 'lemma')} that could not be proved again")
-    yield Block("open", open_, 2, ",")
+        undecided.append(f"{plural(lemmas, 'lemma')} that could not be proved again")
+    yield Block("undecided", undecided, 2, ",")
     blocked = [node.name for node in stated if node.status == "blocked"]
     yield Block("blocked", blocked, 2, ",")
     others = [
@@ -222,6 +250,13 @@ def name_for_users(node: Node) -> str:
     return node.name
 
 
+def claim_name(node: Node) -> str:
+    """Return the name of a claim, which is the same for all that stand for one outline."""
+    if _is_of_outline(node):
+        return f"invariant at line {node.line}"
+    return outline_of(node.name) or node.name
+
+
 def _with_joined_outlines(nodes: Sequence[Node]) -> Iterator[Node]:
     """Yield the claims, with one in the place of all that stand for the same outline."""
     outlines: dict[int, list[Node]] = {}
@@ -242,8 +277,11 @@ def _with_joined_outlines(nodes: Sequence[Node]) -> Iterator[Node]:
         )
 
 
-def _open(node: Node) -> str:
-    count = len(set(node.open))
+def _open(report: Verification, node: Node) -> str:
+    """Return the name of a claim, with the number of actions that are known to break it."""
+    names = {one.name for one in report.graph if claim_name(one) == node.name}
+    refuted = (one for one in report.obligations if one.status == "refuted")
+    count = len({one.action for one in refuted if one.name in names})
     return f"{node.name} (for {count} different actions)" if count > 1 else node.name
 
 
@@ -258,7 +296,8 @@ def _checked(failure: Failure) -> Iterator[str]:
         if search.partial:
             yield f"no instance completely; no violation in the explored parts of {partly}"
         else:
-            yield shorten(f"No execution was found: {failure.searched}", 160, placeholder=" …")
+            text = f"No execution was found: {failure.searched}"
+            yield text if len(text) <= 160 else cut(text, 160)
         return
     names = failure.not_violated
     subject = (
@@ -271,25 +310,29 @@ def _checked(failure: Failure) -> Iterator[str]:
         yield f"{instance.sizes} ({plural(instance.states, 'state')})"
 
 
-def _step(
-    report: Verification, node: Node, obligation: Obligation, shown: Relevant | None, width: int
-) -> Iterator[Block | str]:
-    undecided = obligation.status == "unknown"
-    obligation = replace(obligation, name=name_for_users(node))
-    yield from wrap(question(obligation) if undecided else f"{violation(obligation)}:", width)
+def broken(step: FailingStep) -> str:
+    """Return the sentence that says which claim a step breaks."""
+    return violation(replace(step.obligation, name=name_for_users(step.claim)))
+
+
+def step_parts(report: Verification, step: FailingStep, width: int) -> Iterator[Block | str]:
+    """Yield a failing step with its claim and the relevant state."""
+    node = step.claim
+    yield from wrapped(f"{broken(step)}:", width)
     if claim := _formula(node.name, node.text):
         yield Block("inferred" if node.line is None else f"line {node.line}", [claim], 5)
-    if undecided:
-        yield Block("", [f"not decided: {obligation.reason}"], 2)
-    if shown is None:
-        return
+    yield from _state_blocks(report, step)
+
+
+def _state_blocks(report: Verification, step: FailingStep) -> Iterator[Block]:
+    shown = step.relevant
     yield Block("where", shown.where, 3)
     before = shown.before_in_words or shown.before or ["any state"]
     yield Block("before" if shown.step else "state", before, 12)
-    if obligation.action is not None:
+    if step.obligation.action is not None:
         handlers = {a.name: a.place for a in report.actions if ".on_" in a.name}
-        place = handlers.get(obligation.action)
+        place = handlers.get(step.obligation.action)
         yield Block("step", [shown.step + ("" if place is None else f"  (line {place.line})")], 2)
     yield Block("after", shown.after_in_words or shown.after, 4)
-    if not _is_of_outline(node):  # the variables of a derived lemma are not in the spec
+    if not _is_of_outline(step.claim):  # the variables of a derived lemma are not in the spec
         yield Block("false for", shown.instance, 2, ",")

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import re
-import textwrap
 from collections.abc import Iterator, Sequence
 from typing import Final
 
 from accordant.document.proofs import Checker, Checks, Interpreter, ProofCheck, Unconfirmed
 from accordant.report.text.assumptions import section
+from accordant.report.text.layout import WIDTH, wrapped
 from accordant.report.text.plurals import plural
 
 _NAMED: Final = 2
@@ -41,7 +41,7 @@ def proof_lines(data: ProofCheck) -> Iterator[str]:
     yield from section(data.assumptions)
     if data.uncovered:
         text = f"not covered by a certificate: {', '.join(data.uncovered)}"
-        yield textwrap.fill(text, 100, initial_indent="  ", subsequent_indent="    ")
+        yield "\n".join(wrapped(text, WIDTH, "  ", "    "))
     if (scripts := data.smtlib) is not None:
         text = f"  {plural(scripts.written, 'script')} written to {scripts.directory}"
         if scripts.removed:
@@ -133,7 +133,7 @@ def statement(checker: Checker | ProofCheck) -> str:
             f"Undecided: {'; '.join(names[:_SHOWN])}{more}."
         )
     text = re.sub(r'["\\]', "'", text)  # it goes into a docstring
-    return textwrap.fill(f"Proof checked: {text}", 100, subsequent_indent="  ") + "\n"
+    return "\n".join(wrapped(f"Proof checked: {text}", WIDTH, rest="  ")) + "\n"
 
 
 def statement_in(module: str) -> str:

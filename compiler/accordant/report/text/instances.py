@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from textwrap import wrap
 from typing import Final
 
 from accordant.document.common import Event, Exclusion, Execution, Finding
@@ -16,6 +15,7 @@ from accordant.document.proofs import (
     Skipped,
     Verification,
 )
+from accordant.report.text.layout import wrapped
 from accordant.report.text.plurals import plural
 
 MONOTONE: Final = "every superset of a quorum is a quorum"
@@ -165,4 +165,4 @@ def execution_lines(
 def note_lines(notes: Iterable[str]) -> Iterator[str]:
     """Yield notes on an execution: the first sentence of each, and below it the others."""
     for note, _, caveat in (one.partition(". ") for one in notes):
-        yield from ("", f"  note: {note}.", *(f"        {line}" for line in wrap(caveat, 92)))
+        yield from ("", f"  note: {note}.", *(f"        {line}" for line in wrapped(caveat, 92)))

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from textwrap import wrap
 
 from accordant.document.proofs import Obligation, Profile, Verification
+from accordant.report.text.layout import WIDTH, wrapped
 from accordant.report.text.plurals import plural
 
 
@@ -73,7 +73,7 @@ def profile_lines(profile: Profile) -> Iterator[str]:
 
 def _wrapped(text: str, margin: int) -> list[str]:
     first, rest = " " * margin, " " * (margin + 2)
-    return wrap(text, 100, initial_indent=first, subsequent_indent=rest, break_on_hyphens=False)
+    return wrapped(text, WIDTH, first, rest)
 
 
 def _stage_lines(profile: Profile) -> Iterator[str]:

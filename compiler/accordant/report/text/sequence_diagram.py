@@ -12,8 +12,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from textwrap import wrap
 from typing import Final, Literal
+
+from accordant.report.text.layout import wrapped
 
 _LEAST_SPACING = 4
 _GREATEST_SPACING = 18
@@ -75,7 +76,9 @@ def _draw(event: Event, columns: dict[str, int], width: int) -> list[str]:
     column = columns.get(event.node)
     if column is None:
         first = min(columns.values()) + 2
-        return [_put(bars, [(first, text)]) for text in wrap(_text(event), max(width - first, 20))]
+        return [
+            _put(bars, [(first, text)]) for text in wrapped(_text(event), max(width - first, 20))
+        ]
     sender = None if event.sender is None else columns.get(event.sender)
     if sender is None or sender == column:
         mark = _MARKS.get(event.kind, "o")
@@ -104,13 +107,12 @@ def _beside(text: str, column: int, width: int) -> list[tuple[int, str]]:
     """
     right, left = width - column - 2, column - 2
     if len(text) <= right or right >= left:
-        return [(column + 2, line) for line in wrap(text, right) or [""]]
-    return [(left - len(line), f" {line}") for line in wrap(text, left)]
+        return [(column + 2, line) for line in wrapped(text, right) or [""]]
+    return [(max(0, left - len(line)), f" {line}") for line in wrapped(text, left)]
 
 
 def _put(line: str, texts: Sequence[tuple[int, str]]) -> str:
-    """Return `line` with texts written over it; nothing is written past its end."""
-    width = len(line)
+    """Return `line` with texts written over it. Only a word that is too long extends it."""
     for column, text in texts:
-        line = (line[:column] + text + line[column + len(text) :])[:width]
+        line = line[:column] + text + line[column + len(text) :]
     return line

@@ -9,6 +9,7 @@ from accordant.document.proofs import Upgrade, UpgradeMode, UpgradeStep, Verific
 from accordant.report.text.counterexample import HINT, short_lines
 from accordant.report.text.instances import STOP as STOP
 from accordant.report.text.instances import duration, event_text, left_out, limits, under
+from accordant.report.text.layout import WIDTH
 
 TITLES: Final = {"stop": "full stop", "rolling": "rolling upgrade", "rollback": "rolling back"}
 """What reports call the modes."""
@@ -16,12 +17,14 @@ TITLES: Final = {"stop": "full stop", "rolling": "rolling upgrade", "rollback": 
 _BACK: Final = {"proved": "is safe", "refuted": "is NOT safe", "unknown": "is not proved"}
 
 
-def upgrade_lines(data: Verification, upgrade: Upgrade, details: bool = True) -> Iterator[str]:
+def upgrade_lines(
+    data: Verification, upgrade: Upgrade, details: bool = True, width: int = WIDTH
+) -> Iterator[str]:
     """Yield the report; its last line is the verdict."""
-    return (line.rstrip() for line in _lines(data, upgrade, details))
+    return (line.rstrip() for line in _lines(data, upgrade, details, width))
 
 
-def _lines(data: Verification, upgrade: Upgrade, details: bool) -> Iterator[str]:
+def _lines(data: Verification, upgrade: Upgrade, details: bool, width: int) -> Iterator[str]:
     yield f"{data.file}: {data.protocol}"
     yield "  versions, each by itself"
     for version in upgrade.versions:
@@ -41,9 +44,9 @@ def _lines(data: Verification, upgrade: Upgrade, details: bool) -> Iterator[str]
         execution = upgrade.modes[mode].execution
         if execution is not None and not (mode == "rolling" and upgrade.stop.execution):
             yield ""
-            name, bound = execution.violates, execution.searched
-            yield f"{title}: {name} is violated by this execution ({bound}):"
-            short = short_lines(execution, data.file, [execution.witness])
+            name = execution.title or execution.violates
+            yield f"{title}: {name} is violated by this execution ({execution.searched}):"
+            short = short_lines(execution, data.file, [execution.witness], width=width)
             yield from execution.text.splitlines() if details else (*short, "", HINT)
         elif upgrade.modes[mode].details:
             yield from ("", f"{title} is not proved:")
@@ -88,6 +91,8 @@ def _advice(data: Verification, upgrade: Upgrade) -> Iterator[str]:
         yield "If state was renamed or reshaped, add or correct its migration in `on upgrade:`."
         yield "If the execution shows a bug of the old version, no proof can exist."
     else:
+        yield "An `upgrade invariant` in the new spec can say how the versions' states are related."
+        yield "`--mode stop` spends all the time on the easiest proof, that of a full stop."
         yield f"After a change, or with a larger --timeout: accordant verify {upgrade.arguments}"
     if upgrade.services:
         names = ", ".join(upgrade.services)

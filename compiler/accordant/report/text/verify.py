@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby
-from textwrap import shorten, wrap
+from textwrap import shorten
 from typing import Final, TypeAlias
 
 from accordant.document.common import Execution
@@ -24,8 +24,8 @@ from accordant.report.text import independent_checks
 from accordant.report.text.assumptions import claim_lines, covered_sizes
 from accordant.report.text.counterexample import HINT, short_lines
 from accordant.report.text.failure import (
+    CUT_SHORT,
     HEIGHT,
-    WIDTH,
     Block,
     addition_lines,
     failure_lines,
@@ -47,6 +47,7 @@ from accordant.report.text.instances import (
     under,
     with_lemmas,
 )
+from accordant.report.text.layout import WIDTH, wrapped
 from accordant.report.text.obligations import profile_lines, undecided, violation
 from accordant.report.text.outlines import WAITING_NOTE, is_waiting, joined, outline_of
 from accordant.report.text.plurals import plural
@@ -79,8 +80,10 @@ _INTERRUPTED: Final = "Provisional: a longer search might have found lemmas that
 _PROVISIONAL_HEIGHT: Final = 22
 """With the progress bar, this fits a terminal of 24 lines."""
 
+_PROVISIONAL_WIDTH: Final = 80
+
 _SHOWN: Final = 3
-"""How many failed obligations are shown in full; the others are listed."""
+"""How many failed obligations are shown in full, if fewer claims have one. The rest are listed."""
 
 _FOLDED: Final = ("quorums", "invariants", "assertions", "scenarios")
 _LONG: Final = 8
@@ -89,7 +92,7 @@ _LONG: Final = 8
 _Verdict: TypeAlias = Fact | Property | ModelChecked | Scenario
 
 
-def verify_lines(document: Verification, details: bool = False) -> list[str]:
+def verify_lines(document: Verification, details: bool = False, width: int = WIDTH) -> list[str]:
     """Return the report, whose last line is the verdict. Each unfinished one extends the last.
 
     Without `details`, a failed proof gets a summary of one screen in place of the list of verdicts.
@@ -99,27 +102,27 @@ def verify_lines(document: Verification, details: bool = False) -> list[str]:
     lines, upgrade = [f"{document.file}: {document.protocol}"], document.upgrade
     held = is_held_back(document, details)
     if (open_ := document.not_decided) is not None:
-        lines += (*_verdicts(document, details), *Block("not decided", open_, 4, ",").lines(WIDTH))
+        lines += (*_verdicts(document, details), *Block("not decided", open_, 4, ",").lines(width))
         left = f"; {plural(len(open_), 'claim')} not decided" * bool(open_)
         last = f"unknown: the check of {document.protocol} was interrupted{left}"
-        lines += fitted(provisional_parts(document, _INTERRUPTED), WIDTH, HEIGHT)
-        return [*lines, *_executions(document, details), "", last]
+        lines += fitted(provisional_parts(document, _INTERRUPTED, width), width, HEIGHT)
+        return [*lines, *_executions(document, details, width), "", last]
     if document.status == "unfinished":
         return lines if held else [*lines, *_verdicts(document, details)]
     if upgrade is not None and not upgrade.declared:
         lines = []
     elif held and document.failure is not None:
-        lines += failure_lines(document, document.failure, hint=True)
+        lines += failure_lines(document, document.failure, width, hint=True)
         lines += (*addition_lines(document.failure), "", _conclusion(document))
     else:
         lines += (
             *_verdicts(document, details),
-            *_rest(document, details),
+            *_rest(document, details, width),
             "",
             _conclusion(document),
         )
     if upgrade is not None:
-        lines += (*[""] * upgrade.declared, *upgrade_lines(document, upgrade, details))
+        lines += (*[""] * upgrade.declared, *upgrade_lines(document, upgrade, details, width))
     lines += ["The upgrade was not checked."] * document.upgrade_skipped
     if (check := document.check) is not None:
         *lines, last = lines
@@ -141,16 +144,17 @@ def provisional_lines(document: Verification) -> list[str]:
     left = (outline_of(name) or name for name in document.not_decided or ())
     names["not yet"] = [*dict.fromkeys(left)]
     blocks = [Block(label, own, 2, ",") for label, own in names.items()]
-    step = provisional_parts(document, _PROVISIONAL) or [*_failed_proof(document)]
-    return fitted(["So far:", *blocks, *step, ""], WIDTH, _PROVISIONAL_HEIGHT)
+    width = _PROVISIONAL_WIDTH
+    step = provisional_parts(document, _PROVISIONAL, width) or [*_failed_proof(document, width)]
+    return fitted(["So far:", *blocks, *step, ""], width, _PROVISIONAL_HEIGHT)
 
 
-def _failed_proof(document: Verification) -> Iterator[Block | str]:
+def _failed_proof(document: Verification, width: int) -> Iterator[Block | str]:
     """Yield why the first liveness proof fails, with a block for each part of its state."""
     for one in document.eventualities:
         proof = one.proof
         if proof and proof.failure and not proof.waits_for and one.status != "refuted":
-            yield from ("", *wrap(f"The proof of {one.name} fails: {proof.failure}", WIDTH))
+            yield from ("", *wrapped(f"The proof of {one.name} fails: {proof.failure}", width))
             parts: dict[str, list[str]] = {}
             label = ""
             for line in (proof.counterexample or "").splitlines():
@@ -322,7 +326,7 @@ def counts(document: Verification) -> dict[str, int]:
     return {words: found[outcome] for outcome, words in COUNTED.items() if found[outcome]}
 
 
-def _rest(document: Verification, details: bool) -> Iterator[str]:
+def _rest(document: Verification, details: bool, width: int) -> Iterator[str]:
     for heading, lines in (
         ("assumed, and provided by the runtime", [one.text for one in document.environment]),
         ("assumed, not proved", assumption_lines(document.assumptions)),
@@ -343,8 +347,8 @@ def _rest(document: Verification, details: bool) -> Iterator[str]:
     if details:
         yield from (f"  {one.severity}: {one.message}" for one in document.findings)
     else:
-        yield from _findings(document)
-    yield from (executions := [*_executions(document, details)])
+        yield from _findings(document, width)
+    yield from (executions := [*_executions(document, details, width)])
     failed = [(one, one.counterexample) for one in document.obligations if one.counterexample]
     refuted = {one.name for one in document.verdicts() if one.status == "refuted"}
     if is_refuted(document) and document.inference_notes:  # inference may yet exclude the others
@@ -352,14 +356,21 @@ def _rest(document: Verification, details: bool) -> Iterator[str]:
     if not details:  # beside an execution, a state that may be unreachable only misleads
         refuted |= derived
         failed = [(one, state) for one, state in failed if one.name not in refuted]
-    shown = 0 if HINT in executions and is_refuted(document) else _SHOWN
+    # Each claim gets one step before any gets a second.
+    first = {one.name: one for one, _ in reversed(failed)}
+    failed.sort(key=lambda pair: first[pair[0].name] is not pair[0])
+    shown = 0 if HINT in executions and is_refuted(document) else max(_SHOWN, len(first))
+    is_provisional = document.failure is not None and document.failure.provisional
     for index, (one, state) in enumerate(failed[:shown]):
-        yield from ("", f"{violation(one)}:", *state.text.splitlines())
+        note = wrapped(CUT_SHORT, width) if is_provisional else []
+        yield from ("", *note, f"{violation(one)}:", *state.text.splitlines())
         if all(one.name != other.name for other, _ in failed[:index]):
             yield from _reachability(document, one, state)
     if more := [violation(one) for one, _ in failed[shown:]]:
-        yield from ("", f"  and {plural(len(more), 'more failing step')}:")
-        cut = more[_SHOWN:] if more[_SHOWN + 1 :] and not details else []
+        kind = "more provisional step" if is_provisional else "more failing step"
+        yield from ("", f"  and {plural(len(more), kind)}:")
+        named = max(_SHOWN, len(first) - shown)
+        cut = more[named:] if more[named + 1 :] and not details else []
         yield from (f"    {line}" for line in more[: len(more) - len(cut)])
         yield from [f"    and {len(cut)} others"] * bool(cut)
     if details or document.status != "refuted":  # a bug comes first
@@ -367,11 +378,11 @@ def _rest(document: Verification, details: bool) -> Iterator[str]:
     if document.inference_notes:
         yield from ("", *(f"  {line}".rstrip() for line in document.inference_notes))
     if document.failure is not None and document.failure.additions:
-        yield from ("", *wrap(f"Next: {document.failure.advice}", 100))
+        yield from ("", *wrapped(f"Next: {document.failure.advice}", width))
         yield from (f"    {document.failure.command}", *addition_lines(document.failure))
 
 
-def _findings(document: Verification) -> Iterator[str]:
+def _findings(document: Verification, width: int) -> Iterator[str]:
     """Yield the errors and notes. Those on actions that one search has not seen are joined."""
     unseen: dict[str, list[str]] = {}
     for one in document.findings:
@@ -381,9 +392,11 @@ def _findings(document: Verification) -> Iterator[str]:
         elif one.kind != "on_demand":
             yield f"  {one.severity}: {one.message}"
     for bound, subjects in unseen.items():
-        bound = shorten(bound, 140, placeholder=" …; `--details` has the rest)")
+        bound = shorten(
+            bound, 140, placeholder=" …; `--details` has the rest)", break_on_hyphens=False
+        )
         text = f"note: {listed(subjects)} {'were' if subjects[1:] else 'was'} never {bound}"
-        yield from wrap(text, WIDTH, initial_indent="  ", subsequent_indent=" " * 8)
+        yield from wrapped(text, width, "  ", " " * 8)
     yield from (f"  note: {text}" for text in note_texts(document.on_demand))
 
 
@@ -407,7 +420,7 @@ def _errors_first(
     return sorted(groups, key=lambda group: not is_early_error(group))
 
 
-def _executions(document: Verification, details: bool) -> Iterator[str]:
+def _executions(document: Verification, details: bool, width: int) -> Iterator[str]:
     """Yield each counterexample once, and the execution of a scenario that was selected.
 
     That of an invariant is shown only if it was selected, or if there is no other. Without
@@ -415,7 +428,9 @@ def _executions(document: Verification, details: bool) -> Iterator[str]:
     """
 
     def steps(execution: Execution) -> Iterator[str]:
-        return execution_lines(execution) if details else short_lines(execution, document.file, ())
+        if details:
+            return execution_lines(execution)
+        return short_lines(execution, document.file, (), width=width)
 
     quiet = {p.name for p in document.properties if p.kind == "invariant"} - {*document.selected}
     groups: list[list[Property | ModelChecked]] = []
@@ -434,7 +449,7 @@ def _executions(document: Verification, details: bool) -> Iterator[str]:
     if not details:
         shown = [g for g in shown if any(one.name in asked for one in g)] or shown[:1]
     for group in shown:
-        yield from _counterexample(document, group, details)
+        yield from _counterexample(document, group, details, width)
     for goal in document.possibilities:
         if (stuck := goal.warning) is not None:
             yield (
@@ -467,7 +482,7 @@ def _executions(document: Verification, details: bool) -> Iterator[str]:
 
 
 def _counterexample(
-    document: Verification, group: list[Property | ModelChecked], details: bool
+    document: Verification, group: list[Property | ModelChecked], details: bool, width: int
 ) -> Iterator[str]:
     """Yield the execution that refutes some claims, and their further counterexamples."""
     first, names = group[0], " and ".join(one.name for one in group)
@@ -483,7 +498,8 @@ def _counterexample(
     if details:
         yield from execution_lines(first.execution, ending=lasso.text if lasso else "")
     else:
-        yield from short_lines(first.execution, document.file, (o.witness for o in group), lasso)
+        witnesses = (one.witness for one in group)
+        yield from short_lines(first.execution, document.file, witnesses, lasso, width)
     yield from note_lines(one.text for one in first.excluded_by)
     yield from note_lines(first.notes if isinstance(first, Property) else ())
     if any(is_waiting(one.name) for one in group):
@@ -491,7 +507,8 @@ def _counterexample(
     for one in group:
         for other in one.others if isinstance(one, Property) else ():
             yield f"\nanother counterexample to {one.name}, {other.difference}:"
-            yield from execution_lines(other) if details else short_lines(other, document.file, ())
+            short = short_lines(other, document.file, (), width=width)
+            yield from execution_lines(other) if details else short
             yield from note_lines(fault.text for fault in other.excluded_by)
 
 
