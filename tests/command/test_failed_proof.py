@@ -219,7 +219,7 @@ def test_an_undecided_obligation(reason, option):
     )
     text = text_report(replace(report, obligations=results), "spec.accord")
     assert "one_owner: Applicant.on_granted" in text
-    assert f"not decided: {reason}" in text
+    assert f"  {reason}:" in text
     assert option in command_in(text)
     assert run(*command_in(text), *QUICK, "--no-infer").code == 1
 
@@ -266,7 +266,7 @@ def test_after_one_counterexample_the_others_have_limited_time(monkeypatch, seco
     report = failed(FIVE)
     assert sum(isinstance(r.verdict, Refuted) for r in report.obligations) == refuted
     assert {result.status for result in report.properties} == {"unknown"}
-    assert text_report(report, "spec.accord").count("does not preserve") == 1
+    assert text_report(report, "spec.accord").count("does not preserve") == refuted
 
 
 def test_the_number_of_open_actions_does_not_read_like_an_execution():

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Final, TypeAlias
+from typing import Annotated, Any, Final, NamedTuple, TypeAlias
 
 from msgspec import Meta, Struct, to_builtins
 
@@ -172,7 +172,7 @@ class Answer(Struct, frozen=True):
     counterexamples: list[dict[str, Any]] = []
 
 
-class SoFar(Struct, frozen=True, array_like=True):
+class SoFar(NamedTuple):
     """The `text` of what a running job knows. It is encoded as an array, unlike an `Answer`."""
 
     text: str
