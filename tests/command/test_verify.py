@@ -76,7 +76,7 @@ def test_out_of_time_is_unknown_and_never_proved(monkeypatch: pytest.MonkeyPatch
     )
     assert result.code == 3
     assert "unknown: Paxos" in result.out.splitlines()[-1]
-    assert re.search(r"open +agreement", result.out)
+    assert re.search(r"undecided +agreement", result.out)
 
 
 def test_what_is_named_is_proved_with_what_it_leans_on() -> None:

@@ -12,12 +12,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from textwrap import wrap
 from typing import Final, Literal
-
-from accordant.report.text.layout import wrapped
 
 _LEAST_SPACING = 4
 _GREATEST_SPACING = 18
+_LONGEST_WORD = 80
 _MARKS: Final = {"crash": "X", "unanswered": "?"}
 
 
@@ -77,7 +77,7 @@ def _draw(event: Event, columns: dict[str, int], width: int) -> list[str]:
     if column is None:
         first = min(columns.values()) + 2
         return [
-            _put(bars, [(first, text)]) for text in wrapped(_text(event), max(width - first, 20))
+            _put(bars, [(first, text)]) for text in _wrapped(_text(event), max(width - first, 20))
         ]
     sender = None if event.sender is None else columns.get(event.sender)
     if sender is None or sender == column:
@@ -107,8 +107,14 @@ def _beside(text: str, column: int, width: int) -> list[tuple[int, str]]:
     """
     right, left = width - column - 2, column - 2
     if len(text) <= right or right >= left:
-        return [(column + 2, line) for line in wrapped(text, right) or [""]]
-    return [(max(0, left - len(line)), f" {line}") for line in wrapped(text, left)]
+        return [(column + 2, line) for line in _wrapped(text, right) or [""]]
+    return [(max(0, left - len(line)), f" {line}") for line in _wrapped(text, left)]
+
+
+def _wrapped(text: str, room: int) -> list[str]:
+    """Return the lines of a text. Only a word that fits no line of a terminal is broken."""
+    is_too_long = any(len(word) > _LONGEST_WORD for word in text.split())
+    return wrap(text, room, break_long_words=is_too_long, break_on_hyphens=False)
 
 
 def _put(line: str, texts: Sequence[tuple[int, str]]) -> str:
