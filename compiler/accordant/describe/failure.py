@@ -23,8 +23,9 @@ _LONGER, _LEAST_SECONDS = 4, 300
 _AFTER_TIMEOUT = "`--only CLAIM` works on one claim at a time, and `--profile` shows where the time"
 _AFTER_TIMEOUT += " goes. Or continue from the cached proofs:"
 
+_GUIDE = "docs/guide/service-proofs.md"
 _BY_OUTLINES = "An outline, which is an `invariant` in a task's code, often helps more than"
-_BY_OUTLINES += " inference: see docs/guide/service-proofs.md."
+_BY_OUTLINES += f" inference: see {_GUIDE}."
 
 
 @dataclass(frozen=True, slots=True)
@@ -204,14 +205,14 @@ def _next(
     if later := _later_violation(report, nodes[name], nodes):
         advice = f"{later} {advice}"
     # Someone who has written outlines needs no introduction to them.
-    outlines = "" if report.model.outlines else f" {_BY_OUTLINES}"
+    outlines = f"See {_GUIDE}." if report.model.outlines else _BY_OUTLINES
     if "inference" in report.not_tried:
         return f"{advice}, or let a run without `--quick` look for one, and for a bug:", "verify"
     if not gave_up:
         return f"{advice}, or let inference look for one:", "infer"
     if gave_up == TIME_RAN_OUT and report.model.tasks:
         advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
-        return f"{advice}.{outlines} Then run:", "verify", "--quick"
+        return f"{advice}. {outlines} Then run:", "verify", "--quick"
     if gave_up == TIME_RAN_OUT:
         advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
         return f"{advice}. Or give both searches more time:", *longer
@@ -220,7 +221,7 @@ def _next(
     elif report.inferred.stalled:
         advice += "; more time is unlikely to help inference"
     if report.model.tasks:
-        return f"{advice}.{outlines} Then run:", "verify"
+        return f"{advice}. {outlines} Then run:", "verify"
     return f"{advice}. Inference continues from there:", "verify"
 
 
