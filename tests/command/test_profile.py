@@ -22,7 +22,8 @@ def test_the_slowest_obligations_are_looked_at_again() -> None:
     assert "quantifier instantiations: " in result.out
     (report,) = json.loads(run("verify", "once.accord", "--profile", "--json").out)
     profile = report["profile"]
-    assert set(profile) == {"seconds", "actions", "claims", "slowest", "advice"}
+    parts = {"seconds", "stages", "proofs", "actions", "claims", "slowest", "advice"}
+    assert set(profile) == parts
     # Which of the six are the five slowest is a matter of chance.
     invariant = "what_is_told_is_kept"
     using = [one for one in profile["slowest"] if invariant in one["needed"]]

@@ -103,7 +103,7 @@ def test_the_grounding_agrees_with_the_evaluator(term: Term) -> None:
     circuit, outcomes = state.circuit, set()
     for wanted in (True, False) * 3:
         kept = [state.closed(closed) if wanted else -state.closed(closed)]
-        if circuit.solve_both(kept, deadline):
+        if circuit.solve(kept, deadline):
             wishes = [circuit.equal(n, circuit.number(rng.randint(-1, 4))) for n in state.unknowns]
             circuit.prefer(kept, rng.sample(wishes, min(6, len(wishes))), deadline)
             assert evaluate(closed, state.solution(), {}) is wanted

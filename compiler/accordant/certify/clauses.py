@@ -5,14 +5,16 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
-from itertools import product
-from typing import Literal, TypeAlias
+from itertools import islice, product
+from typing import Final, Literal, TypeAlias
 
 from accordant.proofcheck import smtlib
 from accordant.proofcheck.instances import Ground
 from accordant.proofcheck.smtlib import Expr
 
 Lists: TypeAlias = Literal["order", "positions", "all"]
+
+_MOST_CASES: Final = 200
 
 
 @dataclass(frozen=True)
@@ -76,6 +78,40 @@ class Clauses:
 
         if lists != "all":
             self.all = [clause for clause in self.all if not clause.is_law or is_needed(clause)]
+
+    def split_rows(self) -> bool:
+        """Split each clause about an updated row into its cases; return whether there is one.
+
+        A step writes a row as `ite(key = k, x = a and y = b, rows(key, x, y))`. No term matches the
+        new row, so only the one-point rule finds the values `a` and `b`, in the first case.
+        """
+        cases = [[*islice(self._cases(clause), _MOST_CASES + 1)] for clause in self.all]
+        kept = [
+            some if len(some) <= _MOST_CASES else [clause]
+            for clause, some in zip(self.all, cases, strict=True)
+        ]
+        self.all = [clause for some in kept for clause in some]
+        return len(self.all) > len(kept)
+
+    def _cases(self, clause: Clause) -> Iterator[Clause]:
+        for literal in clause.literals:
+            match literal:
+                case ("not", ("ite", condition, then, otherwise)) if self._fixes(literal):
+                    others = tuple(x for x in clause.literals if x is not literal)
+                    for unless, branch in (("not", condition), then), (condition, otherwise):
+                        literals = (*others, unless, *_operands(branch, "or", sign=False))
+                        solved = self._solved(replace(clause, literals=literals))
+                        yield from self._cases(replace(solved, is_law=clause.is_law))
+                    return
+        yield clause
+
+    def _fixes(self, formula: Expr) -> bool:
+        """Whether a formula equates a variable with something."""
+        if isinstance(formula, str):
+            return False
+        if formula[0] == "=":
+            return any(side in self.sorts for side in formula[1:])
+        return any(map(self._fixes, formula[1:]))
 
     def variables(self, expr: Expr) -> list[str]:
         """Return the variables in a term."""

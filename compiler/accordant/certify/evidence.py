@@ -55,7 +55,7 @@ _SHARE: Final = 0.15
 _LONG: Final = 30.0
 """Seconds from which the searches for one obligation count as long."""
 
-_CHEAP: Final = 3
+_CHEAP: Final = 4
 """So many attempts are made for a claim that stays unconfirmed whatever they find."""
 
 
@@ -64,7 +64,7 @@ class _Attempt(NamedTuple):
 
     `lists`: the laws of lists to use. `wide`: with all axioms.
     `sums`: the stage of the laws about sums. `product`: into how many clauses a formula may be
-    multiplied out.
+    multiplied out. `rows`: with the cases of each updated row, and only if there is one.
     """
 
     how: Tactic | int
@@ -73,10 +73,12 @@ class _Attempt(NamedTuple):
     sums: int = 0
     seed: int = 0
     product: int = 0
+    rows: bool = False
 
 
 _ATTEMPTS: Final = (
     _Attempt(Tactic(300_000, witnesses=False), "order"),
+    _Attempt(Tactic(300_000, witnesses=False), "order", rows=True),
     _Attempt(Tactic(500_000), "order"),
     _Attempt(Tactic(300_000, witnesses=False), "order", product=32),
     _Attempt(Tactic(500_000), "positions"),
@@ -243,6 +245,8 @@ class Finder:
         ground, laws = Ground(signature, query.formulas), Ground(signature, query.laws)
         clauses = Clauses(ground, laws, fixed, attempt.product)
         clauses.keep(attempt.lists)
+        if attempt.rows and not clauses.split_rows():
+            return None
         if isinstance(attempt.how, Tactic):
             found = matched(Triggers(signature, clauses, attempt.how), attempt.seed, until)
         else:
