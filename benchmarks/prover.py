@@ -32,7 +32,8 @@ from accordant.model.system import Model
 from accordant.prove.attempts import Attempt
 from accordant.prove.engines import Engines, Outcome
 from accordant.prove.facts import prove_facts, usable
-from accordant.prove.obligations import Task, obligations
+from accordant.prove.goals import Task
+from accordant.prove.obligations import obligations
 from accordant.prove.prover import Finding, Prover
 from accordant.prove.relational import relationalise
 from accordant.prove.solve import Answer, solve

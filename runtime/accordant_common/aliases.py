@@ -70,10 +70,12 @@ _MOVES = {
     ("accordant.command", "accordant"): "front=frontend mistakes=errors interrupts limits=frontend",
     ("accordant.command", "accordant.api"): "recall=result_cache",
     ("accordant.command", "accordant.pipeline"): (
-        "found=lemmas delays contradictions=delay_conflicts others=alternatives schedules "
+        "delays contradictions=delay_conflicts others=alternatives schedules "
         "searched=model_search executions=saved_executions overwriting write=spec_file modules "
         "replaying=replay members=constants"
     ),
+    ("accordant.command", "accordant.pipeline.stages"): "found=of_spec",
+    ("accordant.pipeline", "accordant.pipeline.stages"): "lemmas=of_spec",
     ("accordant.command", "accordant.pytest_plugin"): (
         "fixtures bodies=runners collected=collection"
     ),

@@ -24,8 +24,9 @@ from accordant.pipeline.induction import Induction
 from accordant.pipeline.stages.of_upgrade import Attempt, _Proof
 from accordant.prove import houdini
 from accordant.prove.engines import Engines, Outcome
+from accordant.prove.goals import Task
 from accordant.prove.houdini import Houdini
-from accordant.prove.obligations import Obligations, Task
+from accordant.prove.obligations import Obligations
 from accordant.prove.prover import Effort, Finding, Prover
 from accordant.prove.solve import Answer
 from accordant.upgrade import Composed

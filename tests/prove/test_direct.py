@@ -32,7 +32,7 @@ from accordant.model.term import (
     negation,
 )
 from accordant.prove.direct import Direct, Reach, Tactic
-from accordant.prove.obligations import Question
+from accordant.prove.goals import Question
 
 LIST, EPOCH = Sort("list int"), Sort("Epoch")
 LESS = Symbol("less", (EPOCH, EPOCH), BOOL, False, kind="less")

@@ -30,8 +30,9 @@ from accordant.model.term import (
 from accordant.prove.assumed import work_of
 from accordant.prove.blocking import BlockingInstantiation, TightInstantiation
 from accordant.prove.facts import prove_facts, usable
+from accordant.prove.goals import Task
 from accordant.prove.instantiation import Instantiation, Result
-from accordant.prove.obligations import Obligations, Task, hypothesis, total_digest
+from accordant.prove.obligations import Obligations, hypothesis, total_digest
 from accordant.prove.rules import Signature
 from accordant.prove.translate import Translator
 

@@ -172,7 +172,7 @@ def test_fifty_undecided_obligations_are_all_named_in_a_few_lines() -> None:
 
 
 def test_an_outline_that_stands_at_a_step_is_to_be_strengthened() -> None:
-    model = compile_file(ROOT / "tests/specs/real/mapreduce_round.accord").model
+    model = compile_file(ROOT / "benchmarks/rounds/mapreduce_round.accord").model
     advice = {action.name: remedy(model, None, action) for action in model.actions}
     assert advice["Files.put_lands"].startswith("strengthen the `invariant` in line 65 ")
     assert advice["Worker.do_reduce_after_get_2"].startswith("strengthen")

@@ -14,7 +14,7 @@ from accordant.inference.lemma import Lemma
 from accordant.inference.printing.implications import as_implication
 from accordant.model.system import Assertion, Model, Property
 from accordant.model.term import Term
-from accordant.prove.obligations import Hypothesis, Task
+from accordant.prove.goals import Hypothesis, Task
 from accordant.prove.session import Core, Session
 
 

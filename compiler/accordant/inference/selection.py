@@ -18,7 +18,7 @@ from accordant.inference.ledger import Claimed, L, Ledger, reached, self_support
 from accordant.inference.lemma import Lemma
 from accordant.model.system import Assertion, Model, Property
 from accordant.prove.attempts import Attempt
-from accordant.prove.obligations import Task
+from accordant.prove.goals import Task
 from accordant.verdict import Obligation
 
 

@@ -31,7 +31,8 @@ from accordant.prove.advice import advised, lacks_hints
 from accordant.prove.assumed import work_of
 from accordant.prove.corollaries import Corollaries
 from accordant.prove.facts import prove_facts, usable
-from accordant.prove.obligations import Goal, Obligations, uses_sums
+from accordant.prove.goals import Goal
+from accordant.prove.obligations import Obligations, uses_sums
 from accordant.prove.options import Progress, VerifyOptions
 from accordant.prove.solve import NOT_ASKED, SUSPECTED, Answer, Failed, closure, dependencies, solve
 from accordant.prove.theory import Effort

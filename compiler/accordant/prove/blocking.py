@@ -16,9 +16,9 @@ import z3
 
 from accordant.finite.structure import Row
 from accordant.model.term import BOOL, Term, Var
+from accordant.prove.goals import Hypothesis
 from accordant.prove.ground_model import Candidate, Name
 from accordant.prove.instantiation import Instantiation
-from accordant.prove.obligations import Hypothesis
 from accordant.prove.rules import Rule, Signature
 
 _MANY = 6

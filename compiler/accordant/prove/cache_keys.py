@@ -18,7 +18,7 @@ from functools import partial
 from accordant.cache import Seal
 from accordant.cache.keys import Keys
 from accordant.model.term import Sort
-from accordant.prove.obligations import Hypothesis, Task
+from accordant.prove.goals import Hypothesis, Task
 from accordant.prove.theory import Theory
 from accordant.verdict import Obligation
 

@@ -57,7 +57,8 @@ from accordant.model.term import (
 )
 from accordant.prove.collection_laws import Law, Strength, compared, join_laws, laws_of, result
 from accordant.prove.collection_rewriting import Rewriter, less
-from accordant.prove.obligations import Hypothesis, digest, normal_form
+from accordant.prove.goals import Hypothesis
+from accordant.prove.obligations import digest, normal_form
 
 _BUILDING: Final = ("empty", "unit", "entry", "+", "slice")
 

@@ -16,7 +16,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from accordant.model.history import has_histories
-from accordant.prove.obligations import Goal, Obligations, consequence
+from accordant.prove.goals import Goal
+from accordant.prove.obligations import Obligations, consequence
 from accordant.prove.solve import Answer
 from accordant.verdict import Proved
 

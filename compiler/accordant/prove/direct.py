@@ -52,7 +52,7 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.prove.direct_terms import Clause, Encoder, bound_in, is_element, size
-from accordant.prove.obligations import Question
+from accordant.prove.goals import Question
 from accordant.prove.translate import Translator, assume
 from accordant.prove.triggers import is_pattern, noticed
 

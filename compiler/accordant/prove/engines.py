@@ -39,16 +39,10 @@ from accordant.prove.attempts import SMALL, Attempt, Engine
 from accordant.prove.blocking import BlockingInstantiation
 from accordant.prove.collection_encoding import Collections
 from accordant.prove.direct import Direct, Tactic
+from accordant.prove.goals import Hypothesis, Task
 from accordant.prove.instantiation import Instantiation
 from accordant.prove.integer_order import IntegerOrder
-from accordant.prove.obligations import (
-    Hypothesis,
-    Task,
-    has_integers,
-    has_sums,
-    opened,
-    total_digest,
-)
+from accordant.prove.obligations import has_integers, has_sums, opened, total_digest
 from accordant.prove.rules import Signature
 from accordant.prove.selection import Hypotheses
 from accordant.prove.sum_lemmas import Depth, sum_lemmas

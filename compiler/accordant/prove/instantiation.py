@@ -42,8 +42,9 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
+from accordant.prove.goals import Hypothesis
 from accordant.prove.ground_model import Candidate, Name, any_of, model_of
-from accordant.prove.obligations import Hypothesis, total_digest
+from accordant.prove.obligations import total_digest
 from accordant.prove.rules import Rule, Signature
 
 HORIZON = 4

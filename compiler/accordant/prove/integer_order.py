@@ -51,7 +51,8 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.prove.obligations import Hypothesis, digest, has_integers, total_digest
+from accordant.prove.goals import Hypothesis
+from accordant.prove.obligations import digest, has_integers, total_digest
 from accordant.prove.rules import Signature
 
 _ORDERED: Final = Sort("ordered integer")

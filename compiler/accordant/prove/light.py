@@ -21,11 +21,11 @@ from accordant.deadline import Deadline, meter
 from accordant.model.system import Action, Model, Update
 from accordant.model.term import Symbol, Term, Var
 from accordant.prove.columns import Columns
+from accordant.prove.goals import Goal, Hypothesis, Question
 from accordant.prove.light_encoding import Formula, LightEncoding, digest
 
 if TYPE_CHECKING:
     from accordant.prove.light_solver import LightSolver
-    from accordant.prove.obligations import Goal, Hypothesis, Question
 
 _MATCHING: Final = 40_000
 _MODEL_BASED: Final = 60_000

@@ -24,7 +24,8 @@ from accordant.deadline import Deadline, meter
 from accordant.model.system import Axiom, Model
 from accordant.prove.assumed import generator_of
 from accordant.prove.cache_keys import Seals
-from accordant.prove.obligations import Goal, total_digest
+from accordant.prove.goals import Goal
+from accordant.prove.obligations import total_digest
 from accordant.prove.options import VerifyOptions
 from accordant.prove.solve import closure
 from accordant.prove.theory import Effort, Theory

@@ -16,7 +16,7 @@ from dataclasses import replace
 from typing import Final
 
 from accordant.model.term import BOOL, Join, Quantified, Sort, Sum, Symbol, Term, subterms
-from accordant.prove.obligations import Hypothesis, Task
+from accordant.prove.goals import Hypothesis, Task
 from accordant.prove.theory import Theory
 
 _LARGE: Final = 64

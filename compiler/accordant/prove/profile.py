@@ -17,7 +17,7 @@ from accordant.model.term import And, Implies, Quantified
 from accordant.prove.assumed import work_of
 from accordant.prove.engines import Counts
 from accordant.prove.facts import prove_facts, usable
-from accordant.prove.obligations import Task
+from accordant.prove.goals import Task
 from accordant.prove.prover import Prover, Theory
 from accordant.verdict import ObligationResult, Profile, Profiled
 

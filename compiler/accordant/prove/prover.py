@@ -22,7 +22,8 @@ from accordant.deadline import Deadline
 from accordant.model.term import INT, is_nonlinear, subterms
 from accordant.prove.attempts import LONG, SHORT, TABLES, Attempt
 from accordant.prove.engines import LONGEST, Counts, Engines, Outcome
-from accordant.prove.obligations import Task, has_integers, opened
+from accordant.prove.goals import Task
+from accordant.prove.obligations import has_integers, opened
 from accordant.prove.parts import Parts
 from accordant.prove.repeated_goals import RepeatedGoals
 from accordant.prove.selection import Hypotheses, Selector

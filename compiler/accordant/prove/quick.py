@@ -15,7 +15,7 @@ import z3
 from accordant.deadline import spend
 from accordant.model.term import FALSE, Term
 from accordant.prove.allocator import keep_memory
-from accordant.prove.obligations import Hypothesis, Task
+from accordant.prove.goals import Hypothesis, Task
 from accordant.prove.rules import Signature
 from accordant.prove.translate import Translator
 

@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import Final
 
 from accordant.model.term import symbols_of
-from accordant.prove.obligations import Task
+from accordant.prove.goals import Task
 from accordant.prove.theory import Finding
 
 _OFTEN: Final = 6

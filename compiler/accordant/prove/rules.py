@@ -49,7 +49,7 @@ from accordant.model.term import (
     equal,
     free_variables,
 )
-from accordant.prove.obligations import Hypothesis
+from accordant.prove.goals import Hypothesis
 
 
 @dataclass(eq=False, slots=True)

@@ -9,7 +9,7 @@ from typing import Final, Literal, TypeAlias, assert_never
 
 from accordant.model.term import Quantified, Term, subterms, symbols_of
 from accordant.prove.fragment import adds_no_cycle, alternations, functions
-from accordant.prove.obligations import Hypothesis, Task
+from accordant.prove.goals import Hypothesis, Task
 from accordant.prove.theory import Theory
 
 Hypotheses: TypeAlias = tuple[Hypothesis, ...]

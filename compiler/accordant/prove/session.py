@@ -20,16 +20,9 @@ from accordant.model.system import Action, Model, Property
 from accordant.model.term import Term, Var
 from accordant.prove.attempts import Attempt
 from accordant.prove.engines import LONGEST, Engines
+from accordant.prove.goals import Hypothesis, Question, Task
 from accordant.prove.instantiation import WORK, Instantiation, Result
-from accordant.prove.obligations import (
-    Hypothesis,
-    Question,
-    Task,
-    Transition,
-    has_sums,
-    hypothesis,
-    obligations,
-)
+from accordant.prove.obligations import Transition, has_sums, hypothesis, obligations
 from accordant.prove.prover import Prover
 from accordant.prove.quick import Quick
 from accordant.prove.relational import relationalise

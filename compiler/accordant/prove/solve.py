@@ -33,7 +33,8 @@ from accordant_common.workers.pool import Job, Lost, Piece, WorkerPool
 from accordant.cache import Cache, RunCache
 from accordant.deadline import Deadline, meter
 from accordant.prove.cache_keys import Seals
-from accordant.prove.obligations import Goal, Obligations, total_digest
+from accordant.prove.goals import Goal
+from accordant.prove.obligations import Obligations, total_digest
 from accordant.prove.theory import Effort, Failures, Finding, Theory
 from accordant.stopwatch import note_proof
 from accordant.verdict import Key, Obligation, Proved, Unknown

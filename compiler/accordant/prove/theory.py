@@ -8,7 +8,8 @@ from typing import Literal, TypeAlias
 
 from accordant.model.sorts import DeclaredSort
 from accordant.model.term import Element, Sort, Symbol
-from accordant.prove.obligations import Hypothesis, Obligations
+from accordant.prove.goals import Hypothesis
+from accordant.prove.obligations import Obligations
 
 Effort = Literal[
     "alone", "brief", "triage", "quick", "short", "long", "short only", "long only", "z3 only"

@@ -28,7 +28,8 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.prove.collection_encoding import Collections
-from accordant.prove.obligations import Hypothesis, Task, has_integers
+from accordant.prove.goals import Hypothesis, Task
+from accordant.prove.obligations import has_integers
 
 
 class FirstOrder:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from accordant.deadline import Deadline, meter
-from accordant.prove.obligations import Task
+from accordant.prove.goals import Task
 from accordant.prove.prover import Effort, Finding, Prover, Theory
 from accordant.prove.theory import Failures
 

@@ -20,7 +20,8 @@ from accordant.model.system import Assertion, Model, Property
 from accordant.model.term import Equal, Operation, children, subterms
 from accordant.prove.attempts import Attempt
 from accordant.prove.collection_laws import Strength
-from accordant.prove.obligations import Task, has_sums
+from accordant.prove.goals import Task
+from accordant.prove.obligations import has_sums
 from accordant.prove.sum_lemmas import Depth
 
 MATCHING = Attempt((), "all", "both ways", 300_000, total=True)

@@ -29,7 +29,7 @@ from accordant.model.system import Model
 from accordant.model.term import INT, Symbol, symbols_of
 from accordant.prove.attempts import Attempt
 from accordant.prove.direct import Reach
-from accordant.prove.obligations import Hypothesis, Question, Task
+from accordant.prove.goals import Hypothesis, Question, Task
 from accordant.prove.selection import is_close
 
 _LONGEST = 4

@@ -1,0 +1,81 @@
+"""One obligation and its hypotheses, before and after they are encoded."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+from accordant.model.system import Action, Update
+from accordant.model.term import Symbol, Term
+from accordant.verdict import Obligation
+
+
+@dataclass(frozen=True, slots=True)
+class Hypothesis:
+    """A closed formula that may be used: an axiom, a proved fact, or a property before the step.
+
+    `formula` is in the form the solver is given; `digest` is of its text, so equal for formulas
+    that differ only in the names of variables.
+    """
+
+    name: str
+    formula: Term
+    digest: str
+    symbols: frozenset[Symbol]
+    source: Term | None = field(default=None, compare=False)
+    """The formula before it was encoded, in a model with lists."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Question:
+    """An obligation in the terms of the model itself, for `light` and `direct`.
+
+    Where the `action` is enabled and the `assumed` formulas hold, `goal` holds after the `updates`.
+    """
+
+    action: Action | None
+    updates: tuple[Update, ...]
+    goal: Term
+    assumed: tuple[Term, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Task:
+    """One obligation for the solver.
+
+    The obligation holds if `formulas` (the guard and the negated goal, over constants that are
+    free variables) contradict the axioms and, if `inductive`, the properties. `digest` is of
+    `formulas` alone. `given` names the assertions that are among them: a proof depends on them.
+    """
+
+    obligation: Obligation
+    formulas: tuple[Term, ...]
+    inductive: bool
+    digest: str
+    symbols: frozenset[Symbol]
+    given: tuple[str, ...] = ()
+    question: Question | None = field(default=None, compare=False)
+    guards: int = 0
+    """How many of the first `formulas` come from the guard."""
+    is_unchanged: bool = False
+    """Whether the weakest precondition is the property itself, so that no solver is needed."""
+
+
+@dataclass(frozen=True, eq=False)
+class Goal:
+    """One obligation before it is encoded. Most are proved from the `question`, by `light`.
+
+    `inductive` and `given` are those of its task.
+    """
+
+    obligation: Obligation
+    question: Question
+    inductive: bool
+    given: tuple[str, ...]
+    encode: Callable[[], Task] = field(repr=False)
+
+    @cached_property
+    def task(self) -> Task:
+        """The obligation for the other engines, which is costly to make."""
+        return replace(self.encode(), obligation=self.obligation)
