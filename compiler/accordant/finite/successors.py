@@ -12,6 +12,7 @@ from functools import lru_cache
 from math import prod
 from typing import Final
 
+from accordant.deadline import spend
 from accordant.finite.compiled import Compiled, compile_formula, known_sizes
 from accordant.finite.counted import Met
 from accordant.finite.effects import Occurrences
@@ -49,6 +50,9 @@ _VALUES: Final = 100
 
 _LOOPS: Final = 10
 """The most such parameters that become loops of the compiled guard; Python nests 20."""
+
+_INPUT_WORK: Final = 2e-5
+"""The work for trying one value of a large input, whether the guard accepts it or not."""
 
 Successor = tuple[Action, Mapping[Var, Value], Structure]
 
@@ -142,6 +146,7 @@ class Machine:
             return
         if large := self.large_inputs(action, structure, known.keys()):
             for inputs in assignments(large):
+                spend(_INPUT_WORK)
                 yield from self.enabled(action, structure, {**known, **inputs})
             return
         choices = self.choices(action, structure, known.keys())

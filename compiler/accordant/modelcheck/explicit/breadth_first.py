@@ -10,6 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
+from math import prod
 from pathlib import Path
 from typing import IO, TypeAlias
 
@@ -50,6 +51,13 @@ _STEP, _GUARD = 4e-5, 1e-5
 
 _EACH = 10
 """Steps from a state, on average, from which on there are too many for the evaluator."""
+
+_MOST_INPUTS = 50_000
+"""The same for the values of one action's inputs. A search cannot pause within a state."""
+
+
+class _TooManyInputs(Exception):
+    """An action has more than `_MOST_INPUTS`."""
 
 Broken: TypeAlias = tuple[str, Trace]
 """A claim, and an execution that breaks it."""
@@ -429,6 +437,8 @@ class EvaluatedVisit(Visit):
                         self._limited = True
             except OutOfTime:
                 return Stop.TIME
+            except _TooManyInputs:
+                return Stop.LIMIT
             self._next_free += free
             self._next += not free
         return Stop.BROKEN if self._broken else Stop.DONE
@@ -458,6 +468,9 @@ class EvaluatedVisit(Visit):
     def _enabled(self, node: Node, action: Action, known: Mapping[Var, Value]) -> Iterator[Step]:
         """Yield an action's steps that extend `known`. Raises `OutOfTime`."""
         self._spend(_GUARD)
+        large = machine(self.model).large_inputs(action, node.state, known.keys())
+        if prod(rows.size for _, rows in large) > _MOST_INPUTS:
+            raise _TooManyInputs
         for arguments in machine(self.model).enabled(action, node.state, known):
             self._spend(_STEP)
             self.deadline.check()
