@@ -101,14 +101,31 @@ NO_LEVELS = edited(
     "(given): level := given",
     ": level := 0",
 )
+SPARE = ("    durable level: int\n", "    durable level: int\n    durable spare: bool\n")
+"""The edit that makes a version differ from the first one."""
+
+
+@pytest.mark.parametrize(
+    "second",
+    [NO_LEVELS, "protocol Levels\nrequest Go\nrole Node:\n    n: int\n    on request Go: n := 0\n"],
+    ids=["field", "message"],
+)
+def test_a_revert_cannot_roll_if_the_first_version_sends_what_the_second_lacks(second):
+    with pytest.raises(SpecError, match="has the code of an earlier one"):
+        composed("rolling", LEVELS, second, LEVELS)
+    composed("stop", LEVELS, second, LEVELS)
+
+
+def test_a_revert_can_roll_if_the_second_version_only_adds():
+    composed("rolling", NO_LEVELS, LEVELS, NO_LEVELS)
 
 
 def test_a_field_that_comes_back_gets_its_new_default():
-    third = edited(LEVELS, "int = 1", "int = 2")
+    third = edited(LEVELS, "int = 1", "int = 2", *SPARE)
     assert "on_note" in violation(composed("rolling", LEVELS, NO_LEVELS, third))
     lemma = "upgrade invariant notes: forall k: int: sent Note(k, _) implies k = 1"
     lemma += "\nupgrade invariant first: forall k: int: sent Note(_, k) implies k = 1"
-    assert is_proved(composed("rolling", LEVELS, NO_LEVELS, LEVELS), lemma)
+    assert is_proved(composed("rolling", LEVELS, NO_LEVELS, edited(LEVELS, *SPARE)), lemma)
 
 
 def test_a_message_and_a_timer_that_come_back_are_new():
@@ -121,7 +138,7 @@ def test_a_message_and_a_timer_that_come_back_are_new():
     )
     second = "protocol Levels\nrequest Go\nrole Node:\n    durable level: int\n"
     second += "    on request Go: level := 0\n"
-    system = composed("rolling", first, second, first)
+    system = composed("rolling", first, second, edited(first, *SPARE))
     names = (
         system.versions[0].name("message", "Note"),
         system.versions[0].name("timer", "later", "Node"),

@@ -60,7 +60,7 @@ from accordant.upgrade.result import (
     Step,
     Version,
 )
-from accordant.upgrade.same_code import check_migrations_run
+from accordant.upgrade.same_code import check_migrations_run, check_revert
 from accordant.upgrade.texts import Spec
 
 
@@ -144,6 +144,7 @@ def compose(
     compiled = (*old, new)
     modes: Sequence[Mode] = earlier or ["stop" if mode == "stop" else "rolling"] * (len(old) - 1)
     joined = _joined([Spec.of(one) for one in compiled], (*modes, mode))
+    check_revert([one.protocol for one in compiled], (*modes, mode))
     whole = joined.protocol
     _check_written(whole, len([p for p in new.protocol.properties if p.kind == "safety"]))
     versions = tuple(Version(*pair) for pair in zip(compiled, joined.names, strict=True))

@@ -61,7 +61,8 @@ def convert_outboxes(
                 continue
         except FrameError as error:
             raise MigrationError(f"its outbox to {peer} has {error}") from None
-        if version == target.SPEC_SHA256:
+        # An upgrade back to earlier code has that hash, but its proof treats it as a new version.
+        if not forward and version == target.SPEC_SHA256:
             continue
         if forward and version not in other_versions(target):
             raise MigrationError(

@@ -320,6 +320,20 @@ async def test_a_third_version_minds_the_first(nodes: Mixed, ledger: Any) -> Non
 
 
 @mixed
+async def test_a_revert_waits_for_messages_of_the_first_version(nodes: Mixed, ledger: Any) -> None:
+    first = edited(LEDGER, ("message Item", "message Gone\nmessage Item"))
+    old = build(nodes.directory, "first", first)
+    second = build(nodes.directory, "second", LEDGER, "first")
+    third = build(nodes.directory, "revert", first, "second", covers=(old.SPEC_SHA256,))
+    await nodes.run_as(old, "n1")
+    await nodes["n1"].request(old.Put("n2", 0, ""))
+    await nodes.run_as(second, "n1")
+    await nodes["n1"].stop()
+    with pytest.raises(UpgradeRefused, match="outbox to n2 still has messages of the version"):
+        migrate(third, "n1", nodes.config, nodes.directory / "n1", logger=None)
+
+
+@mixed
 async def test_a_chain_covers_no_skipped_version_or_rollback(nodes: Mixed, ledger: Any) -> None:
     text = edited(LEDGER_2, ("marks += 1", "marks += 3"))
     third = build(ledger.directory, "chained", text, "new", covers=(ledger.old.SPEC_SHA256,))
