@@ -127,7 +127,7 @@ def seconds_per_unit():
     return max(1.0, 5 * (cpu_seconds() - begun))
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["rows", "keys", "tasks"])
 def test_no_stage_overruns_its_budget(monkeypatch, name):
     """The claim is true and lacks a lemma, so every stage has its work to do.
@@ -154,7 +154,6 @@ def test_no_stage_overruns_its_budget(monkeypatch, name):
             if not state.is_decided:
                 run(state)
         work, seconds = meter().done - work, cpu_seconds() - begun
-        print(stage, round(work, 1), round(seconds, 1))
         assert work <= 2 * most.get(stage, 10.0) + 0.5, stage
         assert seconds <= OVERRUN * (seconds_per_unit() * (work + 0.2) + compiling), stage
     assert state.report.status in ("proved", "not inductive", "unknown")

@@ -56,7 +56,7 @@ _MOST_INPUTS = 50_000
 """The same for the values of one action's inputs. A search cannot pause within a state."""
 
 
-class _TooManyInputs(Exception):
+class _TooManyInputs(OutOfTime):
     """An action has more than `_MOST_INPUTS`."""
 
 Broken: TypeAlias = tuple[str, Trace]
@@ -435,10 +435,10 @@ class EvaluatedVisit(Visit):
                         self._add(child)
                     else:
                         self._limited = True
-            except OutOfTime:
-                return Stop.TIME
             except _TooManyInputs:
                 return Stop.LIMIT
+            except OutOfTime:
+                return Stop.TIME
             self._next_free += free
             self._next += not free
         return Stop.BROKEN if self._broken else Stop.DONE
