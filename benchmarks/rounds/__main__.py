@@ -3,9 +3,9 @@
     python -m benchmarks.rounds [NAME ...]
 
 Each spec of `rounds.toml` is verified with an empty cache, and again after a small edit. The first
-useful answer is the first failing step that a terminal would show, or else the verdict. A third run
-with `--profile` gives the share of the time that successful proofs take. Times are CPU time with
-`--jobs 1`. An unfinished proof is verified with `--quick`, as its author would.
+useful answer is the first failing step that a terminal would show, or else the verdict. `proofs` is
+the share of the first run that successful proofs take. Times are CPU time with `--jobs 1`. An
+unfinished proof is verified with `--quick`, as its author would.
 """
 
 from __future__ import annotations
@@ -27,9 +27,12 @@ _CHECKS = 3
 _VERIFY = """
 import json, sys
 import accordant
-from accordant.stopwatch import cpu_seconds
+import accordant.pipeline.verify
+from accordant.stopwatch import Times, cpu_seconds
 
 first = []
+times = Times()
+accordant.pipeline.verify.Times = lambda: times  # `profile=True` would leave the cache empty
 
 def watch(event):
     if not first and event.provisional is not None and "Provisional" in event.provisional():
@@ -38,7 +41,7 @@ def watch(event):
 result = accordant.verify(sys.argv[2], jobs=1, progress=watch, **json.loads(sys.argv[1]))
 verdict = cpu_seconds()
 first = verdict if result.ok or not first else first[0]
-print(json.dumps([result.status, first, verdict, result.data["profile"]]))
+print(json.dumps([result.status, first, verdict, times.proofs / verdict]))
 """
 
 
@@ -67,20 +70,17 @@ class Run:
     proofs: float
 
 
-def _run(space: Workspace, case: Case, *, profile: bool = False) -> Run:
-    options: dict[str, object] = {"quick": case.quick, "profile": profile, "timeout": 3600}
+def _run(space: Workspace, case: Case) -> Run:
+    options: dict[str, object] = {"quick": case.quick, "timeout": 3600}
     if case.previous:
         options |= {"previous": str(_FOLDER / f"{case.previous}.accord"), "mode": case.mode}
     _, output = space.run("-c", _VERIFY, json.dumps(options))
     if not output.startswith("["):
         raise SystemExit(output)
-    status, first, verdict, times = json.loads(output)
+    status, first, verdict, proofs = json.loads(output)
     if status != case.status:
         raise SystemExit(f"{case.name}: expected `{case.status}`, but got `{status}`")
-    if times is None:
-        return Run(first, verdict, 0.0)
-    total = sum(stage["seconds"] for stage in times["stages"] if len(stage["path"]) == 1)
-    return Run(first, verdict, times["proofs"] / total)
+    return Run(first, verdict, proofs)
 
 
 def _row(case: Case) -> str:
@@ -90,12 +90,11 @@ def _row(case: Case) -> str:
         lines = len(space.spec.read_text("utf-8").splitlines())
         unit = median(space.run("-m", "accordant", "check")[0] for _ in range(_CHECKS))
         cold = _run(space, case)
-        profiled = _run(space, case, profile=True)
         space.apply(Edit("", case.old, case.new, case.status))
         edited = _run(space, case)
     seconds = (cold.first, cold.verdict, edited.first, edited.verdict)
     ratios = " ".join(f"{one / unit:8.1f}" for one in seconds)
-    return f"{case.name:20} {lines:5} {unit:7.2f} {ratios} {profiled.proofs:7.0%}  {case.status}"
+    return f"{case.name:20} {lines:5} {unit:7.2f} {ratios} {cold.proofs:7.0%}  {case.status}"
 
 
 def main() -> None:
