@@ -187,8 +187,9 @@ def _next(
     named = not gave_up and any(r.property.name == name for r in results_of(report))
     alone = ("verify", "--only", name) if named else ("verify",)
     if not isinstance(chosen.verdict, Refuted):
-        advice = "No claim is known to fail. An undecided obligation may lack an invariant, or be"
-        advice += " too hard: then split the claim, or `assert` a lemma in the handler."
+        advice = "No claim is known to fail. Most undecided obligations lack an invariant: state"
+        advice += " what their steps rely on, such as how two variables agree. If one is too hard,"
+        advice += " split the claim, or `assert` a lemma in the handler."
         return f"{advice} This shows where the solver spends its time:", *alone, "--profile"
     if not chosen.verdict.counterexample.real and uses_sums(report.model):
         advice = "The prover does not relate a count to a quorum. Keep the nodes in a set, and test"

@@ -359,7 +359,8 @@ class Search:
             seen.update(found.name for found in width.violations(sorted(missing - seen), work))
         walking = _FIRST if has_computed_values(self.model) else deadline.work_left
         seen |= self.walks.actions(frozenset(missing - seen), min(deadline.work_left / 4, walking))
-        if missing - seen and has_ticks(self.sweep.model):
+        can_compile = deadline.work_left >= _COMPILATION * len(self.model.actions)
+        if missing - seen and can_compile and has_ticks(self.sweep.model):
             seen |= self._taken_in_time(
                 missing - seen, deadline.after_work(deadline.work_left * 3 / 4)
             )

@@ -195,7 +195,7 @@ class Prover:
             if attempt.engine != "z3" and not model_based:
                 continue  # E-matching assumes less than is known
             if outcome.status == "sat" and engines.collections:
-                reason = "it does not follow from what the solver knows of lists and maps"
+                reason = "it does not follow from the invariants and the laws of lists and maps"
             elif outcome.status == "sat" and sums and not model_based and attempt.sums < max(Depth):
                 too_few = max(too_few, attempt.sums * whole)
                 reason = "it does not follow from what the solver knows of sums"
