@@ -16,6 +16,9 @@ from hypothesis.internal.conjecture import providers
 pytest_plugins = ["tests.stages", "tests.changed"]
 
 os.environ.pop("GITHUB_ACTIONS", None)  # commands say more in a job of GitHub's
+# Reports fit `COLUMNS`, which `readline` sets behind Python's back and the workers inherit.
+os.environ.pop("COLUMNS", None)
+os.unsetenv("COLUMNS")
 
 
 gc.set_threshold(200_000)  # as in a command

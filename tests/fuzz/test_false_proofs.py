@@ -64,9 +64,19 @@ def test_a_wrong_prover_is_noticed():
     assert not findings(lambda comparison: comparison.spec(spec))
     unsat = Finding("unsat", frozenset(), "", 0.0)
     with patch("accordant.prove.prover.Prover.prove", return_value=unsat):
-        found = findings(lambda comparison: comparison.spec(spec))
+        with pytest.raises(AssertionError, match="only the prover proves"):
+            findings(lambda comparison: comparison.spec(spec))
+        with patch("accordant.prove.light.Light.prove", return_value=Result("unknown")):
+            found = findings(lambda comparison: comparison.spec(spec))
     assert "false proof: the evaluator violates" in found
     assert "false proof: the interpreter violates" in found
+
+
+def test_a_wrong_light_encoding_is_noticed():
+    spec = compiled(COUNTING.format("p"))
+    with patch("accordant.prove.light.Light.prove", return_value=Result("unsat")):
+        found = findings(lambda comparison: comparison.spec(spec))
+    assert "false proof: the evaluator violates" in found
 
 
 def test_a_wrong_model_is_noticed():

@@ -17,7 +17,7 @@ from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.replay import broken_properties
 from accordant.modelcheck.search import Search
 from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.stages import budget
+from accordant.pipeline.stages import budget, of_spec
 from accordant.pipeline.stages import inference as found
 from accordant.pipeline.stages.of_spec import verify_with_found
 from accordant.verdict import NotReached, Reachable
@@ -76,7 +76,7 @@ def test_the_search_for_invariants_is_in_the_time_that_is_told(
         return find(*told)
 
     monkeypatch.setattr(found, "_find", slow)
-    monkeypatch.setattr(found, "time", SimpleNamespace(monotonic=lambda: clock[0]))
+    monkeypatch.setattr(of_spec, "time", SimpleNamespace(monotonic=lambda: clock[0]))
     one = compile_text(ALARM)
     report = verify_with_found(one, VerifyOptions(), lambda *told: None, 60.0)
     assert (report.status, report.seconds) == ("proved", 100.0)

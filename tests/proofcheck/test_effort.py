@@ -48,13 +48,13 @@ def searches(monkeypatch, seconds_of, undecided=frozenset()):
 
 def test_a_long_failure_shortens_the_searches_of_its_claim_only(monkeypatch):
     counts, left = searches(monkeypatch, {"first": 20, "second": 0})
-    assert 3 < counts["first in N.on_request_one"] < counts["second in N.on_request_two"]
-    assert counts["first in N.on_request_two"] == 3
+    assert 4 < counts["first in N.on_request_one"] < counts["second in N.on_request_two"]
+    assert counts["first in N.on_request_two"] == 4
     assert left >= 750
 
 
 def test_what_another_part_has_left_undecided_gets_short_searches(monkeypatch):
     undecided = frozenset({"first in N.on_request_one"})
     counts, _ = searches(monkeypatch, {"first": 0, "second": 0}, undecided)
-    assert counts["first in N.on_request_one"] == counts["first in N.on_request_two"] == 3
-    assert counts["second in N.on_request_one"] > 3
+    assert counts["first in N.on_request_one"] == counts["first in N.on_request_two"] == 4
+    assert counts["second in N.on_request_one"] > 4
