@@ -6,6 +6,7 @@ from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
+from accordant.prove.light import Result
 from accordant.prove.theory import Finding
 
 from tests.fuzz.cases import compiled
