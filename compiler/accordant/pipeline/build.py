@@ -279,7 +279,7 @@ def _unvalidated(
 def _validated(
     one: Compiled, target: Path, proof: _Proof, settings: VerifySettings, call: Call, stated: str
 ) -> _Module:
-    """Emit and validate a module. If a part is not validated, only the header then changes.
+    """Emit and validate a module. Only the header then changes, to say what was found.
 
     `stated` are the header's lines on the proof check.
     """
@@ -291,12 +291,12 @@ def _validated(
             raise
         reason = f"internal error in the validator: {InternalError.of(error)}"
         found = Validated((Check("", "all parts", "undecided", reason),))
-    if found.status == "validated":
+    statement = wording.statement(described(found.checks).checks, found.out_of_time)
+    if found.status == "validated" and statement == wording.statement(()):
         return _Module(text, found)
     if found.status == "differs":  # lines are those of the module that the user can get
         final = _text(one, target, _Proof(None, proof.upgrades), wording.UNPROVED)
     else:
-        statement = wording.statement(described(found.checks).checks, found.out_of_time)
         final = _text(one, target, proof, stated + statement)
     found = found.shifted(final.count("\n") - text.count("\n"))
     parts = described(found.checks).checks
