@@ -537,7 +537,9 @@ class Joining:
                 yield Lemma(lasting, "old", lemma.name, lemma.restricted, lasting=True)
             if stopped is not None:
                 claim = replace(claim, body=terms.implies(terms.negated(stopped), claim.body))
-            yield Lemma(claim, "old", lemma.name, lemma.restricted, lemma.lasting and not stopped)
+            # After a rolling upgrade too, a call of the old version may land beyond a later stop.
+            lasts = is_unconditional and stopped is None
+            yield Lemma(claim, "old", lemma.name, lemma.restricted, lasts)
             if stopped is None:
                 for one in lemmas.restrictions(claim, lambda n: terms.negated(self._upgraded(n))):
                     yield Lemma(one, "old", lemma.name, True)
