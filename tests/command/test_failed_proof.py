@@ -145,7 +145,8 @@ def test_inference_that_gives_up(monkeypatch, reason, seconds):
         give_up(patch, reason)
         patch.setattr(inferred, "_ATTEMPT_SECONDS", seconds)
         result = accordant.verify(spec(REGISTRATION), **HURRIED)
-    assert (result.status, result.data["inferred"]) == ("not inductive", [])
+    status = "unknown" if reason == "time ran out" else "not inductive"
+    assert (result.status, result.data["inferred"]) == (status, [])
     assert fits(result.text)
     assert "  proved      1 inferred invariant\n  open        one_owner\n" in result.text
     assert f"  inference   gave up: {reason}\n" in result.text
@@ -177,7 +178,7 @@ def test_an_invariant_that_only_needs_inferred_lemmas_is_proved(monkeypatch):
     assert [name for name, node in graph.items() if node["status"] != "proved"] == ["begun"]
     assert "first" in graph["second"]["needs"]
     assert result.claim("second").status == "proved"
-    assert result.status == "not inductive"
+    assert result.status == "unknown"
 
 
 def test_infer_starts_with_the_summary_and_can_still_be_pasted(monkeypatch):

@@ -180,6 +180,17 @@ def test_in_a_chain_no_call_lands_before_its_version_has_begun():
     assert symbol_of(system.model.ghosts, system.steps[0].stopped) in symbols_of(lands.guard)
 
 
+def test_the_lemmas_about_late_calls_last_from_a_rolling_upgrade_beyond_a_stop():
+    first = COUNT + "invariant positive: forall n: int: delayed(S.add(n)) implies n > 0\n"
+    first = edited(
+        first, ("if n > 0: total", "total"), ("Add(n): await", "Add(n) when n > 0: await")
+    )
+    second = edited(first, ("total += n", "total += 2 * n"))
+    *old, new = versions(first, second, edited(first, ("total += n", "total += 3 * n")))
+    names = {lemma.property.name for lemma in compose(old, new, "stop", ["rolling"]).lemmas}
+    assert {"positive_old_after_the_stop", "positive_old_old_after_the_stop"} <= names
+
+
 def test_a_migration_needs_a_new_version():
     new = edited(COUNT, ("    operation", "    on upgrade: total := 0\n    operation"))
     with pytest.raises(SpecError, match="would never run"):

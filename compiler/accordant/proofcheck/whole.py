@@ -95,6 +95,8 @@ def check_certificate(
         raise Refused("it is damaged: it has an upgrade, but no earlier version")
     own = spec.model.with_marks
     claims = {fact.name for fact in own.facts} | {claim.name for claim in own.properties}
+    # The lemma about the ghosts of marks is no claim of the spec, and a proof need not use it.
+    claims -= {claim.lemma.name for claim in own.linearizabilities if claim.lemma}
     model, opaque = cache(partial(subjects.model_of, new)), certificate.abstracted
     work = {SPEC: (Subject(model(SPEC in opaque)), certificate.proof, claims)}
     for upgrade in certificate.upgrades:
