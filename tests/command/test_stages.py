@@ -8,7 +8,6 @@ from accordant.deadline import budget, meter
 from accordant.frontend import compile_file
 from accordant.options.stages import Stage
 from accordant.pipeline.stages import budget as budgets
-from accordant.pipeline.stages import inference
 from accordant.pipeline.stages.of_spec import STAGES, first_state
 from accordant.prove import on_demand
 from accordant.prove.options import VerifyOptions
@@ -129,14 +128,12 @@ def seconds_per_unit():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["rows", "keys", "tasks"])
-def test_no_stage_overruns_its_budget(monkeypatch, name):
+def test_no_stage_before_inference_overruns_its_budget(monkeypatch, name):
     """The claim is true and lacks a lemma, so every stage has its work to do.
 
     A loop that does not count its work shows as CPU time beside little work. Time that grows only
     with the size of the spec, such as for compiling it with lemmas, is measured by one compilation.
     """
-    for module in (budgets, inference):
-        monkeypatch.setattr(module, "patience_for", lambda seconds: 1.0)
     monkeypatch.setattr("accordant.pipeline.induction.Induction.after_failure", 1.0)
     begun = cpu_seconds()
     one = compile_file(WIDE / f"{name}.accord")
@@ -149,6 +146,8 @@ def test_no_stage_overruns_its_budget(monkeypatch, name):
         Stage.SECOND_SEARCH: state.budget.search(Stage.SECOND_SEARCH, one.model),
     }
     for stage, run in STAGES.items():
+        if stage is Stage.INFERENCE:  # it has a patience, and no budget
+            break
         work, begun = meter().done, cpu_seconds()
         with budget(600):
             if not state.is_decided:

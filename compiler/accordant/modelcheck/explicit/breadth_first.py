@@ -59,6 +59,7 @@ _MOST_INPUTS = 50_000
 class _TooManyInputs(OutOfTime):
     """An action has more than `_MOST_INPUTS`."""
 
+
 Broken: TypeAlias = tuple[str, Trace]
 """A claim, and an execution that breaks it."""
 
