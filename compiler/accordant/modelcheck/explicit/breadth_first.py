@@ -21,7 +21,7 @@ from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
 from accordant.model.system import Action, Model, Ticked
-from accordant.model.term import Symbol, Var
+from accordant.model.term import INT, Equal, Or, Symbol, Var, conjuncts, free_variables
 from accordant.modelcheck.cutoff import NOTHING, Used
 from accordant.modelcheck.replay import (
     ReplayError,
@@ -308,6 +308,17 @@ def step_to(
     raise ReplayError(f"the evaluator does not take a step of {action.name}")
 
 
+def _listed(action: Action, known: Collection[Var]) -> int:
+    """Return how many combinations a guard lists for its integers, as in `x = 1 or x = 2`."""
+    counts: dict[Var, int] = {}
+    for part in conjuncts(action.guard):
+        if isinstance(part, Or) and all(isinstance(one, Equal) for one in part.operands):
+            free = [*free_variables(part)]
+            if len(free) == 1 and free[0].sort == INT and free[0] not in known:
+                counts[free[0]] = len(part.operands)
+    return prod(counts.values())
+
+
 def failing_step(model: Model, action: Action, state: Structure, claim: str) -> Step:
     """Return a step of an action whose assertion fails in a state."""
     for arguments in machine(model).enabled(action, state, {}):
@@ -470,7 +481,7 @@ class EvaluatedVisit(Visit):
         """Yield an action's steps that extend `known`. Raises `OutOfTime`."""
         self._spend(_GUARD)
         large = machine(self.model).large_inputs(action, node.state, known.keys())
-        if prod(rows.size for _, rows in large) > _MOST_INPUTS:
+        if max(prod(rows.size for _, rows in large), _listed(action, known)) > _MOST_INPUTS:
             raise _TooManyInputs
         for arguments in machine(self.model).enabled(action, node.state, known):
             self._spend(_STEP)
