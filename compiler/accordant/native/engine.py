@@ -32,6 +32,9 @@ _STATE_TICKS = 3
 _UNOPTIMIZED = 3.5
 """A `quick` program is slower by this factor, and compiles in half the time."""
 
+_AGAIN = 0.06
+"""The share of a compilation's work that it takes to write and load the same program again."""
+
 BY_RANGE, BY_OFFSETS, BY_INSTANTS = 1, 2, 4
 """As in steps.h."""
 
@@ -51,7 +54,8 @@ class Stop(Enum):
 class Limits:
     """What a search may use: bytes of `memory`, number of `states`, `threads`.
 
-    `kept`: whether the states are still there afterwards. `quick`: see `build.load`.
+    `kept`: whether the states are still there afterwards. `quick`: see `build.load`. `compiled`:
+    the programs of the searches that share these limits, whose compilation has been counted.
     """
 
     memory: int = 4 * _GIGABYTE
@@ -60,6 +64,7 @@ class Limits:
     kept: bool = False
     quick: bool = False
     width: int = 0
+    compiled: set[tuple[tuple[str, ...], bool]] = field(default_factory=set, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,7 +135,10 @@ class Engine:
         if not begun:
             self._finish()
             raise MemoryError
-        spend(program.compilation / (1 + self.limits.quick))
+        key = (program.files, self.limits.quick)
+        share = _AGAIN if key in self.limits.compiled else 1 / (1 + self.limits.quick)
+        self.limits.compiled.add(key)
+        spend(share * program.compilation)
 
     def __enter__(self) -> Self:
         return self

@@ -32,6 +32,7 @@ INLINE void settle(Worker *w, const u64 *t, u64 print, u64 from, u64 names, u32 
             return;
         }
     }
+    if (!SMALL && E.width) ROUNDS(SPARSE ? D : W);
     if (is_in_beam(t, print)) store(w, t, print, words);
 }
 
@@ -180,6 +181,7 @@ static void *work(void *argument) {
                 if (count >= E.limit) E.problem = LIMIT, E.stop = 1;
             }
             w->ticks += E.per_state + w->effort / 16, w->effort %= 16;
+            w->ticks += w->rounds / ROUNDS_PER_TICK, w->rounds %= ROUNDS_PER_TICK;
             if (w->ticks >= w->quota || (++round % 64 == 0 && seconds() > E.deadline)) E.stop = 1;
             if (E.hit && E.hurry) E.stop = 1;
         }

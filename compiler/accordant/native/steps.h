@@ -33,6 +33,7 @@ typedef int64_t Int;
 #define D ((W + 63) / 64)                       /* words with a bit for each word of a state */
 #define CW ((CLAIMS + 63) / 64 + 1)             /* words with a bit for each claim */
 #define WAITING 16                              /* successors that wait for memory */
+#define ROUNDS_PER_TICK 64                      /* rounds of inner loops that count as a step */
 #define RECENT (1 << 14)                        /* states that a worker remembers to have seen */
 
 typedef struct { u64 print, from, names, words; u32 action; u64 state[QUEUED ? W : 1]; } Waiting;
@@ -90,7 +91,9 @@ typedef struct Worker {
     u32 action, head, tail;
     u64 generated, found, all;                  /* all: with those that differ in names alone */
     u64 ticks, quota, begun, least, again;      /* see `look_at_clock` */
+    u64 look;                                   /* the ticks at which that is next called */
     u64 effort;                                 /* in sixteenths of a tick; not yet in `ticks` */
+    u64 rounds;                                 /* of inner loops; not yet in `ticks` either */
     Pool pool;
     jmp_buf late;
     Waiting waiting[WAITING];
@@ -120,7 +123,15 @@ static inline double seconds(void) {
 }
 
 /* Count a step, or a round of a long loop in a guard. */
-INLINE void tick(Worker *w) { if (++w->ticks % 1024 == 0) look_at_clock(w); }
+INLINE void tick(Worker *w) {
+    w->ticks += 1 + w->rounds / ROUNDS_PER_TICK, w->rounds %= ROUNDS_PER_TICK;
+    if (w->ticks < w->look) return;
+    w->look = w->ticks + 1024;
+    look_at_clock(w);
+}
+
+/* Count the rounds of a loop that cannot be left, as in an update or a claim. */
+#define ROUNDS(n) (w->rounds += (n))
 
 INLINE u32 word(u32 i) { return W == 1 ? 0 : i >> 6; }
 INLINE int bit(const u64 *s, u32 i) { return s[word(i)] >> (i & 63) & 1; }

@@ -56,6 +56,9 @@ _GATHERED = 1e6
 _UNTIMED = 1 << 10
 """Rounds of an action's loops up to which they do not look at the clock."""
 
+_UNCOUNTED = 32
+"""Rounds of any loops up to which their work is taken to be part of a step's."""
+
 
 @dataclass(slots=True)
 class _Search:
@@ -69,6 +72,7 @@ class _Search:
     lines: list[str]
     depth: int = 0
     rounds: int = 1
+    rows: int = 1
 
     def emit(self, line: str) -> None:
         self.lines.append(line)
@@ -158,6 +162,8 @@ class Writer(Terms):
                 self._loop(search)
                 if timed and search.rounds > _UNTIMED:
                     search.emit("tick(w);")
+                elif search.rounds * search.rows > _UNCOUNTED and not self.layout.any_size:
+                    search.emit("ROUNDS(1);")
         assert not search.pending, "a condition has a variable that nothing binds"
         search.emit(leaf(search.names))
         return "".join(search.lines) + "}" * (search.depth - 1) + "}while(0);"
@@ -438,6 +444,10 @@ class Writer(Terms):
         begin, at = self.fresh("b"), self.fresh("i")
         search.emit(f"const u32 {begin}={self.bit(term.symbol, row)};")
         limit = f"{begin}+{rows}"
+        search.rows *= rows
+        scanned = rows // (WORD**2 if self._sparse else WORD)
+        if scanned > _UNCOUNTED and not self.layout.any_size:
+            search.emit(f"ROUNDS({scanned});")
         if rows <= WORD and not self.layout.any_size:
             left = self.fresh("m")
             search.loop(f"for(u64 {left}=BITS({begin},{rows});{left};{left}&={left}-1){{")
