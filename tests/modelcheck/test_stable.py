@@ -405,6 +405,38 @@ def test_a_node_that_is_behind_blocks_the_poll() -> None:
     assert outcome(edited(PREVOTE, *PREVOTE_FIX), Node=3, Term=2) == "holds"
 
 
+def test_a_message_whose_sender_has_moved_on_is_not_blamed() -> None:
+    text = """
+request Switch
+message Hello
+message Poll
+role Client single never crashes:
+    polling: bool
+    timer poll
+    on start:
+        polling := false
+        send Hello to Server
+    on request Switch:
+        polling := true
+        arm poll
+    on timeout poll:
+        send Poll to Server
+        arm poll
+role Server single never crashes:
+    greeted: bool
+    done: bool
+    on Hello: greeted := true
+    on Poll:
+        if greeted: done := true
+eventually ends when stable: Client.polling leads to Server.done
+"""
+    assert outcome(text) == "refuted: nothing moves while s1 keeps ignoring `Poll`"
+    waiting = edited(text, ("        polling := false\n", ""))
+    assert "because nothing resends `Hello`" in outcome(waiting)
+    # The message would have an effect, but not the one that the goal needs.
+    assert "Hello" not in outcome(edited(waiting, ("if greeted", "if done")))
+
+
 @pytest.mark.ci
 def test_a_leaver_that_does_not_campaign_blocks_its_removal() -> None:
     assert "keeps ignoring `timeout election`" in outcome(REMOVAL, Node=2, Term=3)

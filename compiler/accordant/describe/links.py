@@ -25,7 +25,7 @@ from accordant.model.system import (
     Ticked,
     TimedOut,
 )
-from accordant.model.term import Sort, Var
+from accordant.model.term import Sort, Symbol, Var
 from accordant.modelcheck.armed import unarmed_step, with_armed_timers
 from accordant.modelcheck.replay import take, violations, with_positions
 from accordant.modelcheck.untimed import Retiming, with_arming
@@ -194,18 +194,46 @@ def lost(model: Model, execution: Reachable) -> Iterator[tuple[int, str, str]]:
 def never_resent(model: Model, execution: Reachable, silent: Collection[str]) -> list[str]:
     """Return the messages that a lasso loses before its cycle, which it needs and never sends.
 
-    Those to the `silent` roles do not count.
+    Each was tested: the lasso reaches its goal if the lost messages arrive, but not without this
+    one. Those to the `silent` roles do not count, nor do those whose sender has moved on.
     """
-    trace, endless = execution.trace, execution.endless
+    endless, links = execution.endless, _traffic(model, execution.trace)[0]
     assert endless is not None
+    needed = (loss.other for loss in _needed_losses(model, execution) if loss.other is not None)
     return [
         send.message[0]
-        for link, sends in _traffic(model, trace)[0].items()
-        for send in sends
-        if send.delivered is None and _has_effect(model, trace, endless.again, link, send.message)
-        if not any(s.step > endless.again and s.message[0] == send.message[0] for s in sends)
-        if link[0] not in _stopped(trace) and link[1][0].name not in silent
+        for link, send in needed
+        if not any(s.step > endless.again and s.message[0] == send.message[0] for s in links[link])
+        if link[1][0].name not in silent
+        if _is_current(execution.trace, endless.again, link[0], send.step)
     ]
+
+
+def _is_current(trace: Trace, at: int, node: _Node, number: int) -> bool:
+    """Whether a node's variables that a step assigns are the same after `at` steps as after it.
+
+    If not, what it sent in that step is out of date, and no protocol would send it again.
+    """
+    then, now = trace.states[number], trace.states[max(at, number)]
+
+    def rows(state: Structure, symbol: Symbol) -> set[Row]:
+        if symbol in state.functions:
+            table = state.functions[symbol]
+            return {(*row, value) for row, value in table.items() if row[0] == node[1]}
+        return {row for row in state.relations[symbol] if row[0] == node[1]}
+
+    changed = trace.steps[number - 1].action.changed
+    own = (s for s in changed if s.kind == "variable" and s.arguments[:1] == (node[0],))
+    return all(rows(then, symbol) == rows(now, symbol) for symbol in own)
+
+
+def does_nothing(model: Model, state: Structure, step: Step) -> bool:
+    """Whether a step has no effect, and changes nothing but the messages in flight."""
+    action, evaluator = step.action, machine(model)
+    values = tuple(step.arguments[parameter] for parameter in action.parameters)
+    if any([*occurrences(state, values)] for occurrences in evaluator.effects(action)):
+        return False
+    return all(s.kind == "pending" for s in evaluator.changes(action, state, step.arguments))
 
 
 def _stopped(trace: Trace) -> set[_Node]:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from itertools import islice
 
 from accordant.describe.executions import describe_steps
-from accordant.describe.links import never_resent
+from accordant.describe.links import does_nothing, never_resent
 from accordant.model.system import Eventuality, Model, Received, Ticked, TimedOut
 from accordant.verdict import Reachable
 
@@ -29,7 +30,10 @@ def bounds(model: Model, claim: Eventuality) -> Iterator[str]:
 
 
 def why_stalled(model: Model, found: Reachable) -> str:
-    """Return one sentence on what keeps a stable execution from its goal."""
+    """Return one sentence on what keeps a stable execution from its goal.
+
+    Only what was tested on the lasso is given as a cause. The rest says what happens in its cycle.
+    """
     endless, steps = found.endless, found.trace.steps
     assert endless is not None
     fired = (step.action.trigger for step in steps[endless.again :])
@@ -54,17 +58,11 @@ def why_stalled(model: Model, found: Reachable) -> str:
     if sites and len(sites) + len(messages) == len(cycle):
         return f"the call in line {sites[0].span.line} is repeated forever, so no time passes"
     reasons = [f"{role.name} need not respond" for role in model.roles if role.name in without]
-    if lost := never_resent(model, found, without):
-        reasons.append(f"nothing resends {_listed(f'`{name}`' for name in lost)}")
-    ignored: dict[str, list[str]] = {}
-    for trigger, (_, text) in zip(triggers, cycle, strict=True):
-        if isinstance(trigger, Received | TimedOut) and "ignored" in text.choices:
-            name = trigger.message if isinstance(trigger, Received) else f"timeout {trigger.timer}"
-            ignored.setdefault(text.node, []).append(f"`{name}`")
-    reasons += (f"{node} keeps ignoring {_listed(names)}" for node, names in ignored.items())
+    lost = never_resent(model, found, without)
+    reasons += _ignored(model, found)
     if not cycle:
         reasons.append("no timer has to fire" if lost else "no message or timeout is due")
-    elif not reasons:
+    elif not (reasons or lost):
         causes = (
             f"call in line {text.event.site.span.line}"
             if text.event
@@ -73,4 +71,34 @@ def why_stalled(model: Model, found: Reachable) -> str:
             if text.sender is None and (text.event is None or text.event.caller)
         )
         reasons.append(f"each {_listed(causes)} only leads back to where it began")
-    return f"nothing moves because {', and '.join(reasons)}"
+    seen = ", and ".join(reasons)
+    if not lost:
+        return f"nothing moves while {seen}"
+    cause = f"nothing moves because nothing resends {_listed(f'`{name}`' for name in lost)}"
+    return f"{cause}, while {seen}" if seen else cause
+
+
+def _ignored(model: Model, found: Reachable) -> Iterator[str]:
+    """Yield for each node the messages and timeouts of the cycle to which it never reacts."""
+    assert found.endless is not None
+    trace = found.trace
+    taken = zip(trace.steps, trace.states, describe_steps(model, trace), strict=False)
+    reacts: dict[tuple[str, str, str | None], bool] = {}
+    for step, state, text in islice(taken, found.endless.again, None):
+        match step.action.trigger:
+            case Received(message=name):
+                is_idle = "ignored" in text.choices or does_nothing(model, state, step)
+            case TimedOut(timer=timer):
+                name = f"timeout {timer}"
+                is_idle = "ignored" in text.choices
+            case _:
+                continue
+        key = (text.node, name, text.sender)
+        reacts[key] = reacts.get(key, False) or not is_idle
+    answered = {(node, name) for (node, name, _), has_reacted in reacts.items() if has_reacted}
+    ignored: dict[str, list[str]] = {}
+    for (node, name, sender), has_reacted in reacts.items():
+        if not has_reacted:
+            source = f" from {sender}" if (node, name) in answered else ""
+            ignored.setdefault(node, []).append(f"`{name}`{source}")
+    yield from (f"{node} keeps ignoring {_listed(names)}" for node, names in ignored.items())
