@@ -216,11 +216,13 @@ class NotReached(Struct, frozen=True):
 
     `complete`: the instances whose states were all checked, and which are large enough to violate
     the claim. `partial`: those of which only some states were. Both are in the order of the search.
+    `shallow`: whether no instance in which nodes can conflict was searched to its end.
     """
 
     bound: str
     complete: tuple[Explored, ...] = ()
     partial: tuple[Skipped, ...] = ()
+    shallow: bool = False
 
 
 class Finding(Struct, frozen=True):

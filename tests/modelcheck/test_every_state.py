@@ -179,7 +179,7 @@ def test_a_fault_deep_down_is_found_where_no_visit_sees_all(
     monkeypatch.setattr(
         "accordant.modelcheck.explicit.reachability._PASSES", ((1024, 60.0), (0, 60.0))
     )
-    sweep = Sweep(model, [scope])
+    sweep = Sweep(model, [scope], breadth_first=False)
     narrow = sweep.violation("commit_is_unanimous", 60)
     assert narrow is not None
     assert narrow.bound == ""

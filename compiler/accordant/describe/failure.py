@@ -23,6 +23,9 @@ _LONGER, _LEAST_SECONDS = 4, 300
 _AFTER_TIMEOUT = "`--only CLAIM` works on one claim at a time, and `--profile` shows where the time"
 _AFTER_TIMEOUT += " goes. Or continue from the cached proofs:"
 
+_SEARCH_FIRST = "No instance of a useful size was searched completely, so first look for a bug with"
+_SEARCH_FIRST += " the command below. If it finds none:"
+
 _GUIDE = "docs/guide/service-proofs.md"
 _BY_OUTLINES = "An outline, which is an `invariant` in a task's code, often helps more than"
 _BY_OUTLINES += f" inference: see {_GUIDE}."
@@ -90,7 +93,34 @@ def failure_of(report: Report, path: str) -> Failure | None:
     if report.inferred.spellings:
         advice = f"{' '.join(report.inferred.spellings)} Otherwise: {advice}"
     line = common.command(command, path, *options)
-    return Failure(report, nodes, chosen, others, *_search(report), advice, line)
+    search, searched = _search(report)
+    if search is not None and search.shallow and _advises_invariant(report, chosen):
+        further = _further_search(report, path)
+        then = f"{advice.removesuffix(':')}." if line == further else f"{advice} `{line}`."
+        advice = f"{_SEARCH_FIRST} {then}"
+        line = further
+    return Failure(report, nodes, chosen, others, search, searched, advice, line)
+
+
+def _advises_invariant(report: Report, chosen: ObligationResult | None) -> bool:
+    """Whether `_next` asks for an invariant, which cannot help if a claim is false."""
+    if report.inferred.facts or report.inferred.cut_short:
+        return False
+    if report.inferred.nearly:
+        return True
+    if chosen is None or chosen.verdict == Unknown("out of time"):
+        return False
+    if not isinstance(chosen.verdict, Refuted):
+        return True
+    return chosen.verdict.counterexample.real and chosen.obligation.kind != "initial"
+
+
+def _further_search(report: Report, path: str) -> str:
+    """Return a command that gives the search for a bug more than this run has."""
+    if "inference" in report.not_tried:
+        return common.command("verify", path)
+    minutes = math.ceil(report.seconds / 60)
+    return common.command("explore", path, *(("--time", str(60 * minutes)) if minutes > 1 else ()))
 
 
 def _priority(

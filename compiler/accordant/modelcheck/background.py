@@ -28,6 +28,7 @@ from accordant.verdict import NotReached, Reachable
 
 if TYPE_CHECKING:
     from accordant.modelcheck.evaluated import EvaluatedSearch
+    from accordant.modelcheck.search import Search
 
 _AFTERWARDS = 1.5
 """The work for a shorter execution, and for the other claims, once one is violated."""
@@ -44,7 +45,8 @@ class Question:
     """Which claims may be violated, and the `work` for all of them.
 
     `hints`: see `Search`. `endless`: see `Agenda`. `seed`: see `SearchOptions`. `jobs`: the cores
-    of the search and inference together.
+    of the search and inference together. `ahead`: the work that the search has had before, for
+    which inference is compensated on one core.
     """
 
     model: Model
@@ -54,12 +56,13 @@ class Question:
     endless: bool = False
     seed: int = 0
     jobs: int = 1
+    ahead: float = 0.0
 
 
 class Beside:
     """A search and its answers so far. Use it in a `with` statement, which ends it."""
 
-    def __init__(self, question: Question, begun: EvaluatedSearch | None = None) -> None:
+    def __init__(self, question: Question, begun: EvaluatedSearch | Search | None = None) -> None:
         """`begun`: a search of the same model, which is continued if there is only one job."""
         self._begun = begun
         self._question, self._stack = question, ExitStack()
@@ -121,7 +124,8 @@ class Beside:
         if self._process is not None:
             return unless(self._found, run)
         turns: Turns[_Result] = (None for _ in self._turns)  # closing this leaves the search open
-        own, search = Share[_Result](coroutine(run)), Share[_Result](turns, start=_HEAD_START)
+        own = Share[_Result](coroutine(run))
+        search = Share[_Result](turns, start=max(_HEAD_START, self._question.ahead))
         with closing(interleave((own, search))) as results:
             earlier = self._work
             for result in results:
@@ -152,7 +156,7 @@ class Beside:
 def answers(
     question: Question,
     on_violation: Callable[[], object] = lambda: None,
-    begun: EvaluatedSearch | None = None,
+    begun: EvaluatedSearch | Search | None = None,
 ) -> Iterator[tuple[str, Reachable | NotReached]]:
     """Search until a claim is violated, the work is done, or nothing is left to search.
 

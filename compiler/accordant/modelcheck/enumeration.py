@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import combinations_with_replacement, islice, product
+from operator import mul
 from typing import Final, TypeAlias
 
 from accordant.finite.integers import counter_literals
@@ -20,14 +21,16 @@ from accordant.modelcheck.linearizability.slots import (
     begins_operation,
     identifier_sorts,
 )
-from accordant.modelcheck.needs import Needs
+from accordant.modelcheck.needs import Needs, minimum_sizes
 from accordant.modelcheck.needs import meets as meets_needs
 from accordant.modelcheck.scope import (
     TICKS,
     Scope,
     Sizes,
     counted_roles,
+    drawn_sorts,
     faults,
+    has_several_nodes,
     is_single,
     meets,
     sized_sorts,
@@ -48,6 +51,10 @@ GREATEST: Final = Sizes(
     role=6, opaque=3, ordered=8, integer=6, length=6, link=6, ticks=12, fresh=6, call=2
 )
 """The limit to which instances grow where the user gives no sizes."""
+
+_LATENESS: Final = Sizes(1, 1, 1, 1, 1, 1, 1, link=3, ticks=1, fresh=1, call=4)
+"""How much later an instance is explored for each element. Few bugs need more room on a link, or
+equal delayed calls."""
 
 LIVENESS_CAPACITY: Final = 2
 """The capacity of links for liveness. A required instance with a full link is rerun with more."""
@@ -167,20 +174,38 @@ def sweep_scopes(model: Model, scopes: Sequence[Scope]) -> Iterator[Scope]:
     """Yield the instances of a search, and some whose counters end soon.
 
     What goes wrong with many ballots or terms mostly does so in a short log. If more than timers
-    depends on time, each instance has one, two and three ticks.
+    depends on time, each instance has one, two and three ticks. Links are short, since each place
+    multiplies the states; the agenda makes them longer where that is cheap.
     """
+    if model.positions is not None:
+        scopes = [scope.resized(model.positions.name, max(2, burst(model))) for scope in scopes]
     if untimed(model, claims(model)) is None:
         ticked = product((1, 2, 3), scopes)
         scopes = [Scope((*scope.sizes, (TICKS, n)), scope.parameters) for n, scope in ticked]
-    found = dict.fromkeys(scopes)
+    found = dict.fromkeys((*_with_fewest_values(model, scopes), *scopes))
     counters = [sort.name for sort in model.counters]
-    ordered = [sort.name for sort in model.orders if sort not in model.counters]
+    ordered = [sort.name for sort in model.orders if sort not in (*model.counters, model.positions)]
     for scope in scopes if counters and ordered else ():
         resized = scope
         for name in (*counters, *ordered):
             resized = resized.resized(name, 2 if name in counters else 4)
         found.setdefault(resized)
     yield from found
+
+
+def _with_fewest_values(model: Model, scopes: Sequence[Scope]) -> Iterator[Scope]:
+    """Yield the first instance with several nodes, with as few opaque values as the claims need.
+
+    It is the one that is most likely to be finished, among those in which nodes can conflict.
+    """
+    safety = [claim.name for claim in model.properties if claim.kind == "safety"]
+    needs = minimum_sizes(model, safety or None)
+    opaque = {d.sort for d in model.sorts_of(OpaqueSort)} - drawn_sorts(model).keys()
+    fewest = {sort.name: needs.get(sort.name, 1) for sort in opaque}
+    for scope in islice((one for one in scopes if has_several_nodes(model, one)), 1):
+        sizes = tuple((name, min(size, fewest.get(name, size))) for name, size in scope.sizes)
+        if sizes != scope.sizes:
+            yield from islice(with_parameters(model, sizes, given=dict(scope.parameters)), 1)
 
 
 def growing_scopes(
@@ -200,8 +225,8 @@ def growing_scopes(
         named = {n: _enlarged(_named(model, one, given), needs) for n, one in grown.items()}
         ranges.append(range(max(n for n in named if named[n] == named[low]), high + 1))
     tried = set[_Named]()
-    # There can be 100,000, so name them lazily. Few bugs need equal delayed calls, the last number.
-    for numbers in sorted(product(*ranges), key=lambda row: sum(row) + 3 * row[-1]):
+    # There can be 100,000, so name them lazily.
+    for numbers in sorted(product(*ranges), key=lambda row: sum(map(mul, row, _LATENESS))):
         chosen = _enlarged(_named(model, Sizes(*numbers), given), needs)
         if chosen not in tried:  # scopes of different sizes are different
             tried.add(chosen)

@@ -283,6 +283,18 @@ def is_single(model: Model, name: str) -> bool:
     return model.sort(name).sort in model.singles
 
 
+def has_several_nodes(model: Model, scope: Scope) -> bool:
+    """Whether nodes can conflict in an instance, as far as the spec has such nodes.
+
+    That takes two voters of each kind, and without voters two nodes of some role.
+    """
+    roles = {d.sort for d in model.sorts_of(RoleSort)} - {*model.singles}
+    sizes = {name: size for name, size in scope.sizes if Sort(name) in roles}
+    if voters := voters_of(model) & sizes.keys():
+        return all(sizes[name] > 1 for name in voters)
+    return max(sizes.values(), default=2) > 1
+
+
 def uniform_scopes(model: Model, size: int, free_quorums: bool = False) -> Iterator[Scope]:
     """Yield the scopes with `size` elements of every sort, one for each value of the parameters."""
     sizes = tuple(

@@ -40,6 +40,7 @@ from accordant.modelcheck.needs import Needs, claim_needs
 from accordant.modelcheck.replay import is_broken
 from accordant.modelcheck.scope import (
     Scope,
+    has_several_nodes,
 )
 from accordant.modelcheck.untimed import retimed
 from accordant.turns import Share, Turns, interleave
@@ -59,6 +60,9 @@ _TURN, _LONGEST_TURN = 2.0, 8.0
 
 _SOLVER_TURN = 3.0
 """The work of the solver's first turn. Most of what it can find is found by then."""
+
+_BRIEF = 0.5
+"""The work of the evaluator in all, and of the solver, before the search of small instances."""
 
 _OTHERS = 0.25
 """The work of a first look for the other claims, once one is violated."""
@@ -108,7 +112,7 @@ class Search:
         model: Model,
         options: SearchOptions | None = None,
         hints: Iterable[Needs] = (),
-        begun: EvaluatedSearch | None = None,
+        begun: EvaluatedSearch | Search | None = None,
     ) -> None:
         """`hints`: the sizes of counterexamples to induction.
 
@@ -126,12 +130,17 @@ class Search:
         self.scopes = tuple(ranks)
         if begun is None or begun.model is not model:
             begun = EvaluatedSearch(model, hints, self.options.seed)
-        self._evaluated = begun
+        self._begun = begun  # a search closes its sweep when it is collected
+        planned = tuple(sweep_scopes(model, self.scopes))
+        if isinstance(begun, Search):
+            self._evaluated: EvaluatedSearch = begun._evaluated
+            self.sweep: Sweep = begun.sweep
+            self.sweep.agenda.extend(planned, needs)
+        else:
+            self._evaluated = begun
+            self.sweep = Sweep(begun.simplified, planned, needs)
+            finalize(self, self.sweep.close)  # its suspended searches form a cycle with it
         self.walks = self._evaluated.walks
-        self.sweep = Sweep(
-            self._evaluated.simplified, tuple(sweep_scopes(model, self.scopes)), needs
-        )
-        finalize(self, self.sweep.close)  # its suspended searches form a cycle with it
         self._deep = DeepSearch(self.sweep.model, needs, self.options.seed)
         self._met: dict[str, Reachable | None] = {}
         self._looked = self._evaluated.work
@@ -177,6 +186,34 @@ class Search:
         for name in sorted(met, key=lambda name: name in invariants):
             shortest = self._shortened(met[name], name, deadline)
             yield self._with_armed_timers(shortest, self._shorter)
+
+    def small_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
+        """Yield an execution for each claim that explicit-state search of small instances violates.
+
+        The evaluator has a short turn first, and so has the solver if the model computes with
+        integers. As in `shallow_violations`, a violated invariant does not end the search.
+        """
+        deadline = allowance(work)
+        if shallow := [*self.shallow_violations(names, _BRIEF - self._evaluated.work)]:
+            yield from shallow
+            return
+        met: dict[str, Reachable] = {}
+        invariants = self._evaluated.invariants
+        if has_computed_values(self.model):
+            for name, share in self.shares([*names]):
+                if found := self._unroll(name, deadline.after_work(share * _BRIEF)):
+                    met[name] = found
+        unrolled = {*met}
+        while left := [name for name in names if name not in met]:
+            if not invariants.issuperset(met):
+                deadline = deadline.after_work(_OTHERS)
+            if (found := self.sweep.first_violation(left, deadline.work_left)) is None:
+                break
+            met[found.name] = found
+        deadline = allowance(self._shorter)
+        for name in sorted(met, key=lambda name: name in invariants):
+            found = met[name] if name in unrolled else self._nearer(met[name], deadline.work_left)
+            yield self._with_armed_timers(found, self._shorter)
 
     def find_violation(
         self, name: str | None = None, work: float | None = None
@@ -327,7 +364,9 @@ class Search:
             return NotReached(_ENDS)
         complete, partial = self.sweep.coverage(name)
         whole = [f"all {i.states:,} states with {i.sizes}" for i in complete[-3:]]
-        return NotReached("; ".join((*whole, self._layers_seen(name))), complete, partial)
+        bound = "; ".join((*whole, self._layers_seen(name)))
+        useful = any(has_several_nodes(self.model, scope) for scope in self.sweep.finished(name))
+        return NotReached(bound, complete, partial, shallow=not useful)
 
     def _layers_seen(self, name: str | None) -> str:
         if words := self._bounded.describe(name):

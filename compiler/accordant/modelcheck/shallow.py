@@ -24,7 +24,7 @@ _LEAST = 0.08
 _MOST = 2.0
 """The limits of that work."""
 
-_SHORTER = 1.0
+SHORTER = 1.0
 """The work of each search for a shorter execution."""
 
 
@@ -41,13 +41,13 @@ def first_look(
     hints: Iterable[Needs] = (),
     work: float | None = None,
     seed: int = 0,
-    begun: EvaluatedSearch | None = None,
+    begun: EvaluatedSearch | Search | None = None,
 ) -> dict[str, Reachable]:
     """Return confirmed executions that violate some of the claims. Raises `ReplayError`.
 
     `hints`: the sizes of counterexamples to induction. `work`: if not the `usual_work`.
     `begun`: the search to use, so that the caller can continue it later.
     """
-    search = Search(model, SearchOptions(shorter=_SHORTER, seed=seed), hints, begun)
+    search = Search(model, SearchOptions(shorter=SHORTER, seed=seed), hints, begun)
     found = search.shallow_violations(names, usual_work(model) if work is None else work)
     return {execution.name: confirmed(model, execution) for execution in found}

@@ -32,6 +32,9 @@ class Stage(StrEnum):
     FIRST_INFERENCE = "first-inference"
     """Try the provenance lemmas, which need no samples from C."""
 
+    SMALL_INSTANCES = "small-instances"
+    """Search small instances exhaustively, before anything slow is spent on a proof."""
+
     VERDICTS = "verdicts"
     """Decide each claim with the selected lemmas, and find the steps that fail."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from accordant.cache import Cache
@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 
     from accordant.model.system import Model, Property
     from accordant.modelcheck.evaluated import EvaluatedSearch
+    from accordant.modelcheck.liveness.instances import Survey
+    from accordant.modelcheck.search import Search
     from accordant.prove.advice import Advisor
     from accordant.verdict import ObligationResult, Result, ScenarioResult
 
@@ -70,6 +72,7 @@ class VerifyOptions:
     `executions`: known violations of the claims. `scenarios`: the verdicts of a first look.
     `stops_at_bugs`: a shallow bug is looked for first, and ends the work on the other claims.
     `begun`: the search that has looked for them, which later ones of the same model continue.
+    `paused`: the liveness checks that a first look has left unfinished, which later ones continue.
     """
 
     timeout: float = 300.0
@@ -102,7 +105,8 @@ class VerifyOptions:
     stops_at_bugs: bool = True
     executions: tuple[Reachable, ...] = ()
     scenarios: tuple[ScenarioResult, ...] = ()
-    begun: EvaluatedSearch | None = None
+    begun: EvaluatedSearch | Search | None = None
+    paused: dict[str, Survey] = field(default_factory=dict, compare=False)
 
     @property
     def has_violation(self) -> bool:

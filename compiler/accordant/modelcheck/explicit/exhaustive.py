@@ -227,7 +227,8 @@ class Turn:
 
 def _beamed(model: Model, scope: Scope, options: ExploreOptions, work: float) -> Reachable | None:
     """Return an execution that a beam search finds, as short as the same work again can make it."""
-    sweep = Sweep(simplified(model, claims(model)), [scope], (), options.claims, options.memory)
+    plain = simplified(model, claims(model))
+    sweep = Sweep(plain, [scope], (), options.claims, options.memory, breadth_first=False)
     try:
         found = sweep.violation(None, work)
     finally:

@@ -1,10 +1,11 @@
-"""Beam search for violations, in one instance after another.
+"""Explicit-state search for violations, in one instance after another.
 
-All claims are checked together, so the second question about a model costs little. Of a level that
-is wider than the beam, only the states that differ most are expanded; that reaches depths which
-breadth-first search never does. Each further pass over an instance has a wider beam, and one that
-has dropped no state is exhaustive (Weixiong Zhang, Complete Anytime Beam Search, 1998). An `Agenda`
-chooses the instances.
+All claims are checked together, so the second question about a model costs little. A short
+breadth-first pass finishes a small instance, and finds the shallow bugs of a larger one. Beam
+search follows. Of a level that is wider than the beam, only the states that differ most are
+expanded; that reaches depths which breadth-first search never does. Each further pass has a wider
+beam, and one that has dropped no state is exhaustive (Weixiong Zhang, Complete Anytime Beam Search,
+1998). An `Agenda` chooses the instances.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from dataclasses import dataclass, field, replace
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, OutOfTime, allowance, working_on
+from accordant.deadline import Deadline, OutOfTime, allowance, spend, working_on
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda, Entry
@@ -40,12 +41,25 @@ _PASSES = (
 )
 """For each pass: how many states of a level are expanded, 0 for all, and its most work."""
 
+_BREADTH_FIRST = (1 << 20, 0.35)
+"""The pass before these. It ends before a level is that wide, or its program is optimized."""
+
+_STARTS = 2
+"""With more initial states, each would get too little of that pass, and it is left out."""
+
 _MEMORY = 2 << 30
 
 _FULL = frozenset((Stop.MEMORY, Stop.DISK, Stop.LIMIT))
 
 _MANY = 100_000
 """After a pass with so many states, other instances are due, and the next pass is optimized."""
+
+_SETUP, _OWN_MODEL = 0.001, 0.02
+"""The work of preparing an instance, for each action. It is more if its inputs have few values,
+since the evaluator then compiles another model."""
+
+_REFUSED = 0.2
+"""The work of finding that an instance cannot be compiled."""
 
 _INDUCTION = 1.0
 """The work of looking for a counterexample to induction in an instance that is not finished."""
@@ -62,6 +76,7 @@ class _Instance:
 
     scope: Scope
     searched: Searched
+    passes: Sequence[tuple[int, float]]
     work: float = 0.0
     visits: list[Visit] = field(default_factory=list)
     states: int = 0
@@ -69,6 +84,11 @@ class _Instance:
     gap: str | None = "out of time"
     finished: bool = False
     unsure: set[str] = field(default_factory=set)
+
+    @property
+    def first_beam(self) -> int:
+        """The number of its first pass with a beam."""
+        return len(self.passes) - len(_PASSES)
 
     def count(self) -> None:
         """Note how many states the visits have seen."""
@@ -97,8 +117,13 @@ class Sweep:
         roots: Iterable[Needs] = (),
         claims: Collection[str] | None = None,
         memory: int = _MEMORY,
+        breadth_first: bool = True,
     ) -> None:
-        """`scopes`, `roots`: see `Agenda`. `claims`: see `Visit`."""
+        """`scopes`, `roots`: see `Agenda`. `claims`: see `Visit`.
+
+        `breadth_first`: whether that pass is wanted; not if the caller has made its own.
+        """
+        self._breadth_first = breadth_first
         self.model, self.limits = model, Limits(memory=memory)
         self.whole: list[Explored] = []
         self.agenda = Agenda(model, self._search, scopes, roots)
@@ -150,6 +175,12 @@ class Sweep:
                 else:
                     partial.append(Skipped(sizes, gap, instance.states))
         return tuple(complete), tuple(partial)
+
+    def finished(self, name: str | None) -> list[Scope]:
+        """Return the instances in which a claim could fail, and nothing is left to search."""
+        asked = None if name is None else [name]
+        scopes = (scope for scope, instance in self._instances.items() if instance.finished)
+        return [scope for scope in scopes if self._can_fail(scope, asked)]
 
     def shortest(self, found: Reachable, work: float) -> tuple[Scope, Reachable]:
         """Return the instance of an execution found here, and a shortest one if possible."""
@@ -206,17 +237,21 @@ class Sweep:
         while scope not in self._instances:
             try:
                 found = searched(self.model, scope, self._claims, self._deadline)
-                self._instances[scope] = _Instance(scope, found)
+                is_whole = self._breadth_first and len(found.starts) <= _STARTS
+                passes = (_BREADTH_FIRST, *_PASSES) if is_whole else _PASSES
+                self._instances[scope] = _Instance(scope, found, passes)
+                spend((_OWN_MODEL if found.phrases else _SETUP) * len(self.model.actions))
             except OutOfTime:  # in the search for its constants: the others come first from now on
                 yield from self._give_way(entry)
         instance = self._instances[scope]
         try:
-            for number in range(len(_PASSES)):
+            for number in range(len(instance.passes)):
                 while (stops := self._pass(instance, number)) is None:
                     yield self._known()
-                if instance.finished or stops & _FULL or number + 1 == len(_PASSES):
+                if instance.finished or stops & _FULL or number + 1 == len(instance.passes):
                     break
-                if instance.distinct < _MANY and Stop.TIME not in stops:
+                is_small = instance.distinct < _MANY and Stop.TIME not in stops
+                if is_small or number < instance.first_beam:
                     yield None
                 elif self._is_inductive(entry):
                     instance.finished, instance.gap = True, "no counterexample to induction"
@@ -224,6 +259,7 @@ class Sweep:
                 else:
                     yield from self._give_way(entry)
         except NoCompiler as error:
+            spend(_REFUSED)
             self._compiles = isinstance(error, TooLarge)
             instance.close()
         self.agenda.end_attempt(entry, instance.finished)
@@ -246,7 +282,7 @@ class Sweep:
 
         It pauses at a violation that was asked for, since no further question may follow.
         """
-        width, most = _PASSES[number]
+        width, most = instance.passes[number]
         own, starts, visits = instance.searched, instance.searched.starts, instance.visits
         work = min(most - instance.work, self._deadline.work_left) / max(1, len(starts))
         limits, stops = replace(self.limits, width=width), set[Stop]()
@@ -257,7 +293,7 @@ class Sweep:
             if not (number or own.zoned) or isinstance(visits[i], NativeVisit):
                 stop = self._run(instance, visits[i], work)
             if stop is Stop.LIMIT and isinstance(visits[i], EvaluatedVisit):
-                quick = instance.distinct < _MANY * len(starts)
+                quick = number <= instance.first_beam or instance.distinct < _MANY * len(starts)
                 visits[i] = self._ready(own.native(start, limits, quick=quick))
                 stop = self._run(instance, visits[i], work)
             stops.add(stop)

@@ -6,7 +6,7 @@ path on every machine. Its share of the time limit only keeps it from leaving no
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from accordant.deadline import time_left
@@ -19,7 +19,12 @@ from accordant.prove.options import VerifyOptions
 LEAST_SECONDS: Final = 1.0
 """Seconds without which the search for invariants does not begin."""
 
-_SHARES: Final = {Stage.FIRST_SEARCH: 1 / 3, Stage.DERIVED: 0.7, Stage.SECOND_SEARCH: 1 / 3}
+_SHARES: Final = {
+    Stage.FIRST_SEARCH: 1 / 3,
+    Stage.DERIVED: 0.7,
+    Stage.SECOND_SEARCH: 1 / 3,
+    Stage.SMALL_INSTANCES: 1 / 3,
+}
 """Of the time that is left, a stage may take so much. The others may take all of it."""
 
 _RESERVE: Final = 0.1
@@ -27,6 +32,9 @@ _RESERVE: Final = 0.1
 
 _FIRST_SEARCH: Final = 0.4
 """The most work for a search before lemmas are derived. It is all that a small spec gets."""
+
+_SMALL_INSTANCES: Final = 5.0
+"""The work of the exhaustive search before inference: enough to compile about six instances."""
 
 _CLAIM_SEARCH: Final = 2.0
 """The work of the searches in the stage of the verdicts, if inference follows; for all claims."""
@@ -38,6 +46,12 @@ _QUICK_CLAIM_SEARCH: Final = 0.2
 _DERIVATION: Final = 10.0
 """The most work for reading candidate lemmas off the code."""
 
+_LIVENESS_SHARE: Final = 0.4
+"""Of the time that is left before inference, so much is kept for liveness claims that wait."""
+
+_LIVENESS_MOST: Final = 4.0
+"""But no more than so many times the work of a search, since their work is limited too."""
+
 _SCENARIO_SHARE: Final = 0.25
 """The share of inference's time for undecided scenarios that expect a violation."""
 
@@ -47,10 +61,15 @@ _USUAL_ACTIONS: Final = 12
 
 @dataclass(frozen=True, slots=True)
 class Budget:
-    """The limits of one proof. Inference may take so many `infer_seconds`."""
+    """The limits of one proof. Inference may take so many `infer_seconds`.
+
+    `searched`: the work that small instances have had. `kept`: seconds for the last stage.
+    """
 
     options: VerifyOptions
     infer_seconds: float = 0.0
+    searched: float = 0.0
+    kept: float = 0.0
 
     @property
     def allows_inferred(self) -> bool:
@@ -79,8 +98,15 @@ class Budget:
         first = min(both, _FIRST_SEARCH)
         return first if stage is Stage.FIRST_SEARCH else both - first
 
+    @property
+    def small_instances(self) -> float:
+        """The work of the exhaustive search before inference."""
+        return min(_SMALL_INSTANCES, self.options.search_seconds)
+
     def claim_search(self, model: Model) -> float:
         """Return the work of the search for each open claim, before inference."""
+        if self.searched:
+            return 0.0  # it would repeat the search of small instances
         if self.options.quick and usual_work(model) > _LARGE_SEARCH:
             return _QUICK_CLAIM_SEARCH
         claims = sum(claim.kind == "safety" for claim in model.properties)
@@ -88,9 +114,15 @@ class Budget:
 
     # --- inference, and the long search beside it ---------------------------------------------
 
+    def with_time_for_liveness(self) -> Budget:
+        """Return the budget in which inference and the long search leave liveness a share."""
+        share = _LIVENESS_SHARE * min(self.options.timeout, time_left())
+        return replace(self, kept=min(share, _LIVENESS_MOST * self.options.search_seconds))
+
     def unreserved_seconds(self) -> float:
-        """Return the seconds that are left, without those for checking inference's result."""
-        return time_left() - min(_RESERVE * self.options.timeout, time_left() / 2)
+        """Return the seconds that are left, without those for inference's result and liveness."""
+        reserve = min(_RESERVE * self.options.timeout, time_left() / 2)
+        return max(0.0, time_left() - max(reserve, self.kept))
 
     def inference_seconds(self) -> float:
         """Return how long inference may take from now on."""

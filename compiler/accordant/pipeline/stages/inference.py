@@ -21,6 +21,7 @@ from accordant.inference.patience import STALLED, patience_for
 from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.needs import counterexample_sizes
+from accordant.modelcheck.search import Search
 from accordant.pipeline.claims import FIRST_CHECK, Progress, VerifyOptions, verify
 from accordant.pipeline.declarations import extended, keep
 from accordant.pipeline.extended_proof import is_proved, missing_facts_of, named, verify_with
@@ -28,7 +29,7 @@ from accordant.pipeline.stages.budget import LEAST_SECONDS
 from accordant.pipeline.stages.last_run import earlier_formulas, record
 from accordant.pipeline.stages.state import SpecState
 from accordant.pipeline.unfinished import beside_derived, with_derived, with_some_proved
-from accordant.verdict import TIME_RAN_OUT, Inferred, NotReached, Reachable, Report
+from accordant.verdict import TIME_RAN_OUT, Inferred, NotReached, Reachable, Report, Unknown
 
 if TYPE_CHECKING:
     from accordant.inference.find import Found
@@ -63,18 +64,23 @@ def inference(state: SpecState) -> None:
     options, report = state.options, _report(state)
     unproved = [result for result in report.properties if result.status == "unknown"]
     is_open = bool(unproved) and report.status not in ("refuted", "vacuous")
+    names = tuple(result.property.name for result in unproved if result.execution is not None)
+    if isinstance(begun := options.begun, Search):  # the verdicts had no search of their own
+        state.report = report = _with_answers(report, {n: begun.not_reached(n) for n in names})
     if not (is_open and state.uses_inferred) or options.quick:
         return
+    if _waiting_liveness(report):
+        state.budget = state.budget.with_time_for_liveness()
     end = Deadline(seconds := state.budget.inference_seconds())
     if seconds < LEAST_SECONDS:
         _note(state, Inferred(facts=report.inferred.facts, reason=TIME_RAN_OUT))
         return
-    names = tuple(result.property.name for result in unproved if result.execution is not None)
     hints = counterexample_sizes(state.one.model, report.obligations)
     work = state.budget.long_search
     question = Question(
         state.one.model, names, work, hints, options.endless, options.seed, options.jobs
     )
+    question = replace(question, ahead=state.budget.searched)
     # The search has a moment longer than inference, for its last answers.
     until = Deadline(min(time_left(), state.budget.unreserved_seconds() + LEAST_SECONDS))
     open_ = {result.property.name for result in unproved}
@@ -110,6 +116,12 @@ def liveness(state: SpecState) -> None:
         possibilities=tuple(possible.get(r.possibility, r) for r in report.possibilities),
         eventualities=tuple(due.get(r.eventuality, r) for r in report.eventualities),
     )
+
+
+def _waiting_liveness(report: Report) -> bool:
+    """Whether the first look at some liveness claim has run out of time or work."""
+    verdicts = (result.verdict for result in report.in_instances)
+    return any(isinstance(one, Unknown) and one.out_of_time for one in verdicts)
 
 
 def _report(state: SpecState) -> Report:

@@ -36,6 +36,7 @@ STAGES: Final[Mapping[Stage, Callable[[SpecState], None]]] = {
     Stage.DERIVED: written.derived_lemmas,
     Stage.SECOND_SEARCH: searches.second_search,
     Stage.FIRST_INFERENCE: guesses.first_inference,
+    Stage.SMALL_INSTANCES: searches.small_instances,
     Stage.VERDICTS: written.verdicts,
     Stage.QUORUM_FACTS: inference.quorum_facts,
     Stage.INFERENCE: inference.inference,

@@ -1,7 +1,9 @@
-"""The stages that look for a bug before anything slow: scenarios, then a search on the evaluator.
+"""The stages that look for a bug before anything slow.
 
-The search has two parts. The first is short, since it delays the proof of every right spec that
-needs a derived lemma. The second continues it only if these lemmas do not suffice.
+Scenarios come first, then a search on the evaluator in two parts. The first is short, since it
+delays the proof of every right spec that needs a derived lemma. The second continues it only if
+these lemmas do not suffice. If inference is next, small instances are searched exhaustively before
+it, and the search beside inference continues from there.
 """
 
 from __future__ import annotations
@@ -9,9 +11,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from accordant.deadline import budget
+from accordant.deadline import budget, meter
 from accordant.model.claims import assertions_of, selects_all
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.needs import Needs, counterexample_sizes
 from accordant.options.stages import Stage
 from accordant.pipeline.claims import FIRST_CHECK
 from accordant.pipeline.stages.state import SpecState
@@ -33,6 +36,31 @@ def second_search(state: SpecState) -> None:
             _search(state, names, Stage.SECOND_SEARCH)
 
 
+def small_instances(state: SpecState) -> None:
+    """Search small instances with the native engine, if inference would follow."""
+    model, options = state.one.model, state.options
+    names = _searched_claims(state)
+    if not (names and state.uses_inferred) or options.quick:
+        return
+    from accordant.modelcheck.search import Search, SearchOptions
+    from accordant.modelcheck.shallow import SHORTER
+
+    state.progress(0, 1, "searching small instances for a counterexample")
+    before = meter().done
+    with budget(state.budget.seconds(Stage.SMALL_INSTANCES)):
+        chosen = SearchOptions(shorter=SHORTER, seed=options.seed)
+        search = Search(model, chosen, _hints(state), options.begun)
+        found = search.small_violations(names, state.budget.small_instances)
+        executions = tuple(confirmed(model, execution) for execution in found)
+    state.options = replace(options, executions=executions, begun=search)
+    state.budget = replace(state.budget, searched=meter().done - before)
+
+
+def _hints(state: SpecState) -> tuple[Needs, ...]:
+    """Return the sizes of the written proof's failing step."""
+    return counterexample_sizes(state.one.model, [] if state.failure is None else [state.failure])
+
+
 def _searched_claims(state: SpecState) -> list[str]:
     """Return the names of the claims to search for; none if no search is wanted."""
     model, options = state.one.model, state.options
@@ -43,16 +71,15 @@ def _searched_claims(state: SpecState) -> list[str]:
 
 
 def _search(state: SpecState, names: list[str], stage: Stage) -> None:
-    """Add the executions that are found to the options. A failing step's sizes are a hint."""
+    """Add the executions that are found to the options."""
     from accordant.modelcheck.evaluated import EvaluatedSearch
-    from accordant.modelcheck.needs import counterexample_sizes
     from accordant.modelcheck.shallow import first_look
 
     model, options = state.one.model, state.options
     if options.has_violation or (work := state.budget.search(stage, model)) <= 0:
         return
     state.progress(0, 1, "searching the smallest instances for a counterexample")
-    hints = counterexample_sizes(model, [] if state.failure is None else [state.failure])
+    hints = _hints(state)
     begun = options.begun or EvaluatedSearch(model, hints, options.seed)
     found = first_look(model, names, hints, work, options.seed, begun)
     state.options = replace(options, executions=tuple(found.values()), begun=begun)

@@ -1,0 +1,67 @@
+"""Small instances are searched before inference, and a report says if none was useful."""
+
+from __future__ import annotations
+
+import accordant
+import pytest
+from accordant.frontend import compile_file
+from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.search import Search
+
+CLAIM = """protocol Claim
+request Take
+message Taken
+role Node never crashes:
+    holds: bool
+    knows: bool
+    on request Take when not knows:
+        holds := true
+        broadcast Taken to Node
+    on Taken: knows := true
+"""
+FALSE = "safety alone: forall a, b: Node: a.holds and b.holds implies a = b\n"
+TRUE = "safety caused: forall n: Node: n.knows implies exists m: Node: m.holds\n"
+EARLIER = ["first-search", "derived-lemmas", "second-search", "first-inference"]
+
+
+def verify(tmp_path, text, **options):
+    (path := tmp_path / "spec.accord").write_text(text)
+    return accordant.verify(path, jobs=1, cache=False, **options)
+
+
+def test_a_bug_in_a_small_instance_is_found_without_inference(tmp_path, monkeypatch):
+    monkeypatch.setattr(Search, "shallow_violations", lambda *given: iter(()))
+    monkeypatch.setattr(Search, "find_violation", None)
+    monkeypatch.setattr("accordant.pipeline.stages.inference.Beside", None)
+    result = verify(tmp_path, CLAIM + FALSE, skip=EARLIER)
+    assert result.status == "refuted"
+    assert "with 2 Node, no execution has fewer steps" in result.text
+
+
+def test_the_long_search_continues_with_the_finished_instances(tmp_path):
+    (path := tmp_path / "spec.accord").write_text(CLAIM + TRUE)
+    model = compile_file(path).model
+    first = Search(model)
+    assert [*first.small_violations(["caused"], 0.8)] == []
+    later = Search(model, begun=first).not_reached("caused")
+    assert later.complete[0].sizes == "2 Node"
+    assert not later.shallow
+
+
+@pytest.mark.parametrize(("quick", "command"), [(False, "explore"), (True, "verify")])
+def test_without_a_useful_instance_the_first_advice_is_to_search(
+    tmp_path, monkeypatch, quick, command
+):
+    monkeypatch.setattr(Sweep, "first_violation", lambda *given: None)
+    options = {"quick": True} if quick else {"infer": False}
+    result = verify(tmp_path, CLAIM + TRUE, skip=EARLIER, search=0.2, **options)
+    failure = result.data["failure"]
+    assert failure["advice"].startswith("No instance of a useful size was searched completely")
+    assert failure["command"] == f"accordant {command} {tmp_path / 'spec.accord'}"
+
+
+def test_with_a_useful_instance_the_advice_is_an_invariant(tmp_path):
+    result = verify(tmp_path, CLAIM + TRUE, skip=EARLIER, search=1, infer=False)
+    assert result.data["failure"]["advice"].startswith(
+        "If the state before the step is unreachable"
+    )
