@@ -27,7 +27,7 @@ def test_it_is_shown_at_once_and_at_an_interrupt(spec, monkeypatch):
         if event.provisional is not None:
             previews.append(event.provisional())
 
-    def interrupt(*_):
+    def interrupt(*given, **named):
         raise KeyboardInterrupt
 
     monkeypatch.setattr(f"accordant.{MODEL_CHECK}", interrupt)

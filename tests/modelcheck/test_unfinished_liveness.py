@@ -7,10 +7,15 @@ import shlex
 from pathlib import Path
 
 import pytest
-from accordant.deadline import OutOfTime
+from accordant.deadline import Deadline, OutOfTime, limited
+from accordant.inference.find import Found
+from accordant.modelcheck.liveness import eventually
 from accordant.modelcheck.liveness.instances import Survey
+from accordant.options.stages import Stage
+from accordant.pipeline.stages.of_spec import STAGES
 
 from tests.command.running import run
+from tests.compiling import model_of
 
 ECHO = """protocol Echo
 network reliable
@@ -39,6 +44,8 @@ role Node never crashes:
         await Db.finish()
 eventually live: true leads to Db.done
 """
+OPEN = "safety caused: forall n: Node: n.heard implies exists m: Node: m.asked\n"
+WITHOUT_LEMMAS = ("--skip", "derived-lemmas", "--skip", "first-inference", "--search", "10")
 POSSIBLE = "possible live: forall n: Node: n.heard\n"
 ONLY_WITH_TWO = {
     "eventually": "eventually live: forall a, b: Node: a != b and a.asked leads to b.heard\n",
@@ -86,7 +93,7 @@ def test_an_instance_in_which_the_claim_cannot_fail_has_not_held(tmp_path, monke
     late_with(monkeypatch, 2)
     _, found = verified(tmp_path, ECHO + claim)
     assert found["instances"] == []
-    assert found["next"].endswith("--only live --search 600 --timeout 3000")
+    assert found["reason"].endswith("raise --search and --timeout")
 
 
 def test_nothing_has_held_if_a_pass_would_need_a_proof(tmp_path, monkeypatch):
@@ -133,11 +140,70 @@ def test_a_small_instance_is_not_advised_under_a_failed_proof(tmp_path, monkeypa
     assert found["next"] is None
 
 
+def test_a_single_node_is_not_advised_but_the_least_budget(tmp_path, monkeypatch):
+    with monkeypatch.context() as patch:
+        late_with(patch, 2)
+        _, found = verified(tmp_path, ECHO + EVENTUALLY)
+    assert [one["sizes"] for one in found["instances"]] == ["1 Node"]
+    assert found["next"].endswith("--only live --size Node=2,requests=2")
+    assert run(*shlex.split(found["next"])[1:], "--jobs", "1").code == 0
+
+
+def test_a_check_that_overruns_the_time_limit_lists_what_held(monkeypatch):
+    real = Survey.scope
+
+    def scope(self, scope, *more, **keywords):
+        while scope.size("Node") == 3:  # only the watchdog ends this
+            scope.describe(self.model)
+        return real(self, scope, *more, **keywords)
+
+    monkeypatch.setattr(Survey, "scope", scope)
+    monkeypatch.setattr("accordant.deadline.GRACE", 0.1)
+    model = model_of(ECHO + EVENTUALLY)
+    monkeypatch.setattr(eventually, "allowance", lambda work: Deadline(None))
+    verdict = limited(2.0, lambda: eventually.decide(model, model.eventualities[0], 60)).verdict
+    assert [one.sizes for one in verdict.held.instances] == ["1 Node", "2 Node"]
+    assert verdict.smaller == ("--size", "Node=2")
+
+
+def test_a_first_look_survives_the_time_limit_of_a_later_stage(tmp_path, monkeypatch):
+    def overrun(state):
+        raise OutOfTime
+
+    late_with(monkeypatch, 3)
+    monkeypatch.setitem(STAGES, Stage.INFERENCE, overrun)
+    code, found = verified(tmp_path, ECHO + OPEN + EVENTUALLY, *WITHOUT_LEMMAS)
+    assert (code, found["status"]) == (3, "unknown")
+    assert [one["sizes"] for one in found["instances"]] == ["1 Node", "2 Node"]
+
+
+def test_liveness_continues_its_first_look_in_time_that_inference_leaves(tmp_path, monkeypatch):
+    real, checked, seconds = Survey.scope, [], []
+
+    def scope(self, scope, *more, **keywords):
+        checked.append(scope.size("Node"))
+        if checked == [1, 2, 3]:
+            raise OutOfTime
+        return real(self, scope, *more, **keywords)
+
+    def find(one, options, progress, limit, simplify):
+        seconds.append(limit)
+        return Found((), False, "the search made no progress", stalled=True)
+
+    monkeypatch.setattr(Survey, "scope", scope)
+    monkeypatch.setattr("accordant.pipeline.stages.inference._find", find)
+    options = (*WITHOUT_LEMMAS, "--timeout", "100")
+    _, found = verified(tmp_path, ECHO + OPEN + EVENTUALLY, *options)
+    assert found["status"] == "holds"
+    assert checked == [1, 2, 3, 3]
+    assert max(seconds) <= 60
+
+
 def test_the_advised_instance_names_only_declared_types(tmp_path, monkeypatch):
-    late_with(monkeypatch, 2)
+    late_with(monkeypatch, 3)
     _, found = verified(tmp_path, CALLING)
     assert "delayed call" in found["reason"]
-    assert found["next"].endswith("--size Node=1")
+    assert found["next"].endswith("--size Node=2")
 
 
 def test_an_instance_with_too_many_states_does_not_hide_the_smaller_ones(tmp_path):

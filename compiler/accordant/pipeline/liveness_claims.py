@@ -140,9 +140,11 @@ class Liveness:
                     unfinished = Unknown("its model check has not ended")
                     self._options.on_early(EventualityResult(eventuality, unfinished, proof))
                 self._progress(0, 1, f"checking liveness of {eventuality.name}")
-                checked = self._checked(partial(decide, self._model, eventuality), *self._most)
+                check = partial(decide, self._model, eventuality, paused=self._options.paused)
+                checked = self._checked(check, *self._most)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self._model, result.verdict)
+                self._options.on_early(result)  # in case the time limit ends a later stage
             if result.status == "proved" and isinstance(result.verdict, Reachable):
                 raise ReplayError(f"a fair execution violates {eventuality.name}, which is proved")
             proved.update([eventuality.name] * (result.status == "proved"))

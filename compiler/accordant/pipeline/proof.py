@@ -23,7 +23,7 @@ from accordant.pipeline.claims import VerifyOptions
 from accordant.pipeline.delays import with_delays
 from accordant.pipeline.sizes import checked_sizes
 from accordant.pipeline.stages.of_spec import verify_with_found
-from accordant.pipeline.time_limit import FailedProofs, first_phase, out_of_time
+from accordant.pipeline.time_limit import EarlyLiveness, first_phase, out_of_time
 from accordant.stopwatch import timed
 from accordant.verdict import EventualityResult, ObligationResult, Possible, Report, Result, Unknown
 
@@ -56,7 +56,7 @@ def prove(
     only = selected(one.model, settings.only)
     options = options_of(settings, pool, only, search)
     sizes = checked_sizes(one.model, settings)
-    failed = FailedProofs()
+    failed = EarlyLiveness()
 
     def early(result: Result) -> None:
         failed.note(result)

@@ -17,6 +17,7 @@ from accordant.verdict import (
     LinearizabilityResult,
     LivenessProof,
     PossibilityResult,
+    Possible,
     PropertyResult,
     Report,
     Result,
@@ -24,6 +25,8 @@ from accordant.verdict import (
     Unknown,
     report_so_far,
 )
+
+_LATE = Unknown("out of time")
 
 
 def report_in_time(
@@ -59,19 +62,29 @@ def report_in_time(
         return replace(report, selected=only, seconds=time.monotonic() - start)
 
 
-class FailedProofs:
-    """The liveness proofs that have failed, for verdicts that the time limit then cuts short."""
+class EarlyLiveness:
+    """The failed proofs and model checks of liveness, for verdicts that the time limit replaces."""
 
     def __init__(self) -> None:
         self._proofs: dict[str, LivenessProof] = {}
+        self._checks: dict[str, Possible | Unknown] = {}
 
     def note(self, result: Result) -> None:
-        """Keep the proof of an early verdict, if it has failed."""
-        if isinstance(result, EventualityResult) and result.proof and result.proof.fails:
+        """Keep the proof of an early verdict if it has failed, and the instances that have held."""
+        if not isinstance(result, EventualityResult):
+            return
+        if result.proof and result.proof.fails:
             self._proofs[name_of(result)] = result.proof
+        match result.verdict:
+            case Unknown(held=held, out_of_time=is_late) as stopped if held or is_late:
+                self._checks[name_of(result)] = stopped
+            case Possible() as passed if not result.eventuality.proof:
+                self._checks[name_of(result)] = passed
 
     def restored(self, result: EventualityResult) -> EventualityResult:
-        """Return a verdict with its failed proof, if it has lost that."""
+        """Return a verdict with its failed proof and its model check, if it has lost these."""
+        if result.verdict is _LATE:
+            result = replace(result, verdict=self._checks.get(name_of(result), _LATE))
         return replace(result, proof=result.proof or self._proofs.get(name_of(result)))
 
 
@@ -89,16 +102,15 @@ def out_of_time(report: Report, phase: str) -> Report:
 
 def _undecided(model: Model, known: Sequence[Result], only: Sequence[str]) -> Iterator[Result]:
     """Yield `unknown` for each claim that was asked for and has no verdict yet."""
-    late = Unknown("out of time")
     properties = sorted(model.properties, key=lambda p: p.kind != "safety")
     for action in model.actions:
         properties += (Property("assertion", a.name, a.formula, a.span) for a in action.assertions)
     results: list[Result] = [
-        *(FactResult("fact", fact.name, late, fact.span) for fact in model.facts),
+        *(FactResult("fact", fact.name, _LATE, fact.span) for fact in model.facts),
         *(PropertyResult(p, "unknown", None, fails=True) for p in properties),
-        *(PossibilityResult(claim, late) for claim in model.possibilities),
-        *(EventualityResult(claim, late) for claim in model.eventualities),
-        *(ScenarioResult(scenario, late) for scenario in model.scenarios),
+        *(PossibilityResult(claim, _LATE) for claim in model.possibilities),
+        *(EventualityResult(claim, _LATE) for claim in model.eventualities),
+        *(ScenarioResult(scenario, _LATE) for scenario in model.scenarios),
     ]
     decided = {(type(result), name_of(result)) for result in known}
     for result in results:

@@ -87,10 +87,11 @@ def decide(
     cache: Cache | None = None,
     states: int = LIVENESS_STATES,
     sizes: Mapping[str, int] = {},
+    paused: dict[str, Survey] | None = None,
 ) -> EventualityResult:
     """Return the verdict on an `eventually`, with limits on `work` and on `states` per instance.
 
-    Raises `ReplayError` if the evaluator does not agree with what was found.
+    `paused`: see `Survey`. Raises `ReplayError` if the evaluator disagrees with what was found.
     """
     deadline = allowance(work)
 
@@ -98,6 +99,8 @@ def decide(
         kind = StableNetwork if claim.stable else _LeadsTo
         found = kind(own, claim, deadline, most, sizes, exact)
         found.rates = None if model.clocks is None else model.clocks.rates
+        if paused is not None:
+            found.paused = paused
         return found
 
     def check(own: Model, most: int) -> Verdict:

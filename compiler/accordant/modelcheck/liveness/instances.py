@@ -10,15 +10,16 @@ could have failed there, and the instance's bounds hid nothing that a subclass o
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass, field
 from dataclasses import replace as changed
-from itertools import pairwise
+from itertools import islice, pairwise
 from typing import TypeAlias
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import Deadline, OutOfTime, working_on
+from accordant.deadline import Deadline, OutOfTime, limited, working_on
 from accordant.finite.integers import inputs
 from accordant.finite.links import burst
 from accordant.finite.rigid import all_sets, constants
@@ -56,6 +57,7 @@ from accordant.modelcheck.scope import (
     Scope,
     carriers,
     drawn_sorts,
+    has_several_nodes,
     size_option,
 )
 from accordant.modelcheck.untimed import retimed
@@ -71,6 +73,9 @@ _COMPILATION = 20_000
 
 _QUICK = 20_000
 """An instance with no more states than this is advised in place of one that takes too long."""
+
+_LINK_GROWTH = 25
+"""By this factor an instance is expected to grow with longer links."""
 
 _WIDER = 8
 """The radius of the integers in a second attempt, after a step has left their range."""
@@ -104,7 +109,8 @@ class Survey:
     `tested`: the instances in which the property could have failed. `open`: those whose bounds
     leave it undecided. `check` adds to both. Only with a `claim` can an instance have a budget.
     `exact`: if the model has clocks, the one in which lassos need times; see `timed`. `finest`:
-    if this graph has less of the times, returns the survey that has all.
+    if this graph has less of the times, returns the survey that has all. `paused`: the surveys
+    that have run out of time, by their keys in the cache; `cached` continues them.
     """
 
     model: Model
@@ -120,9 +126,17 @@ class Survey:
     required: set[Scope] = field(default_factory=set)
     tested: set[Scope] = field(default_factory=set)
     open: set[Scope] = field(default_factory=set)
+    paused: dict[str, Survey] = field(default_factory=dict)
     _large: bool = False
     _joins: bool = True
     _budgeted: bool = False  # whether an instance has needed a budget, and fitted with one
+    _too_large: set[Scope] = field(default_factory=set)  # those that needed it for their size
+    _first: tuple[Scope, _Found] | None = None  # with a budget, while it is tried without
+    _cut: Unknown | None = None  # the verdict on the first required instance that left its range
+    _done: int = 0  # instances of the plan
+    _stage: str = ""
+    _current: Scope | None = None
+    _checkpoint: Survey | None = None
     _within: dict[object, Labelled] = field(default_factory=dict)
     precision = Precision()  # see `Instance`
     rates: tuple[int, int] | None = None  # of the spec's clocks, which an untimed model lacks
@@ -209,67 +223,133 @@ class Survey:
         )
         if (known := cache.get(key, Possible)) is not None:
             return known
-        if isinstance(verdict := self.verdict(), Possible):
+        survey = self.paused.pop(key, self)
+        survey.deadline = self.deadline
+        if isinstance(verdict := survey.verdict(), Possible):
             cache.put(key, verdict)
+        is_late = isinstance(verdict, Unknown) and verdict.out_of_time
+        # With zones, a survey refers to others, which have the old deadline.
+        if is_late and self.exact is None and survey._checkpoint is not None:
+            self.paused[key] = survey._checkpoint
         return verdict
 
     def verdict(self) -> Verdict:
         """Return the verdict. Raises `ReplayError` if the evaluator rejects a counterexample."""
-        stage, cut = "", None
-        current: Scope | None = None
         try:
-            for needed, scope in self.plan():
-                sizes = scope.describe(self.model)
-                stage = f"with {sizes}"
-                current = scope
-                if scope in self.explored:
-                    continue
-                if not needed and any(_includes(scope, other) for other in self.skipped):
-                    self.skipped[scope] = Skipped(sizes, "larger than another that was skipped")
-                    continue
-                planned, wider = scope, cut is None and not self._budgeted
-                scope, found = self._with_retries(scope, needed, wider)
-                if cut is None and self._needs_budget(scope, found, needed):
-                    scope, found = self._with_budget(planned, needed) or (scope, found)
-                match found:
-                    case Skipped(reason=why) if needed and _is_cut(found):  # others may refute it
-                        futile = _UNBOUNDED * (INT.name in self.sizes)
-                        cut = cut or Unknown(f"{why} with {sizes}{futile}", self._more_range(scope))
-                    case Explored() as explored if explored.states:
-                        self.explored[scope] = explored
-                        self.required |= {scope} if needed else set()
-                    case Skipped(reason=reason, states=states) if needed:
-                        more = self._more_states() if states else ()
-                        return Unknown(f"{reason} with {sizes}", more, held=self.held())
-                    case Skipped() as reason:
-                        self.skipped[scope] = reason
-                    case Reachable() | Unknown() as verdict:
-                        return verdict
-            if cut is not None:
-                return cut
-            if not self.explored:
-                first = next((one.reason for one in self.skipped.values()), None)
-                return Unknown(first or self.none)
-            stage = "in the search for a livelock"
-            current = None
-            if (overriding := self.conclude()) is not None:
-                return overriding
-            deciding = self.deciding
-            if self.finest and not any(map(self.finest().is_ever_pending, deciding)):
-                return self.untested("with real times, the premise never holds without the goal")
-            instances = (replace(one, decides=s in deciding) for s, one in self.explored.items())
-            passed = Possible(tuple(instances), tuple(self.skipped.values()))
-            if self.claim is None:
-                return passed
-            stage = "in the search with ever new values"
-            return self._with_new_values(self.claim, passed)
+            return limited(None, self._verdict)
         except OutOfTime:
-            smaller = self._smaller(current)
-            reason = f"{LATE} {stage}" if smaller else f"{LATE} {stage}{RAISE_LIMITS}"
-            options = (*self._given(), *MORE_TIME)
-            return Unknown(reason, options, out_of_time=True, held=self.held(), smaller=smaller)
+            return self._late()
         except MemoryError:
-            return Unknown(f"out of memory {stage}; lower --liveness-states", held=self.held())
+            reason = f"out of memory {self._stage}; lower --liveness-states"
+            return Unknown(reason, held=self.held())
+
+    def _verdict(self) -> Verdict:
+        for needed, scope in islice(self.plan(), self._done, None):
+            self._begin(f"with {scope.describe(self.model)}", scope)
+            if (verdict := self._planned(scope, needed)) is not None:
+                return verdict
+            self._done += 1
+        if self._cut is not None:
+            return self._cut
+        if not self.explored:
+            first = next((one.reason for one in self.skipped.values()), None)
+            return Unknown(first or self.none)
+        self._begin("in the search for a livelock", None)
+        if (overriding := self.conclude()) is not None:
+            return overriding
+        deciding = self.deciding
+        if self.finest and not any(map(self.finest().is_ever_pending, deciding)):
+            return self.untested("with real times, the premise never holds without the goal")
+        instances = (replace(one, decides=s in deciding) for s, one in self.explored.items())
+        passed = Possible(tuple(instances), tuple(self.skipped.values()))
+        if self.claim is None:
+            return passed
+        self._stage = "in the search with ever new values"
+        return self._with_new_values(self.claim, passed)
+
+    def _begin(self, stage: str, scope: Scope | None) -> None:
+        """Note what is checked next, and keep a copy of this survey to continue from.
+
+        The copy has nothing of an interrupted instance. So a check that is continued takes the same
+        course as one that had all its time at once.
+        """
+        self._stage = stage
+        self._current = scope
+        self._checkpoint = None
+        saved = copy(self)
+        for name, value in vars(self).items():
+            if isinstance(value, dict | set) and value is not self.paused:
+                setattr(saved, name, copy(value))
+        self._checkpoint = saved
+
+    def _planned(self, planned: Scope, needed: bool) -> Reachable | Unknown | None:
+        """Check an instance of the plan; return a verdict if it ends the survey."""
+        sizes = planned.describe(self.model)
+        if planned in self.explored:
+            return None
+        if not needed and any(_includes(planned, other) for other in self.skipped):
+            self.skipped[planned] = Skipped(sizes, "larger than another that was skipped")
+            return None
+        scope, found = self._fitting(planned, needed)
+        match found:
+            case Skipped(reason=why) if needed and _is_cut(found):  # others may refute it
+                futile = _UNBOUNDED * (INT.name in self.sizes)
+                unknown = Unknown(f"{why} with {sizes}{futile}", self._more_range(scope))
+                self._cut = self._cut or unknown
+            case Explored() as explored if explored.states:
+                self.explored[scope] = explored
+                self.required |= {scope} if needed else set()
+            case Skipped(reason=reason, states=states) if needed:
+                more = self._more_states() if states else ()
+                return Unknown(f"{reason} with {sizes}", more, held=self.held())
+            case Skipped() as reason:
+                self.skipped[scope] = reason
+            case Reachable() | Unknown() as verdict:
+                return verdict
+        return None
+
+    def _fitting(self, planned: Scope, needed: bool) -> tuple[Scope, _Found]:
+        """Check an instance, or one with other bounds in its place.
+
+        A budget comes first where the instance is unlikely to fit without one. A required instance
+        is then still tried without it, since that says more.
+        """
+        may_bound = self._cut is None
+        is_large = any(_includes(planned, other) for other in self._too_large)
+        if may_bound and is_large and not needed:
+            small = self._with_budget(planned, needed)
+            if small is not None and (
+                small[0] in self.tested or not isinstance(small[1], Explored)
+            ):
+                return small
+        scope, found = self._with_retries(planned, needed, may_bound and not self._budgeted)
+        bounded = None
+        if needed and isinstance(found, Explored) and FULL_LINK in found.lacks:
+            is_large = found.states * _LINK_GROWTH > self.states
+            if may_bound and is_large and self._needs_budget(scope, found, needed):
+                bounded = self._first = self._with_budget(planned, needed)
+            if bounded is not None and isinstance(bounded[1], Reachable):
+                return bounded
+            scope, found = self._retried(scope, found, _with_longer_links(self.model, scope))
+            self._first = None
+        if may_bound and self._needs_budget(scope, found, needed):
+            bounded = bounded or self._with_budget(planned, needed)
+            if bounded is not None and isinstance(bounded[1], Explored):
+                self._budgeted = True
+                if not _is_cut(found):
+                    self._too_large.add(planned)
+            return bounded or (scope, found)
+        return scope, found
+
+    def _late(self) -> Unknown:
+        """Return the verdict after time has run out."""
+        if self._first is not None and isinstance(found := self._first[1], Explored):
+            self.explored[self._first[0]] = found
+        ended = self._smaller(self._current)
+        reason = f"{LATE} {self._stage}" if ended else f"{LATE} {self._stage}{RAISE_LIMITS}"
+        options = (*self._given(), *MORE_TIME)
+        smaller = ended or self._with_least_budget(self._current)
+        return Unknown(reason, options, out_of_time=True, held=self.held(), smaller=smaller)
 
     def held(self) -> Possible | None:
         """Return the verdict on the instances that decide the property so far, if it is "holds".
@@ -287,20 +367,37 @@ class Survey:
         return verdict if isinstance(verdict, Possible) else None
 
     def _smaller(self, unfinished: Scope | None) -> tuple[str, ...]:
-        """Return the option for an instance that was decided quickly, if it is not the only one.
+        """Return the option for an instance that was decided, unless that repeats this check.
 
-        It is the last such instance. If time ran out after all instances, it is the first.
+        It is the last one that was decided quickly. If time ran out after all instances, it is the
+        first. One in which nodes cannot conflict is not worth a run.
         """
-        quick = [s for s in self.deciding if self.explored[s].states <= _QUICK]
+        ended = [s for s in self.deciding if has_several_nodes(self.model, s)]
         if unfinished is not None:
-            quick = [s for s in reversed(quick) if self.nodes(s) != self.nodes(unfinished)]
-        elif len(set(map(self.nodes, self.explored))) < 2:
+            ended.reverse()
+        elif len(self.explored) < 2:
             return ()
-        if not quick:
+        quick = [s for s in ended if self.explored[s].states <= _QUICK]
+        if (chosen := next(iter(quick or ended), None)) is None:
             return ()
+        is_bounded = not BUDGETS.keys().isdisjoint(dict(chosen.sizes))
+        if is_bounded or (unfinished is not None and self.nodes(chosen) == self.nodes(unfinished)):
+            return self._size_option(chosen)
+        return self._size_option(self._only_nodes(chosen))
+
+    def _with_least_budget(self, unfinished: Scope | None) -> tuple[str, ...]:
+        """Return the option for an unfinished instance with the fewest crashes and requests."""
+        if self.claim is None or unfinished is None or not BUDGETS.keys().isdisjoint(self.sizes):
+            return ()
+        least = Budget(self.claim, unfinished).choices(self.model)[-1]
+        if not (least and has_several_nodes(self.model, unfinished)):
+            return ()
+        sizes = (*self._only_nodes(unfinished).sizes, *least.items())
+        return self._size_option(Scope(sizes, unfinished.parameters))
+
+    def _only_nodes(self, scope: Scope) -> Scope:
         counted = {sort.name for sort in self._counted()}
-        sizes = tuple((name, size) for name, size in quick[0].sizes if name in counted)
-        return self._size_option(Scope(sizes, quick[0].parameters))
+        return Scope(tuple(pair for pair in scope.sizes if pair[0] in counted), scope.parameters)
 
     def _size_option(self, scope: Scope) -> tuple[str, ...]:
         """Return the option for an instance. All have the same `Call`, which no spec declares."""
@@ -362,28 +459,33 @@ class Survey:
         return size_option(self.model, Scope(()), {**self.sizes, **more})
 
     def _with_retries(self, scope: Scope, needed: bool, wider: bool) -> tuple[Scope, _Found]:
-        """Check an instance, and a larger one in its place if its bounds are in the way."""
+        """Check an instance, and a larger one in its place if its ranges are in the way."""
         model, found = self.model, self.scope(scope, needed)
-
-        def retry(larger: Scope, replaces: bool = False) -> None:
-            nonlocal scope, found
-            sizes = tuple((name, self.sizes.get(name, size)) for name, size in larger.sizes)
-            if (larger := Scope(sizes, larger.parameters)) != scope:
-                again = self.explored.get(larger) or self.scope(larger, needed and replaces)
-                if replaces or not isinstance(again, Skipped):
-                    scope, found = larger, again
-
         if isinstance(found, Explored) and not found.states:
-            retry(_with_distinct_constants(model, scope), replaces=True)
+            distinct = _with_distinct_constants(model, scope)
+            scope, found = self._retried(scope, found, distinct, needed, replaces=True)
         for larger in _with_wider_ranges(model, scope) if wider else ():
             if _is_cut(found):
-                retry(larger)
+                scope, found = self._retried(scope, found, larger)
         if wider and self._joins and _is_cut(found) and (joined := _without_gaps(model, scope)):
-            retry(joined)
+            scope, found = self._retried(scope, found, joined)
             self._joins = not _is_cut(found)  # such attempts are costly, and later ones larger
-        if needed and isinstance(found, Explored) and FULL_LINK in found.lacks:
-            retry(_with_longer_links(model, scope))
         return scope, found
+
+    def _retried(
+        self,
+        scope: Scope,
+        found: _Found,
+        larger: Scope,
+        needed: bool = False,
+        replaces: bool = False,
+    ) -> tuple[Scope, _Found]:
+        """Return a larger instance with its result. A skipped one counts if it `replaces`."""
+        sizes = tuple((name, self.sizes.get(name, size)) for name, size in larger.sizes)
+        if (larger := Scope(sizes, larger.parameters)) == scope:
+            return scope, found
+        again = self.explored.get(larger) or self.scope(larger, needed)
+        return (larger, again) if replaces or not isinstance(again, Skipped) else (scope, found)
 
     def _needs_budget(self, scope: Scope, found: _Found, needed: bool) -> bool:
         """Whether an instance would leave the property unknown, or is like one that would have."""
@@ -410,7 +512,6 @@ class Survey:
                 if planned in self.tested and scope not in self.tested:
                     return None  # the budget has excluded all that could fail
                 if scope not in self.open or not (closed or FULL_LINK in found.lacks):
-                    self._budgeted = True
                     return scope, found
             if isinstance(found, Reachable | Unknown):
                 return scope, found
@@ -438,6 +539,7 @@ class Survey:
         scope, found = self._with_budget(scope, needed=True, closed=True) or (scope, unknown)
         if isinstance(found, Explored):
             self.explored[scope] = found
+            self._budgeted = True
         return found if isinstance(found, Reachable | Unknown) else None
 
     @leaves_out_executions("see `left_out.budgets`")
