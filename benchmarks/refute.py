@@ -1,11 +1,13 @@
 """How long plain `verify` takes to refute a broken spec, and `explore` with the best `--size`.
 
-    python -m benchmarks.refute [NAME …]
+    python -m benchmarks.refute [--seeds N] [--jobs N] [NAME …]
     python -m benchmarks.refute --flawed [NAME …]
 
 The best size is the smallest instance that has a violation: with one element less of any sort there
-is none. Each command starts with an empty cache. The aim for `verify` is five times as long as that
-search, or ten seconds. CPU time includes all processes and the C compiler.
+is none. A liveness claim gets `verify --only` with that size in place of `explore`. Each command
+starts with an empty cache. The aim for `verify` is three times the CPU time of that search, or five
+times that of `check`. CPU time includes all processes and the C compiler. The order of the searches
+was not tuned on the specs that are set aside, which come last.
 
 With `--flawed`, plain `verify` gets each spec of specs/flawed without its scenarios, and with three
 seeds the textbook Raft that commits entries of older terms. The aim is 30 seconds for each.
@@ -21,22 +23,41 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-FOLDER = Path(__file__).parent / "broken"
-BEST = {
-    "limiter_broken": "Front=1,Call=2,Count=2",
-    "table_broken": "Writer=1,File=2",
-    "kafka_broken": "Replica=2,Record=1,Epoch=3,Offset=2",
-    "readindex_broken": "Server=2,Term=3,Index=3,ReadId=2",
-    "pods_broken": "Api=1,Kubelet=2,Revision=5",
-    "terms_broken": "Server=2,Command=2,Term=2,Index=2",
-    "leasedur_broken": "Elector=2,Version=3,tick=1,int=1",
-    "raft_membership_broken": "Server=4,Term=4,Index=2",
-    "raft_membership_broken_plain": "Server=4,Term=4,Index=2",
+FOLDER = Path(__file__).parent
+
+
+class Case(NamedTuple):
+    """The best `size` for a spec. `only`: its liveness claim, if it is about that."""
+
+    size: str
+    only: str = ""
+    status: str = "refuted"
+    folder: Path = FOLDER / "broken"
+
+
+TUNED = {
+    "slot_lost_by_gossip": Case("Node=3,Epoch=3,link=1"),
+    "sweep_deletes_live_object": Case("Server=2,Resource=1,Data=1,Stamp=3,Version=3,Call=1"),
+    "prevote_deadlock": Case("Node=2,Term=3,Position=2", "elects"),
+    "work_stealing": Case("Worker=2,Key=1,requests=3", "never_stuck", "as expected", FOLDER),
+    "table_broken": Case("Writer=1,File=2"),
+    "readindex_broken": Case("Server=2,Term=3,Index=3,ReadId=2"),
+    "pods_broken": Case("Api=1,Kubelet=2,Revision=5"),
+    "leasedur_broken": Case("Elector=2,Version=3,tick=1,int=1"),
+    "raft_membership_broken": Case("Server=4,Term=4,Index=2"),
 }
-TIMES, SECONDS = 5, 10.0
+SET_ASIDE = {
+    "limiter_broken": Case("Front=1,Call=2,Count=2"),
+    "kafka_broken": Case("Replica=2,Record=1,Epoch=3,Offset=2"),
+    "terms_broken": Case("Server=2,Command=2,Term=2,Index=2"),
+    "raft_membership_broken_plain": Case("Server=4,Term=4,Index=2"),
+}
+CASES = TUNED | SET_ASIDE
+TIMES_BEST, TIMES_CHECK = 3, 5
 
 SPECS = Path(__file__).parents[1] / "specs"
 TEXTBOOK, SEEDS, FLAWED_SECONDS = "textbook_raft", 3, 30.0
@@ -80,7 +101,7 @@ def flawed_specs() -> dict[str, str]:
     return {name: without_scenarios(text) for name, text in found.items()}
 
 
-def run_flawed(specs: dict[str, str]) -> bool:
+def run_flawed(specs: dict[str, str], jobs: Sequence[str]) -> bool:
     """Print a row for each spec and seed; return whether all are refuted."""
     print(f"{'seconds (CPU seconds)':42}{'seed':>4}{'verify':>16}")
     refuted = True
@@ -89,7 +110,7 @@ def run_flawed(specs: dict[str, str]) -> bool:
             path = Path(folder) / f"{name}.accord"
             path.write_text(text, "utf-8")
             for seed in range(SEEDS if name == TEXTBOOK else 1):
-                one = run("verify", str(path), "--seed", str(seed))
+                one = run("verify", str(path), "--seed", str(seed), *jobs)
                 note = "" if one.wall <= FLAWED_SECONDS else "  slower than the aim"
                 if one.status != "refuted":
                     refuted, note = False, f"  {one.status}"
@@ -97,29 +118,51 @@ def run_flawed(specs: dict[str, str]) -> bool:
     return refuted
 
 
+def run_case(name: str, seeds: int, jobs: Sequence[str]) -> bool:
+    """Print the row of a spec; return whether each command had the right verdict."""
+    case = CASES[name]
+    path = str(case.folder / f"{name}.accord")
+    check = run("check", path)
+    if case.only:
+        best = run("verify", path, "--only", case.only, "--size", case.size, *jobs)
+    else:
+        best = run("explore", path, "--size", case.size)
+    plain = [run("verify", path, "--seed", str(seed), *jobs) for seed in range(seeds)]
+    aim = max(TIMES_BEST * best.cpu, TIMES_CHECK * check.cpu)
+    note = "" if max(one.cpu for one in plain) <= aim else "  slower than the aim"
+    statuses = [one.status for one in (best, *plain)]
+    if not (is_right := {*statuses} == {case.status}):
+        note = f"  {', '.join(statuses)}"
+    times = "".join(f"{seconds:8.1f}" for seconds in (check.cpu, best.cpu, aim))
+    times += "".join(f"{one.cpu:8.1f}" for one in plain)
+    print(f"{name:30}{times}{note}", flush=True)
+    return is_right
+
+
 def main() -> int:
-    """Print a row for each spec; fail if one is not refuted."""
+    """Print a row for each spec; fail if one has the wrong verdict."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(BEST))
+    parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(CASES))
     parser.add_argument("--flawed", action="store_true", help="run the specs of specs/flawed")
+    parser.add_argument("--seeds", type=int, default=SEEDS, help="runs of `verify` for each spec")
+    parser.add_argument("--jobs", help="the processes of `verify`")
     arguments = parser.parse_args()
-    known = flawed_specs() if arguments.flawed else BEST
-    names = arguments.names or [*known]
+    if arguments.seeds < 1:
+        parser.error("--seeds is at least 1")
+    flawed = flawed_specs() if arguments.flawed else {}
+    known = [*(flawed or CASES)]
+    names = arguments.names or known
     if unknown := [name for name in names if name not in known]:
         parser.error(f"unknown spec {unknown[0]}; there are {', '.join(known)}")
+    jobs = () if arguments.jobs is None else ("--jobs", arguments.jobs)
     if arguments.flawed:
-        return 0 if run_flawed({name: known[name] for name in names}) else 1
-    print(f"{'seconds (CPU seconds)':30}{'best --size':>16}{'verify':>16}{'ratio':>7}")
-    refuted = True
-    for name in names:
-        path = str(FOLDER / f"{name}.accord")
-        best, plain = run("explore", path, "--size", BEST[name]), run("verify", path)
-        note = "" if plain.wall <= max(SECONDS, TIMES * best.wall) else "  slower than the aim"
-        if {best.status, plain.status} != {"refuted"}:
-            refuted, note = False, f"  explore: {best.status}, verify: {plain.status}"
-        times = "".join(f"{f'{one.wall:.1f} ({one.cpu:.1f})':>16}" for one in (best, plain))
-        print(f"{name:30}{times}{plain.wall / best.wall:7.1f}{note}", flush=True)
-    return 0 if refuted else 1
+        return 0 if run_flawed({name: flawed[name] for name in names}, jobs) else 1
+    print(f"{'CPU seconds':30}{'check':>8}{'best':>8}{'aim':>8}  verify, for each seed")
+    right = [run_case(name, arguments.seeds, jobs) for name in names if name in TUNED]
+    if set_aside := [name for name in names if name in SET_ASIDE]:
+        print("set aside:")
+        right += [run_case(name, arguments.seeds, jobs) for name in set_aside]
+    return 0 if all(right) else 1
 
 
 if __name__ == "__main__":
