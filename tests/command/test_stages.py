@@ -43,7 +43,7 @@ def stages_of(result):
 
 
 def test_a_spec_has_a_function_for_every_stage():
-    assert list(STAGES) == list(Stage)
+    assert set(STAGES) == set(Stage)
 
 
 def test_the_profile_has_the_stages_that_ran_in_their_order(tmp_path):

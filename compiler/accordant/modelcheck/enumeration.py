@@ -21,7 +21,7 @@ from accordant.modelcheck.linearizability.slots import (
     begins_operation,
     identifier_sorts,
 )
-from accordant.modelcheck.needs import Needs, minimum_sizes
+from accordant.modelcheck.needs import Needs, claim_needs
 from accordant.modelcheck.needs import meets as meets_needs
 from accordant.modelcheck.scope import (
     TICKS,
@@ -198,10 +198,10 @@ def _with_fewest_values(model: Model, scopes: Sequence[Scope]) -> Iterator[Scope
 
     It is the one that is most likely to be finished, among those in which nodes can conflict.
     """
-    safety = [claim.name for claim in model.properties if claim.kind == "safety"]
-    needs = minimum_sizes(model, safety or None)
+    invariants = {claim.name for claim in model.properties if claim.kind == "invariant"}
+    needs = [own for name, own in claim_needs(model).items() if name not in invariants]
     opaque = {d.sort for d in model.sorts_of(OpaqueSort)} - drawn_sorts(model).keys()
-    fewest = {sort.name: needs.get(sort.name, 1) for sort in opaque}
+    fewest = {s.name: max((own.get(s.name, 1) for own in needs), default=1) for s in opaque}
     for scope in islice((one for one in scopes if has_several_nodes(model, one)), 1):
         sizes = tuple((name, min(size, fewest.get(name, size))) for name, size in scope.sizes)
         if sizes != scope.sizes:

@@ -348,7 +348,7 @@ class Survey:
         ended = self._smaller(self._current)
         reason = f"{LATE} {self._stage}" if ended else f"{LATE} {self._stage}{RAISE_LIMITS}"
         options = (*self._given(), *MORE_TIME)
-        smaller = ended or self._with_least_budget(self._current)
+        smaller = ended or self._with_least_budget()
         return Unknown(reason, options, out_of_time=True, held=self.held(), smaller=smaller)
 
     def held(self) -> Possible | None:
@@ -385,15 +385,19 @@ class Survey:
             return self._size_option(chosen)
         return self._size_option(self._only_nodes(chosen))
 
-    def _with_least_budget(self, unfinished: Scope | None) -> tuple[str, ...]:
-        """Return the option for an unfinished instance with the fewest crashes and requests."""
-        if self.claim is None or unfinished is None or not BUDGETS.keys().isdisjoint(self.sizes):
+    def _with_least_budget(self) -> tuple[str, ...]:
+        """Return the option for the fewest nodes that can conflict, with the least budget.
+
+        There is none if time ran out in the very first instance, since that says nothing of sizes.
+        """
+        if self.claim is None or not self._done or not BUDGETS.keys().isdisjoint(self.sizes):
             return ()
-        least = Budget(self.claim, unfinished).choices(self.model)[-1]
-        if not (least and has_several_nodes(self.model, unfinished)):
+        useful = (scope for _, scope in self.plan() if has_several_nodes(self.model, scope))
+        if (scope := next(useful, None)) is None:
             return ()
-        sizes = (*self._only_nodes(unfinished).sizes, *least.items())
-        return self._size_option(Scope(sizes, unfinished.parameters))
+        least = Budget(self.claim, scope).choices(self.model)[-1]
+        sizes = (*self._only_nodes(scope).sizes, *least.items())
+        return self._size_option(Scope(sizes, scope.parameters)) if least else ()
 
     def _only_nodes(self, scope: Scope) -> Scope:
         counted = {sort.name for sort in self._counted()}
