@@ -186,7 +186,11 @@ class Agenda(Generic[_Result]):
                 return chance / (_AGAIN * max(LEAST_COST, entry.work))
             return chance / self._prospects.cost(entry.point)
 
-        return max((e for e in self._ready(useful) if e.extra), key=promise, default=None)
+        # What is larger than an unfinished planned instance is left to the other half of the work.
+        large = [entry.point for entry in tried if not (entry.extra or entry.finished)]
+        extras = (entry for entry in self._ready(useful) if entry.extra)
+        smaller = (e for e in extras if not any(within(point, e.point) for point in large))
+        return max(smaller, key=promise, default=None)
 
     def _ready(self, useful: Callable[[Scope], bool]) -> Iterator[Entry[_Result]]:
         entries = self.entries.values()

@@ -323,7 +323,7 @@ class Survey:
             ):
                 return small
         scope, found = self._with_retries(planned, needed, may_bound and not self._budgeted)
-        bounded = None
+        bounded: tuple[Scope, _Found] | None = None
         if needed and isinstance(found, Explored) and FULL_LINK in found.lacks:
             is_large = found.states * _LINK_GROWTH > self.states
             if may_bound and is_large and self._needs_budget(scope, found, needed):
