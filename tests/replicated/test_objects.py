@@ -15,6 +15,7 @@ from uuid import UUID
 import pytest
 from accordant_runtime import HostError, replicated
 from accordant_runtime.payloads import PayloadError
+from accordant_runtime.replicated import object_service
 
 from tests.replicated.clusters import Replicas, addresses, run, until
 
@@ -187,6 +188,24 @@ def test_a_diverged_leader_stops_and_the_majority_continues(tmp_path: Path) -> N
         assert "in `kept`," in reason
         assert [await one.add(0) for one in nodes.values()] == [1, 1]
         assert "in `kept`," in await nodes.refusal(Counter, leader)
+
+    run(body, tmp_path)
+
+
+def test_a_pause_during_one_check_does_not_postpone_the_next(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def body(nodes: Replicas) -> None:
+        await nodes.start(Counter)
+        leader = await nodes.leader()
+        await nodes[leader].add()
+        service = nodes.runners[leader].service
+        with monkeypatch.context() as patch:
+            patch.setattr(object_service, "perf_counter", iter([0.0, 100.0]).__next__)
+            assert service._note()
+        service.machine.instance.kept.append("stray")
+        await asyncio.gather(nodes[leader].add(0), return_exceptions=True)
+        assert "diverged from s" in await nodes.failure(leader)
 
     run(body, tmp_path)
 

@@ -403,9 +403,11 @@ class ObjectService(Service[ObjectMachine]):
             self.node.logger.error("state not saved", reason=str(error), effect=effect)
             return False
         finally:
+            before = self._cost
             self._cost = perf_counter() - began
             self._checked_changes = self.machine.changes
-            self._check_at = self.loop.time() + _SHARE * self._cost
+            # One pause of the process, such as a garbage collection, must not postpone the checks.
+            self._check_at = self.loop.time() + _SHARE * min(before, self._cost)
         return True
 
     def _judge(self) -> None:
