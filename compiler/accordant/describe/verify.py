@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, cast
 
 from msgspec import convert, structs
@@ -36,6 +37,7 @@ from accordant.verdict import (
     FactRefuted,
     FactResult,
     Impossible,
+    Key,
     LinearizabilityResult,
     NotReached,
     ObligationResult,
@@ -62,7 +64,11 @@ def verification(
 ) -> doc.Verification:
     """Return everything that a report says."""
     model, used = report.model, _assumptions(report.model, report.rests_on)
-    reasons = (r.verdict.reason for r in report.obligations if isinstance(r.verdict, Unknown))
+    hard = {
+        result.obligation.key
+        for result in report.obligations
+        if isinstance(result.verdict, Unknown) and "solver" in result.verdict.reason
+    }
     assumed = of_model(model)
     profile = None
     if report.profile is not None:
@@ -89,7 +95,7 @@ def verification(
         failure=_failure(report, path),
         profile=profile,
         not_tried=list(report.not_tried),
-        cycles=list(cycles(model)) if any("solver" in reason for reason in reasons) else [],
+        cycles=list(cycles(model, hard)) if hard else [],
         roles=[role.name for role in model.roles if not role.single],
         quorums=[quorum.sort.name for quorum in model.quorums],
         claims=common.claims(model),
@@ -176,14 +182,16 @@ def excluded_by(model: Model, found: object) -> list[Exclusion]:
     ]
 
 
-def cycles(model: Model) -> Iterator[str]:
-    """Yield what takes the proof out of the decidable fragment, as the lines of a list."""
+def cycles(model: Model, only: Container[Key] | None = None) -> Iterator[str]:
+    """Yield what takes some obligations out of the decidable fragment, as the lines of a list."""
     from accordant.prove.fragment import alternation_cycles
     from accordant.prove.obligations import obligations
     from accordant.prove.relational import relationalise
 
     facts = [Axiom(f.name, f.formula, "fact", f.span) for f in model.facts if f.formula is not None]
-    for cycle in alternation_cycles(obligations(model, relationalise(model), facts)):
+    work = obligations(model, relationalise(model), facts)
+    goals = tuple(goal for goal in work.goals if only is None or goal.obligation.key in only)
+    for cycle in alternation_cycles(replace(work, goals=goals)):
         for position, edge in enumerate(cycle):
             where = "" if edge.span is None else f" ({edge.span})"
             yield f"  {'-' if position == 0 else ' '} {edge}{where}"

@@ -50,6 +50,9 @@ _Case: TypeAlias = tuple[Term, Environment]
 _CHOICES: Final = 4
 """How many of the operands or instances that each decide a formula are compared."""
 
+_INSTANCES: Final = 200
+"""With more instances of a quantifier, as over a wide row, all rows count unless one decides."""
+
 _VISITS: Final = 100_000
 """The most subterms visited in one state; for further ones all rows count."""
 
@@ -120,7 +123,7 @@ class _Reader:
 
     def _false_instances(self, term: Term, environment: Environment) -> Iterator[_Case]:
         if isinstance(term, Quantified) and term.kind == "forall":
-            for inner in environments(term, self._state, environment):
+            for inner in environments(term, self._state, environment, pruned=True):
                 yield from self._false_instances(term.body, inner)
         elif isinstance(term, And):
             for operand in term.operands:
@@ -161,8 +164,12 @@ class _Reader:
                 taken = then if evaluate(condition, state, environment) else otherwise
                 return self._all([(condition, environment), (taken, environment)])
             case Quantified(kind=kind, body=body):
-                cases = [(body, inner) for inner in environments(term, state, environment)]
-                return self._deciding(cases, kind == "exists")
+                every = list(islice(environments(term, state, environment), _INSTANCES + 1))
+                if len(every) <= _INSTANCES:
+                    return self._deciding([(body, inner) for inner in every], kind == "exists")
+                likely = environments(term, state, environment, pruned=True)
+                cells = self._of_one(((body, inner) for inner in likely), kind == "exists")
+                return _whole(term) if cells is None else cells
             case Sum(body=body) | Join(body=body):
                 return self._all((body, inner) for inner in environments(term, state, environment))
             case Not() | Equal() | Iff() | Arithmetic() | AtMost() | Operation():
@@ -174,8 +181,11 @@ class _Reader:
 
     def _deciding(self, cases: Sequence[_Case], value: bool) -> frozenset[Cell]:
         """Return the cells of one case that has `value`, or of all cases if none has it."""
+        cells = self._of_one(cases, value)
+        return self._all(cases) if cells is None else cells
+
+    def _of_one(self, cases: Iterable[_Case], value: bool) -> frozenset[Cell] | None:
+        """Return the cells of one case that has `value`, if there is one."""
         having = (case for case in cases if evaluate(case[0], self._state, case[1]) == value)
         options = [self.cells(*case) for case in islice(having, _CHOICES)]
-        if not options:
-            return self._all(cases)
-        return min(options, key=lambda cells: len(cells - self.known))
+        return min(options, key=lambda cells: len(cells - self.known), default=None)

@@ -55,8 +55,8 @@ def minimum_sizes(model: Model, names: Collection[str] | None = None) -> dict[st
     return {sort: size for sort, size in least.items() if size > 1}
 
 
-def claim_needs(model: Model) -> dict[str, Needs]:
-    """Return for each property and assertion the sizes below which it holds in every state."""
+def claim_needs(model: Model, only: Collection[str] | None = None) -> dict[str, Needs]:
+    """Return for each claim, or `only` some, the sizes below which it holds in every state."""
     formulas: dict[str, list[Term]] = {p.name: [p.formula] for p in model.properties}
     for action in model.actions:
         for assertion in action.assertions:
@@ -66,6 +66,7 @@ def claim_needs(model: Model) -> dict[str, Needs]:
     return {
         name: {s.name: n for s in sorts if (n := min(_least(f, s) for f in own)) > 1}
         for name, own in formulas.items()
+        if only is None or name in only
     }
 
 

@@ -72,8 +72,12 @@ _LONGER: Final = 6
 _AFTER_FAILURE: Final = 30.0
 """Once an obligation has a counterexample, the proof has failed. The others share so much work."""
 
-_QUICK_STEPS: Final = 4.0
-"""In a quick run, all that follows the first attempts shares so much work."""
+_QUICK_STEPS: Final = 1.0
+"""In a quick run, all that follows the first failing step of each claim shares so much work."""
+
+_MISSES: Final = 3
+"""The first look for failing steps ends when it has found none for so many obligations, or for one
+that may be true."""
 
 _ABSTRACT_SHARE: Final = 0.5
 """Of the time that is left, so much may go into the proof with opaque payloads."""
@@ -124,7 +128,8 @@ class Induction:
         """The limit for obligations that the first attempts leave open."""
         self._patience = options.patience
         self._first_look = min(_FIRST_LOOK, options.counterexample_seconds)
-        self._looked_at: Obligation | None = None  # if an early look has found no counterexample
+        self._looked_at: set[Key] = set()  # for which a first look has found no counterexample
+        self._searched: set[Key] = set()
         self._proofs: dict[Key, Answer] = {}  # of an abstraction that does not prove everything
         self._finders: dict[tuple[Property, ...], CounterexampleFinder] = {}
 
@@ -319,6 +324,7 @@ class Induction:
         found: dict[int, Verdict] = {}
         work = self.options.counterexample_seconds
         self._derive(answers, found, "quick")
+        self._first_steps(answers, found)
         if self.options.quick:
             self._limit = self._limit.after_work(_QUICK_STEPS)
         self._refute(answers, found, self._first_look, None)
@@ -363,6 +369,8 @@ class Induction:
             return answer.outcome
         if self._pending(answer.obligation):
             return UNSETTLED
+        if answer.obligation.key not in self._searched:
+            return Unknown(f"{answer.outcome.reason}; no counterexample was looked for")
         return Unknown(f"{answer.outcome.reason}, but no counterexample small enough to show")
 
     # --- counterexamples to induction ---------------------------------------------------------
@@ -370,9 +378,39 @@ class Induction:
     def _look_early(self, answer: Answer) -> None:
         """Take the first look for a counterexample at once, if the caller waits for a failure."""
         is_open = not isinstance(answer.outcome, Proved) and self._of_the_spec(answer.obligation)
-        is_due = self.options.on_failure is not None and is_open and self._looked_at is None
+        is_due = self.options.on_failure is not None and is_open and not self._looked_at
         if is_due and self._counterexample(answer, self._first_look) is None:
-            self._looked_at = answer.obligation
+            self._looked_at.add(answer.obligation.key)
+
+    def _first_steps(self, answers: list[Answer], found: _Found) -> None:
+        """Give each open claim one failing step, as long as these are easy to find."""
+        open_ = [
+            i
+            for i, answer in enumerate(answers)
+            if not isinstance(answer.outcome, Proved) and self._of_the_spec(answer.obligation)
+        ]
+        shown: set[str] = set()
+        for i in _claim_by_claim(answers, open_, self.options.first):
+            answer = answers[i]
+            if answer.obligation.name in shown:
+                continue
+            is_new = answer.obligation.key not in self._looked_at
+            if is_new and self._settle(answer, found, i, self._first_look):
+                shown.add(answer.obligation.name)
+                continue
+            self._looked_at.add(answer.obligation.key)
+            if len(self._looked_at) >= _MISSES or not isinstance(answer.outcome, Failed):
+                return
+
+    def _settle(self, answer: Answer, found: _Found, position: int, work: float) -> bool:
+        """Look for a counterexample to an obligation, note it, and return whether there is one."""
+        if (refuted := self._counterexample(answer, work)) is None:
+            return False
+        self._show_step(ObligationResult(answer.obligation, refuted, answer.seconds))
+        found[position] = refuted
+        self._limit = self._limited(self._limit, self.after_failure, 0.5)
+        self._note(answer.goal, refuted, answer.seconds)
+        return True
 
     def _refute(
         self, answers: list[Answer], found: _Found, work: float, among: list[int] | None
@@ -387,14 +425,8 @@ class Induction:
         wanted = range(len(answers)) if among is None else sorted(among)
         open_ = [i for i in wanted if i not in found and self._of_the_spec(answers[i].obligation)]
         for i in _claim_by_claim(answers, open_, self.options.first):
-            answer = answers[i]
-            is_new = among is not None or answer.obligation != self._looked_at
-            if is_new and (refuted := self._counterexample(answer, work)) is not None:
-                self._show_step(ObligationResult(answer.obligation, refuted, answer.seconds))
-                found[i] = refuted
-                self._limit = self._limited(self._limit, self.after_failure, 0.5)
-                self._note(answer.goal, refuted, answer.seconds)
-            elif among is None:
+            is_new = among is not None or answers[i].obligation.key not in self._looked_at
+            if not (is_new and self._settle(answers[i], found, i, work)) and among is None:
                 return
 
     def _show_step(self, result: ObligationResult) -> None:
@@ -406,6 +438,7 @@ class Induction:
         if work <= 0 or self._limit.remaining <= 0:
             return None
         obligation = answer.obligation
+        self._searched.add(obligation.key)
         self.progress(0, 1, f"looking for a step that breaks {obligation.name}")
         choices = [pending] if (pending := self._pending(obligation)) else [self.options.likely, ()]
         found: Counterexample | None = None

@@ -26,6 +26,8 @@ from typing import Final, NamedTuple
 
 from msgspec import structs
 
+from accordant.finite.integers import lookup
+from accordant.finite.structure import Row, Structure, Value
 from accordant.model.forms import instantiate, members, quantified, rebuild
 from accordant.model.membership import mentioned
 from accordant.model.sorts import IntegerSort
@@ -105,6 +107,24 @@ class Columns:
     def property(self, property_: Property) -> Property:
         """Return a property of the given model as one of the result."""
         return structs.replace(property_, formula=self.term(property_.formula))
+
+    def restored(self, state: Structure) -> Structure:
+        """Return the state of the given model that a state of the result stands for."""
+        relations = dict(state.relations)
+        functions = dict(state.functions)
+
+        def value(column: Symbol, key: Row) -> Value:
+            if column.result == BOOL:
+                return key in state.relations[column]
+            return lookup(column, state.functions[column], key)
+
+        for symbol, table in self.tables.items():
+            keys = relations.pop(table.has)
+            rows = ((*key, *(value(column, key) for column in table.columns)) for key in keys)
+            relations[symbol] = frozenset(rows)
+            for part in (*table.columns, *table.blanks):
+                (relations if part.result == BOOL else functions).pop(part)
+        return Structure(state.carriers, relations, functions)
 
     def _model(self, model: Model) -> Model:
         symbols: list[Symbol] = []

@@ -29,14 +29,21 @@ from accordant.finite.structure import Structure
 from accordant.finite.successors import machine
 from accordant.model.system import Action, Axiom, Model, Property
 from accordant.model.tags import padding_invariants
-from accordant.model.term import BOOL, INT, Term
+from accordant.model.term import BOOL, Term, symbols_of
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, Literal
 from accordant.modelcheck.bmc.transition import State, Transition
 from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
-from accordant.modelcheck.enumeration import induction_scopes, resized_scopes, uneven_scopes
+from accordant.modelcheck.enumeration import (
+    induction_scopes,
+    resized_scopes,
+    uneven_scopes,
+    uniform_scopes,
+    with_parameters,
+)
 from accordant.modelcheck.needs import claim_needs
 from accordant.modelcheck.replay import ReplayError, is_initial, take
 from accordant.modelcheck.scope import Scope, is_single
+from accordant.prove.columns import Columns
 from accordant.prove.obligations import uses_sums
 from accordant.verdict import Counterexample, Obligation, Step
 
@@ -48,8 +55,8 @@ _SMALLER_WORK = 5.0
 that the solver happened to put there."""
 
 _WIDE = 3
-"""If a table has so many integer columns, each action gets instances of its own. A quantifier
-over its rows takes every combination of the values that the step's actions give these columns."""
+"""If a table has so many columns, Z3 gets all tables as `columns` writes them. A quantifier over
+the rows of a relation would take every combination of the columns' values."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,8 +156,8 @@ class CounterexampleFinder:
         self.context = context
         self._integers = has_computed_values(context.model)
         self._sums = self._integers and uses_sums(context.model)
-        tables = (symbol for symbol in context.model.symbols if symbol.unique)
-        self._wide = any(table.arguments.count(INT) >= _WIDE for table in tables)
+        is_wide = any(symbol.unique >= _WIDE for symbol in context.model.symbols)
+        self._columns = Columns(context.model, every=True) if is_wide and self._integers else None
         self._instances: dict[tuple[Scope, _Start, str], _Grounded | _Symbolic] = {}
 
     def assuming(self, hypothesis: Property) -> CounterexampleFinder:
@@ -166,9 +173,7 @@ class CounterexampleFinder:
         """
         deadline = allowance(seconds)
         try:
-            first = self._first(
-                induction_scopes(self.context.model, self._sums), obligation, deadline
-            )
+            first = self._first(self._scopes(obligation), obligation, deadline)
         except OutOfTime:
             return None
         return None if first is None else self._finished(first, obligation, deadline)
@@ -177,7 +182,7 @@ class CounterexampleFinder:
         """Whether `find` would succeed. The state is neither minimised nor checked: only a hint."""
         model, deadline = self.context.model, allowance(work)
         try:
-            first = self._first(induction_scopes(model, self._sums), obligation, deadline)
+            first = self._first(self._scopes(obligation), obligation, deadline)
         except OutOfTime:
             return False
         if first is not None and _may_lack_quorums(model, first.scope):
@@ -203,6 +208,20 @@ class CounterexampleFinder:
                         return self._finished(first, obligation, allowance(work))
                 self._instances.pop((scope, _start(obligation), ""), None)  # too many to keep
         return None
+
+    def _scopes(self, obligation: Obligation) -> Iterator[Scope]:
+        """Yield the instances to look in.
+
+        Those in columns serve one action each, so it is costly to lower their sizes one by one.
+        They begin with the least sizes in which the claim can be false.
+        """
+        model = self.context.model
+        if self._columns is not None:
+            needs = claim_needs(model, [obligation.name]).get(obligation.name, {})
+            for scope in uniform_scopes(model, 1):
+                sizes = tuple((name, max(size, needs.get(name, 1))) for name, size in scope.sizes)
+                yield from with_parameters(model, sizes, free_quorums=False)
+        yield from induction_scopes(model, self._sums)
 
     def _finished(
         self, first: _Solved, obligation: Obligation, deadline: Deadline
@@ -274,10 +293,12 @@ class CounterexampleFinder:
             from accordant.modelcheck.bmc.symbolic_unrolling import with_free_parameters  # loads Z3
 
             scope = with_free_parameters(model, scope)
-        only = action if self._integers and self._wide else None
+        only = None if self._columns is None else action
         key = scope, start, "" if only is None else only.name
         if key not in self._instances:
-            if self._integers:
+            if (columns := self._columns) is not None:
+                self._instances[key] = _InColumns(columns, scope, start, facts, deadline, only)
+            elif self._integers:
                 self._instances[key] = _Symbolic(model, scope, start, facts, deadline, only)
             else:
                 self._instances[key] = _Grounded(model, scope, start, facts, deadline)
@@ -390,11 +411,15 @@ class _Symbolic:
 
         unrolling = self.unrolling = SymbolicUnrolling(model, scope, start == "initial", deadline)
         unrolling.circuit.require([unrolling.rigid.closed(fact)] for fact in facts)
-        self.solve, self.holds = unrolling.circuit.solve, unrolling.first.closed
+        self.solve = unrolling.circuit.solve
         if only is not None:
             unrolling.follow([only])
         elif start == "step":
             unrolling.layer(0)
+
+    def holds(self, formula: Term) -> Literal:
+        """Return the literal that a formula holds in the first state."""
+        return self.unrolling.first.closed(formula)
 
     def violation(self, obligation: Obligation, goal: Term) -> list[Literal]:
         """Return the literals that say that the action is taken and the goal fails."""
@@ -427,3 +452,39 @@ class _Symbolic:
             arguments = [unknown for layer in layers for unknown in layer.unknowns()]
             unrolling.circuit.shrink(kept, (*arguments, *first.unknowns), deadline)
         return first.solution(), layers[0].step() if layers else None
+
+
+class _InColumns(_Symbolic):
+    """An instance of the model that `columns` makes. Formulas and states are of the given one."""
+
+    def __init__(
+        self,
+        columns: Columns,
+        scope: Scope,
+        start: _Start,
+        facts: Sequence[Term],
+        deadline: Deadline,
+        only: Action | None,
+    ) -> None:
+        model = columns.model
+        rewritten = next((a for a in model.actions if only and a.name == only.name), None)
+        super().__init__(model, scope, start, facts, deadline, rewritten)
+        self._columns = columns
+        shapes = [invariant.formula for invariant in padding_invariants(model)]
+        shapes += (formula for _, formula in (model.clocks.invariants() if model.clocks else ()))
+        of_tables = (one for one in shapes if not columns.tables.keys().isdisjoint(symbols_of(one)))
+        self.unrolling.circuit.require([self.holds(formula)] for formula in of_tables)
+
+    def holds(self, formula: Term) -> Literal:
+        return super().holds(self._columns.term(formula))
+
+    def violation(self, obligation: Obligation, goal: Term) -> list[Literal]:
+        return super().violation(obligation, self._columns.term(goal))
+
+    def minimised(
+        self, obligation: Obligation, assumptions: Sequence[Literal], deadline: Deadline
+    ) -> tuple[Structure, Step | None]:
+        state, step = super().minimised(obligation, assumptions, deadline)
+        if step is not None and obligation.action is not None:
+            step = Step(obligation.action, step.arguments)
+        return self._columns.restored(state), step

@@ -31,6 +31,10 @@ _MATCHING: Final = 40_000
 _MODEL_BASED: Final = 60_000
 """Z3's steps for E-matching, and for model-based instantiation after that."""
 
+_SIZES: Final = (1, 2)
+_SMALL_MODEL: Final = 120_000
+"""Where that ends without an answer, Z3 gets so many steps for a model with sorts of each size."""
+
 _CREDIT: Final = 0.5
 _REWARD: Final = 0.03
 """Failed attempts may take so much work, and so much more for each obligation that is decided here.
@@ -144,6 +148,8 @@ class Light:
                 break
         if status == "saturated" and self.is_worthwhile:
             status, core = self._check(query, every, deadline, model_based=True)
+            if status in ("saturated", "unknown") and self._has_small_model(query, every, deadline):
+                status = "sat"
         result = Result("unknown")
         if status == "unsat":
             result = Result("unsat", core)
@@ -190,6 +196,23 @@ class Light:
             self._failures[key] = answer.status
         return answer.status, frozenset(hypotheses[position].name for position in answer.core)
 
+    def _has_small_model(
+        self, query: _Query, hypotheses: Sequence[_Hypothesis], deadline: Deadline
+    ) -> bool:
+        """Whether a query has a model with tiny sorts; false if that would show nothing."""
+        if self._meaning_of_sat(query, hypotheses) == "unknown":
+            return False
+        key = query.label, _SIZES, *(one.digest for one in hypotheses)
+        if key not in self._failures:
+            texts = [one.formula.text for one in hypotheses]
+            answers = (
+                solver.check(query.facts, texts, _SMALL_MODEL, deadline.remaining, model_based=True)
+                for solver in self._small_solvers
+                if deadline.remaining > 0
+            )
+            self._failures[key] = "sat" if any(a.status == "sat" for a in answers) else "unknown"
+        return self._failures[key] == "sat"
+
     def _meaning_of_sat(self, query: _Query, hypotheses: Iterable[_Hypothesis]) -> Status:
         """Return what a model shows. The other engines know more of counters, sums and lists."""
         inexact = [one.formula.reads for one in hypotheses if not one.formula.is_exact]
@@ -205,6 +228,12 @@ class Light:
         from accordant.prove.light_solver import LightSolver  # loads Z3
 
         return LightSolver(self._encoding.declarations)
+
+    @cached_property
+    def _small_solvers(self) -> list[LightSolver]:
+        from accordant.prove.light_solver import LightSolver
+
+        return [LightSolver(self._encoding.declarations, size) for size in _SIZES]
 
     @cached_property
     def _columns(self) -> Columns:

@@ -8,6 +8,7 @@ obligation on to the other engines.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import Any, Final, Literal, NamedTuple
 
@@ -19,6 +20,8 @@ from accordant.prove.allocator import keep_memory
 _QUERY_WORK: Final = 0.002
 _STEP_WORK: Final = 1e-6
 """The work of a query, and of each of Z3's steps in it."""
+
+_SORT: Final = re.compile(r"\(declare-sort \|(.*)\| 0\)")
 
 _LONGEST: Final = 1e6
 """The seconds for a query that has no time limit."""
@@ -35,10 +38,15 @@ class Answer(NamedTuple):
 
 
 class LightSolver:
-    """Answers queries over a growing list of declarations."""
+    """Answers queries over a growing list of declarations.
 
-    def __init__(self, declarations: Sequence[str]) -> None:
+    With a `size`, each uninterpreted sort has so many elements. Z3 then finds models much sooner,
+    and they are models of the query. That it has none of this size proves nothing.
+    """
+
+    def __init__(self, declarations: Sequence[str], size: int | None = None) -> None:
         keep_memory()
+        self._size = size
         self._declarations = declarations
         self._declared = 0
         self._context = z3.Context()
@@ -69,6 +77,8 @@ class LightSolver:
         count = solver.statistics().get_key_value("rlimit count")  # that of the whole context
         spend(_QUERY_WORK + _STEP_WORK * min(steps, abs(count - self._steps)))
         self._steps = count
+        if answer == z3.Z3_L_FALSE and self._size is not None:
+            return Answer("unknown")
         if answer == z3.Z3_L_FALSE:
             core = {switch.get_id() for switch in solver.unsat_core()}
             used = (n for n, (switch, _) in enumerate(switched) if switch.get_id() in core)
@@ -79,10 +89,17 @@ class LightSolver:
 
     def _formula(self, text: str) -> Any:
         if text not in self._formulas:
-            commands = [*self._declarations[self._declared :], f"(assert {text})"]
+            commands = [*map(self._sized, self._declarations[self._declared :]), f"(assert {text})"]
             self._declared = len(self._declarations)
             (self._formulas[text],) = self._parser.from_string("\n".join(commands))
         return self._formulas[text]
+
+    def _sized(self, declaration: str) -> str:
+        sort = _SORT.fullmatch(declaration)
+        if sort is None or self._size is None:
+            return declaration
+        elements = " ".join(f"(|{number} of {sort[1]}|)" for number in range(self._size))
+        return f"(declare-datatypes ((|{sort[1]}| 0)) (({elements})))"
 
     def _with_switch(self, text: str) -> tuple[Any, Any]:
         """Return a constant that stands for a hypothesis in cores, and that it implies it."""

@@ -37,6 +37,9 @@ from accordant.prove.without_maps import FirstOrder
 _GUESSES: Final[tuple[Effort, ...]] = ("alone", "brief")
 """Efforts that are expected to fail often, and are not repeated with the whole theory."""
 
+_WHY: Final = dict.fromkeys(("canceled", "max. resource limit exceeded"), "too many steps")
+"""Z3's reasons for giving up, where they would mislead."""
+
 _PRODUCTS: Final = (
     "it does not follow from what the solver knows of a product of two variables: its sign, the "
     "factors 0 and 1, and that equal factors give equal products"
@@ -205,7 +208,7 @@ class Prover:
                 if attempt.total:
                     break
             elif status != "sat" and outcome.status == "unknown":
-                reason = f"the solver gave up ({outcome.why})"
+                reason = f"the solver gave up ({_WHY.get(outcome.why, outcome.why)})"
                 if "theory arithmetic" in outcome.why and _has_product(task, hypotheses):
                     stuck_on_product = True
         if stuck_on_product and status != "sat":

@@ -151,7 +151,9 @@ class SymbolicGrounder(CellGrounder):
                     shapes.append(formula)
         if self.model.clocks is not None:
             shapes += (formula for _, formula in self.model.clocks.invariants())
-        self.circuit.require([state.closed(formula)] for formula in shapes)
+        # The layouts still name the tables that `prove.columns` has replaced.
+        own = [formula for formula in shapes if {*self.model.symbols} >= {*symbols_of(formula)}]
+        self.circuit.require([state.closed(formula)] for formula in own)
         return state
 
     def _of_each_row(

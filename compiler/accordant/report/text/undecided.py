@@ -20,7 +20,7 @@ def undecided_lines(obligations: Sequence[Undecided], width: int) -> Iterator[st
     if not obligations:
         return
     count = plural(len(obligations), "obligation")
-    yield from wrapped(f"Undecided, and not known to fail ({count}):", width)
+    yield from wrapped(f"Neither proved nor shown to fail ({count}):", width)
     steps: dict[str, dict[str, list[str]]] = {}
     for one in obligations:
         steps.setdefault(one.reason, {}).setdefault(one.claim, []).append(one.step)
