@@ -247,7 +247,16 @@ class _Verification:
         if covered is None:
             searched = of is not real
             found = vacuity_of_whole(
-                of.work, of.search, of.finder, cache, proved, self.left, shown, notes, searched
+                of.work,
+                of.search,
+                of.finder,
+                cache,
+                proved,
+                self.left,
+                shown,
+                notes,
+                searched,
+                self.options.quick and not searched,
             )
         else:
             found = vacuity_of_part(of.work, of.search, covered, self.left, shown)

@@ -41,6 +41,11 @@ _REWARD: Final = 0.03
 Beyond that, an obligation is only tried with its own property. That keeps the loss small where
 quantifiers alternate, as in Paxos."""
 
+_MODEL_CREDIT: Final = 0.4
+_MODEL_REWARD: Final = 0.1
+"""The same for the search for models. It pays where claims lack lemmas, since a model spares the
+prover all its attempts. Where they are true and hard, it ends after a few failures."""
+
 _HARD: Final = "proved by the other engines"
 """In the cache, a core with only this says that the proof is filed under the obligation's task."""
 
@@ -96,6 +101,7 @@ class Light:
         self._queries: dict[Goal, _Query] = {}
         self._failures: dict[object, str] = {}
         self._credit = _CREDIT
+        self._model_credit = _MODEL_CREDIT
 
     # --- the cache ----------------------------------------------------------------------------
 
@@ -146,16 +152,11 @@ class Light:
             status, core = self._check(query, hypotheses, deadline, model_based=False)
             if status in ("unsat", "unknown"):
                 break
-        if status == "saturated" and self.is_worthwhile:
-            status, core = self._check(query, every, deadline, model_based=True)
-            if status in ("saturated", "unknown") and self._has_small_model(query, every, deadline):
-                status = "sat"
-        result = Result("unknown")
-        if status == "unsat":
-            result = Result("unsat", core)
-        elif status == "sat" and self.is_worthwhile:
-            result = Result(self._meaning_of_sat(query, every))
-        self._credit += begun - meter().done if result.status == "unknown" else _REWARD
+        matching = meter().done - begun
+        result = Result("unsat", core) if status == "unsat" else Result("unknown")
+        if status in ("saturated", "sat") and self.is_worthwhile:
+            result = self._by_models(query, every, deadline, is_sat=status == "sat")
+        self._credit += -matching if result.status == "unknown" else _REWARD
         return result
 
     def attempt(self, goal: Goal, usable: Set[str], deadline: Deadline) -> frozenset[str] | None:
@@ -196,12 +197,29 @@ class Light:
             self._failures[key] = answer.status
         return answer.status, frozenset(hypotheses[position].name for position in answer.core)
 
+    def _by_models(
+        self, query: _Query, hypotheses: Sequence[_Hypothesis], deadline: Deadline, *, is_sat: bool
+    ) -> Result:
+        """Decide a query that E-matching has not proved, unless that is mostly in vain."""
+        meaning = self._meaning_of_sat(query, hypotheses)
+        if is_sat:
+            return Result(meaning)
+        if self._model_credit <= 0:
+            return Result("unknown")
+        begun = meter().done
+        status, core = self._check(query, hypotheses, deadline, model_based=True)
+        result = Result("unknown")
+        if status == "unsat":
+            result = Result("unsat", core)
+        elif meaning != "unknown":
+            if status == "sat" or self._has_small_model(query, hypotheses, deadline):
+                result = Result(meaning)
+        self._model_credit += begun - meter().done if result.status == "unknown" else _MODEL_REWARD
+        return result
+
     def _has_small_model(
         self, query: _Query, hypotheses: Sequence[_Hypothesis], deadline: Deadline
     ) -> bool:
-        """Whether a query has a model with tiny sorts; false if that would show nothing."""
-        if self._meaning_of_sat(query, hypotheses) == "unknown":
-            return False
         key = query.label, _SIZES, *(one.digest for one in hypotheses)
         if key not in self._failures:
             texts = [one.formula.text for one in hypotheses]

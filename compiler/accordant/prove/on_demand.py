@@ -48,7 +48,8 @@ _MANY: Final = 100
 """Among more candidates than this, no others are tried in place of those in a core."""
 
 _AFTER_FAILURE: Final = 4.0
-"""Once a required claim has failed, as much work is left as was done, and at least this."""
+"""Once a required claim has failed, the prover's further failures may take as much work as was done
+before, and at least this. Light attempts cost so little that they all take place."""
 
 
 class Pass(IntEnum):
@@ -81,7 +82,7 @@ class OnDemand:
         self._cache = options.cache or RunCache(None)
         self._seed = options.seed
         self._first = options.first
-        self._patience = options.patience
+        self._patience = self._full_patience = options.patience
         self._is_quick = options.quick
         self._properties = frozenset(one.name for one in self._work.properties)
         self._goals: dict[str, list[Goal]] = {}
@@ -102,13 +103,12 @@ class OnDemand:
     ) -> set[str]:
         """Prove some claims as far as possible; return the needed candidates that are proved."""
         start = meter().done
-        limit = deadline  # of the prover. Light attempts cost so little that they all take place.
+        self._patience = self._full_patience
         self._ended = False
         while not self._ended:
             needed = self._needed(roots)
             due, goals = self._due(needed)
             self._ended = not goals
-            end = deadline if due is Pass.LIGHT else limit
             for goal in goals:
                 name = goal.obligation.name
                 if name in self.dropped:
@@ -117,14 +117,14 @@ class OnDemand:
                 if due is not Pass.LIGHT and self._patience <= 0:
                     return self._proved(roots)
                 begun, seconds = meter().done, time.monotonic()
-                result = self._prove(goal, due, needed, end)
+                result = self._prove(goal, due, needed, deadline)
                 if due is not Pass.LIGHT and not isinstance(result, frozenset):
                     self._patience -= meter().done - begun
                 if isinstance(result, frozenset):
                     note_proof(time.monotonic() - seconds)
                     self._uses[goal] = result
                     needed.update(dict.fromkeys(sorted(result)))
-                elif end.remaining <= 0:  # the attempt was cut short, so its failure means nothing
+                elif deadline.remaining <= 0:  # it was cut short, so its failure means nothing
                     return self._proved(roots)
                 elif result == "open":
                     self._passes[goal] = Pass(due + 1)
@@ -133,8 +133,7 @@ class OnDemand:
                     if due is not Pass.LIGHT:
                         break  # the claims that used it come first
                 else:
-                    limit = limit.after_work(max(_AFTER_FAILURE, meter().done - start))
-                    end = deadline if due is Pass.LIGHT else limit
+                    self._patience = min(self._patience, max(_AFTER_FAILURE, meter().done - start))
                     self._uses[goal] = frozenset()
                     self.failed.append(goal.obligation)
         return self._proved(roots)

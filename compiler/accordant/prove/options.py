@@ -65,6 +65,7 @@ class VerifyOptions:
     long attempts at one that is still open.
     `on_step` gets a counterexample to induction while the search for a proof continues, and later
     ones that satisfy more lemmas. `quick`: neither inference nor a long search follows.
+    `brief`: each obligation gets only the first attempts, since another stage has the later ones.
     `on_early` gets verdicts ahead of their turn: known violations, proofs before any search, and
     a liveness proof that has failed, before its claim is model checked.
     `executions`: known violations of the claims. `scenarios`: the verdicts of a first look.
@@ -99,6 +100,7 @@ class VerifyOptions:
     on_step: Callable[[Model, ObligationResult], None] | None = None
     on_early: Callable[[Result], None] = lambda result: None
     quick: bool = False
+    brief: bool = False
     stops_at_bugs: bool = True
     executions: tuple[Reachable, ...] = ()
     scenarios: tuple[ScenarioResult, ...] = ()
@@ -113,6 +115,8 @@ class VerifyOptions:
     @property
     def patience(self) -> float:
         """The work that the prover's failed attempts may take."""
+        if self.brief:
+            return 0.0
         return QUICK_PATIENCE if self.quick else float("inf")
 
     @property

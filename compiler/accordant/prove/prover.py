@@ -20,7 +20,7 @@ from typing import Final, Literal, assert_never
 
 from accordant.deadline import Deadline
 from accordant.model.term import INT, is_nonlinear, subterms
-from accordant.prove.attempts import LONG, SHORT, TABLES, Attempt
+from accordant.prove.attempts import LONG, MEDIUM, SHORT, TABLES, Attempt
 from accordant.prove.engines import LONGEST, Counts, Engines, Outcome
 from accordant.prove.goals import Task
 from accordant.prove.obligations import has_integers, opened
@@ -36,6 +36,9 @@ from accordant.prove.without_maps import FirstOrder
 
 _GUESSES: Final[tuple[Effort, ...]] = ("alone", "brief")
 """Efforts that are expected to fail often, and are not repeated with the whole theory."""
+
+_STEP_WORK: Final = 3e-7
+"""About the work of one of Z3's steps."""
 
 _WHY: Final = dict.fromkeys(("canceled", "max. resource limit exceeded"), "too many steps")
 """Z3's reasons for giving up, where they would mislead."""
@@ -160,6 +163,7 @@ class Prover:
         too_few = 0  # the depth of lemmas about sums with which the solver has found a state
         made = set[object]()
         stuck_on_product = False
+        is_cut = False  # whether an attempt had only a part of its budget, for lack of work
         for attempt, hypotheses in self._attempts(task, rows, usable, cores):
             left = min(deadline.remaining, LONGEST)
             if left <= 0:
@@ -180,6 +184,10 @@ class Prover:
                 and attempt.when != "hinted"
                 and effort != "triage"
             )
+            most = max(MEDIUM, deadline.work_left / _STEP_WORK)
+            if not model_based and attempt.budget > 2 * most:
+                attempt = attempt._replace(budget=round(most))
+                is_cut = True
             bare = attempt._replace(efforts=(), hypotheses="all", when="", movable=False)
             key = bare, whole, *(h.digest for h in hypotheses)
             if key in made and attempt.engine != "direct":
@@ -211,6 +219,8 @@ class Prover:
                 reason = f"the solver gave up ({_WHY.get(outcome.why, outcome.why)})"
                 if "theory arithmetic" in outcome.why and _has_product(task, hypotheses):
                     stuck_on_product = True
+        if is_cut and status != "sat":
+            return Finding("late", frozenset(), "out of time", 0.0)
         if stuck_on_product and status != "sat":
             reason = _PRODUCTS
         return Finding(status, frozenset(), reason, 0.0)

@@ -195,6 +195,7 @@ def vacuity_of_whole(
     shown: frozenset[str] = frozenset(),
     notes: bool = True,
     searched: bool = False,
+    quick: bool = False,
 ) -> tuple[Finding, ...]:
     """Return what would make the proof of a model vacuous, and what a reader should know.
 
@@ -203,15 +204,16 @@ def vacuity_of_whole(
     properties say that an action can never happen. Without `notes` it is not asked what is only
     good to know, and nothing is kept. `seconds` is a time limit.
 
-    The long search for each action only avoids notes. It is left out for a proof that has failed,
-    which gets none of these notes, and if the caller has `searched` and makes them itself.
+    The long search for each action only avoids notes. It is left out for a proof that has failed
+    and in a `quick` run, which get none of these notes, and if the caller has `searched` and makes
+    them itself.
     """
     model = search.model
     marked = _implied(model)
     with budget(seconds) as limit:
         if not search.scopes:
             seen, looked = shown, ""
-        elif searched or not proved:
+        elif searched or quick or not proved:
             wanted = frozenset(action.name for action in model.actions if not action.skips)
             seen = shown | search.walks.actions(wanted - shown - marked, _WALK_WORK)
             looked = "random executions"
@@ -228,10 +230,10 @@ def vacuity_of_whole(
             redundant=_followers(work, finder) if proved and notes else frozenset(),
         )
         found = findings(model, search, evidence, inf)
-    if not proved:
-        return tuple(finding for finding in found if finding.kind != "unseen_action")
-    if notes:
+    if proved and notes:
         remember(model, cache, found)
+    if quick or not proved:
+        return tuple(finding for finding in found if finding.kind != "unseen_action")
     return found
 
 

@@ -33,6 +33,8 @@ def written_proof(state: SpecState) -> None:
         return
     spec = compiled_with(one, lemmas)
     watching = replace(options, on_failure=fail, on_hard=None if lemmas else fail)
+    if options.quick and not lemmas and Stage.DERIVED not in options.skipped:
+        watching = replace(watching, brief=True)
     try:
         report = _verified(state, spec, lemmas, watching)
     except Failed as failure:
@@ -67,7 +69,8 @@ def verdicts(state: SpecState) -> None:
     if chosen is None or options.has_violation:
         _conclude(state, _verified(state, state.one, (), options), (), is_inferred=False)
         return
-    options = replace(options, likely=chosen.likely, unsettled=chosen.unsettled)
+    is_spent = options.quick and chosen.unsettled is not None  # the patience, by the selection
+    options = replace(options, likely=chosen.likely, unsettled=chosen.unsettled, brief=is_spent)
     report = _verified(state, chosen.spec, chosen.lemmas, options)
     known = structs.replace(
         report.inferred,
