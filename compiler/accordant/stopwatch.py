@@ -7,7 +7,7 @@ verdict depends on these times.
 from __future__ import annotations
 
 import resource
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
@@ -18,11 +18,13 @@ from typing import Final
 class Times:
     """CPU seconds `by_part`, where a part is named by the parts around it and its own name.
 
-    A part's time includes that of those inside it. `proofs` went into attempts that succeeded.
+    A part's time includes that of those inside it. `proofs` went into attempts that succeeded, and
+    `by_obligation` has these by the key of what they proved.
     """
 
     by_part: dict[tuple[str, ...], float] = field(default_factory=dict)
     proofs: float = 0.0
+    by_obligation: dict[Hashable, float] = field(default_factory=dict)
 
 
 _TIMES: Final[ContextVar[Times | None]] = ContextVar("times", default=None)
@@ -62,7 +64,14 @@ def timed(name: str) -> Iterator[None]:
         _PART.reset(token)
 
 
-def note_proof(seconds: float) -> None:
+def note_proof(obligation: Hashable, seconds: float) -> None:
     """Count the time of an attempt that has proved an obligation."""
     if (times := _TIMES.get()) is not None:
         times.proofs += seconds
+        times.by_obligation[obligation] = times.by_obligation.get(obligation, 0.0) + seconds
+
+
+def proof_seconds(obligation: Hashable) -> float:
+    """Return how long the proofs of an obligation have taken, in whichever stage they were made."""
+    times = _TIMES.get()
+    return 0.0 if times is None else times.by_obligation.get(obligation, 0.0)

@@ -18,6 +18,7 @@ from accordant.describe.clocks import milliseconds
 from accordant.describe.histories import history_lines
 from accordant.describe.links import duplicated
 from accordant.describe.states import Change, Painter, added, call, changes
+from accordant.describe.variables import unnumbered
 from accordant.document.common import Call
 from accordant.finite.evaluate import evaluate
 from accordant.finite.histories import value_text
@@ -280,10 +281,17 @@ def describe_step(painter: Painter, step: Step, before: Structure | None = None)
             given = cast("int", step.arguments[choice.variables[0]])
             choices.append(f"setting {choice.name} = {max(ends[0], min(given, ends[1]))}")
         elif choice.name not in painter.model.draws:
-            choices.append(f"{choice.kind} {choice.key or choice.name} = {chosen}")
+            choices.append(f"{choice.kind} {_name_of(choice, action)} = {chosen}")
         elif before is None or _is_drawn(painter.model, step, before, choice.variables[0]):
             choices.append(f"fresh {choice.variables[0].sort.name} = {chosen}")
     return StepText(node, what, sender, tuple(choices), event=event, timeout=timeout)
+
+
+def _name_of(choice: Choice, action: Action) -> str:
+    """Return the name of a choice, without a number that the compiler has given it."""
+    name = choice.key or choice.name
+    text = "" if action.span is None else action.span.source.text
+    return name if choice.kind == "ask" or name in text else unnumbered(name)
 
 
 def _is_made(choice: Choice, step: Step, before: Structure) -> bool:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
 from accordant.describe.calls import title
 from accordant.document import proofs as doc
+from accordant.model.claims import assertions_of
 from accordant.stopwatch import Times
 from accordant.verdict import ObligationResult, Profile, Report
 
@@ -23,6 +24,7 @@ _OFTEN = 1000
 
 def profile_of(report: Report, profile: Profile) -> doc.Profile:
     """Return the profile of a proof."""
+    titles = _titles(report, profile)
     return doc.Profile(
         seconds=round(profile.seconds, 3),
         actions=_rounded(_times(report, _action)),
@@ -41,8 +43,27 @@ def profile_of(report: Report, profile: Profile) -> doc.Profile:
             )
             for one in profile.slowest
         ],
-        advice=list(dict.fromkeys(_advice(report, profile))),
+        advice=list(dict.fromkeys(_advice(report, profile, titles))),
+        titles=titles,
     )
+
+
+def _titles(report: Report, profile: Profile) -> dict[str, str]:
+    """Return words for the steps of tasks, and for the formulas that nobody wrote."""
+    model = report.model
+    titles = {action.name: words for action in model.actions if (words := title(model, action))}
+    claims = (*model.properties, *assertions_of(model), *model.facts)
+    known = {"", *(claim.name for claim in claims)}
+    known.update(axiom.name for axiom in model.axioms if axiom.origin == "assumption")
+    names = [result.obligation.name for result in report.obligations]
+    for one in profile.slowest:
+        names += (*one.uses, *(name for name, _ in one.instances))
+    for name in names:
+        if name in report.inferred.derived:
+            titles[name] = "a derived lemma"
+        elif name not in known:
+            titles[name] = "a law of the encoding"
+    return titles
 
 
 def with_stages(profile: doc.Profile | None, times: Times) -> doc.Profile:
@@ -58,7 +79,7 @@ def with_stages(profile: doc.Profile | None, times: Times) -> doc.Profile:
     return replace(profile, stages=stages, proofs=round(times.proofs, 3))
 
 
-def _advice(report: Report, profile: Profile) -> Iterator[str]:
+def _advice(report: Report, profile: Profile, titles: Mapping[str, str]) -> Iterator[str]:
     """Yield what to split or to narrow, if it is worth it."""
     slow = [one for one in profile.slowest if one.seconds >= _MATTERS]
     if not slow:
@@ -66,17 +87,18 @@ def _advice(report: Report, profile: Profile) -> Iterator[str]:
     action, seconds = _times(report, _action)[0]
     if seconds > _SHARE * profile.seconds and action != "initial state":
         yield (
-            f"{action} takes {seconds / profile.seconds:.0%} of the time: split it into one "
-            "handler per case, or add an `assert` that its proofs can use as a lemma"
+            f"{titles.get(action, action)} takes {seconds / profile.seconds:.0%} of the time: "
+            "split it into one handler per case, or add an `assert` that its proofs can use as a "
+            "lemma"
         )
-    for one in slow:
+    for one in (one for one in slow if one.obligation.name not in titles):
         name = one.obligation.name
         if one.claims > 1:
             yield f"{name} makes {one.claims} claims, joined by `and`: split it into invariants"
         often = (name for name, times in one.instances if name and times >= _OFTEN)
         most = next(often, None)
         own = {property_.name for property_ in report.model.properties}
-        if one.uses and most in own and most not in one.uses:
+        if one.uses and most in own - titles.keys() and most not in one.uses:
             yield (
                 f"{most} is instantiated most often in the proof of {name}, which does not need "
                 "it: strengthen its premise"

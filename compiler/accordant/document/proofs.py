@@ -394,6 +394,7 @@ class SlowObligation(Goal, frozen=True):
     """An obligation that was proved again.
 
     `applied` counts the instantiations of each hypothesis; it `needed` some of those `given`.
+    The empty name stands for the obligation itself.
     """
 
     attempts: int
@@ -414,7 +415,7 @@ class Profile(Record, frozen=True):
     """The seconds of solving: in all, by action and by claim.
 
     `stages` has the time of each stage that ran. `proofs` are the seconds of the attempts that
-    proved an obligation, in any stage.
+    proved an obligation, in any stage. `titles` has words for the names that the spec lacks.
     """
 
     seconds: float
@@ -424,6 +425,7 @@ class Profile(Record, frozen=True):
     advice: list[str]
     stages: list[StageTime] = []
     proofs: float = 0.0
+    titles: dict[str, str] = {}
 
 
 class UpgradeStep(Step, frozen=True, kw_only=True):

@@ -24,7 +24,7 @@ from accordant.pipeline.delays import with_delays
 from accordant.pipeline.sizes import checked_sizes
 from accordant.pipeline.stages.of_spec import verify_with_found
 from accordant.pipeline.time_limit import FailedProofs, first_phase, out_of_time
-from accordant.stopwatch import timed
+from accordant.stopwatch import proof_seconds, timed
 from accordant.verdict import EventualityResult, ObligationResult, Possible, Report, Result, Unknown
 
 if TYPE_CHECKING:
@@ -152,6 +152,11 @@ def _with_more(report: Report, options: VerifySettings, progress: Callable[[str]
         from accordant.prove.profile import profile
 
         progress("profiling the slowest obligations")
+        results = (
+            replace(one, seconds=max(one.seconds, proof_seconds(one.obligation.key)))
+            for one in report.obligations
+        )
+        report = replace(report, obligations=tuple(results))
         left = max(_PROFILE_SECONDS, options.timeout - report.seconds)
         with suppress(OutOfTime):
             again = partial(profile, report.model, report.obligations, left, options.seed)

@@ -211,9 +211,10 @@ class Light:
         result = Result("unknown")
         if status == "unsat":
             result = Result("unsat", core)
-        elif meaning != "unknown":
-            if status == "sat" or self._has_small_model(query, hypotheses, deadline):
-                result = Result(meaning)
+        elif status == "sat" or (
+            meaning != "unknown" and self._has_small_model(query, hypotheses, deadline)
+        ):
+            result = Result(meaning)
         self._model_credit += begun - meter().done if result.status == "unknown" else _MODEL_REWARD
         return result
 

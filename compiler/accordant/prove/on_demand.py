@@ -121,7 +121,7 @@ class OnDemand:
                 if due is not Pass.LIGHT and not isinstance(result, frozenset):
                     self._patience -= meter().done - begun
                 if isinstance(result, frozenset):
-                    note_proof(time.monotonic() - seconds)
+                    note_proof(goal.obligation.key, time.monotonic() - seconds)
                     self._uses[goal] = result
                     needed.update(dict.fromkeys(sorted(result)))
                 elif deadline.remaining <= 0:  # it was cut short, so its failure means nothing

@@ -40,10 +40,10 @@ def profile(
     timed.sort(key=lambda result: -result.seconds)
     work = work_of(model, usable(model, prove_facts(model, None)), counted=True)
     theory = Theory.of(work)
-    tasks = {_key(task): task for task in work.tasks}
-    slowest = [result for result in timed if _key(result) in tasks][:_PROFILED]
+    goals = {goal.obligation.key: goal for goal in work.goals}
+    slowest = [result for result in timed if result.obligation.key in goals][:_PROFILED]
     again = [  # the slowest last, which has all the time that the others leave
-        _again(model, theory, tasks[_key(result)], result, seed, deadline)
+        _again(model, theory, goals[result.obligation.key].task, result, seed, deadline)
         for result in reversed(slowest)
     ]
     return Profile(sum(result.seconds for result in timed), tuple(reversed(again)))
@@ -65,6 +65,8 @@ def _again(
     for label, times in counts.instances.items():
         counted[names.get(label, "")] += times  # "": the obligation itself
     uses = tuple(dict.fromkeys(names[d] for d in names if d in finding.core))
+    if finding.status == "unsat" and not uses:
+        uses = ("",)
     return Profiled(
         result.obligation,
         result.seconds,
@@ -82,8 +84,3 @@ def claims_in(model: Model, name: str) -> int:
     while isinstance(formula, Quantified | Implies):
         formula = formula.body if isinstance(formula, Quantified) else formula.right
     return len(formula.operands) if isinstance(formula, And) else 1
-
-
-def _key(one: Task | ObligationResult) -> tuple[str, str, str | None]:
-    action = one.obligation.action
-    return one.obligation.kind, one.obligation.name, None if action is None else action.name

@@ -180,7 +180,7 @@ def solve(
             if on_result is not None:
                 on_result(answer)
             if isinstance(answer.outcome, Proved):
-                note_proof(answer.seconds)
+                note_proof(answer.obligation.key, answer.seconds)
             else:
                 spare -= spent
                 if fails_once:

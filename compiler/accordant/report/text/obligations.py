@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 
 from accordant.document.proofs import Obligation, Profile, Verification
 from accordant.report.text.layout import WIDTH, wrapped
@@ -54,21 +54,37 @@ def profile_lines(profile: Profile) -> Iterator[str]:
         yield "  time: no obligation needed the solver"
         return
     yield f"  time: {profile.seconds:.1f} s of solving"
+    titles = profile.titles
     for title, times in (("by action", profile.actions), ("by claim", profile.claims)):
-        yield f"    {title}: {', '.join([f'{name} {s:.1f} s' for name, s in times.items()][:3])}"
+        most = (f"{name} {seconds:.1f} s" for name, seconds in _titled(times, titles)[:3])
+        yield from _wrapped(f"{title}: {', '.join(most)}", 4)
     yield "  the slowest obligations, proved again with profiling"
     for one in profile.slowest:
         verb = "asserts" if one.kind == "assertion" else "keeps"
-        goal = f"{one.title or one.action} {verb} {one.name}"
-        yield f"    {one.seconds:5.1f} s  {goal if one.action else f'{one.name} holds initially'}"
-        if applied := ", ".join(f"{name or 'itself'} {n:,}" for name, n in one.applied.items()):
+        name = titles.get(one.name, one.name)
+        goal = f"{one.title or one.action} {verb} {name}"
+        yield f"    {one.seconds:5.1f} s  {goal if one.action else f'{name} holds initially'}"
+        counts = (f"{name or 'itself'} {n:,.0f}" for name, n in _titled(one.applied, titles))
+        if applied := ", ".join(counts):
             yield from _wrapped(f"quantifier instantiations: {applied}", 13)
         count = plural(one.given, "hypothesis", "hypotheses")
-        core = f"unsat core, {len(one.needed)} of {count}: {', '.join(one.needed)}"
+        needed = dict.fromkeys(titles.get(name, name) for name in one.needed)
+        core = f"unsat core, {len(one.needed)} of {count}: {', '.join(needed)}"
+        if one.needed == [""]:
+            core = "proved without any hypothesis"
         yield from _wrapped(core if one.needed else "not proved again within the time limit", 13)
     if profile.advice:
         yield "  suggestions"
         yield from (line for advice in profile.advice for line in _wrapped(advice, 4))
+
+
+def _titled(amounts: Mapping[str, float], titles: Mapping[str, str]) -> list[tuple[str, float]]:
+    """Return some amounts by title, the greatest first. Those with the same title are added up."""
+    sums: dict[str, float] = {}
+    for name, amount in amounts.items():
+        title = titles.get(name, name)
+        sums[title] = sums.get(title, 0.0) + amount
+    return sorted(sums.items(), key=lambda item: -item[1])
 
 
 def _wrapped(text: str, margin: int) -> list[str]:
