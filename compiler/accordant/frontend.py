@@ -88,7 +88,8 @@ def abstracted(
     except SpecError:  # such as a liveness proof that needs a payload to be finite
         return None
     names = {claim.name for claim in model.properties}
-    found = replace(found, properties=tuple(p for p in found.properties if p.name in names))
+    properties = tuple(p for p in found.properties if p.name in names)
+    found = replace(found, properties=properties, outlines=model.outlines)
     return found if _names(found) == _names(model) and not validate(found) else None
 
 

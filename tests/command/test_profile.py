@@ -23,7 +23,7 @@ def test_the_slowest_obligations_are_looked_at_again() -> None:
     (report,) = json.loads(run("verify", "once.accord", "--profile", "--json").out)
     profile = report["profile"]
     parts = {"seconds", "stages", "proofs", "actions", "claims", "slowest", "advice"}
-    assert set(profile) == parts
+    assert set(profile) == {*parts, "titles"}
     # Which of the six are the five slowest is a matter of chance.
     invariant = "what_is_told_is_kept"
     using = [one for one in profile["slowest"] if invariant in one["needed"]]

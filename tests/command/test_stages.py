@@ -1,17 +1,21 @@
 """Each stage of a proof by itself: its budget, its time in the profile, and leaving it out."""
 
+import re
 from dataclasses import replace
 
 import accordant
 import pytest
 from accordant.deadline import budget, meter
+from accordant.document.proofs import Profile
 from accordant.frontend import compile_file
 from accordant.options.stages import Stage
 from accordant.pipeline.stages import budget as budgets
 from accordant.pipeline.stages.of_spec import STAGES, first_state
 from accordant.prove import on_demand
 from accordant.prove.options import VerifyOptions
+from accordant.report.text.obligations import profile_lines
 from accordant.stopwatch import cpu_seconds
+from msgspec import convert
 
 from tests.compiling import ROOT
 
@@ -110,6 +114,15 @@ def test_a_derivation_that_is_cut_short_shows_no_state(tmp_path, monkeypatch):
     assert not obligations(result, "refuted")
 
 
+def test_the_profile_names_nothing_that_the_spec_lacks(tmp_path):
+    result = verify(tmp_path, POSITIVE, profile=True)
+    profile = convert(result.data["profile"], Profile)
+    text = " ".join(profile_lines(profile))
+    assert "a derived lemma" in text
+    assert "not proved again" not in text
+    assert not re.search(r"derived_|unique |padded |_runs|_lands", text)
+
+
 @pytest.mark.ci
 def test_inference_that_is_cut_short_is_unknown(monkeypatch):
     monkeypatch.setattr(budgets.Budget, "unreserved_seconds", lambda self: 0.5)
@@ -128,13 +141,14 @@ def seconds_per_unit():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["rows", "keys", "tasks"])
-def test_no_stage_before_inference_overruns_its_budget(monkeypatch, name):
+def test_no_stage_overruns_its_budget(monkeypatch, name):
     """The claim is true and lacks a lemma, so every stage has its work to do.
 
     A loop that does not count its work shows as CPU time beside little work. Time that grows only
     with the size of the spec, such as for compiling it with lemmas, is measured by one compilation.
     """
     monkeypatch.setattr("accordant.pipeline.induction.Induction.after_failure", 1.0)
+    monkeypatch.setattr("accordant.inference.patience._PATIENCE", 1.0)
     begun = cpu_seconds()
     one = compile_file(WIDE / f"{name}.accord")
     compiling = cpu_seconds() - begun
@@ -146,8 +160,6 @@ def test_no_stage_before_inference_overruns_its_budget(monkeypatch, name):
         Stage.SECOND_SEARCH: state.budget.search(Stage.SECOND_SEARCH, one.model),
     }
     for stage, run in STAGES.items():
-        if stage is Stage.INFERENCE:  # it has a patience, and no budget
-            break
         work, begun = meter().done, cpu_seconds()
         with budget(600):
             if not state.is_decided:

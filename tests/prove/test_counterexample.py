@@ -145,3 +145,40 @@ def test_a_counterexample_does_not_depend_on_the_clock(monkeypatch) -> None:
     monkeypatch.setattr("accordant.deadline.time", SimpleNamespace(monotonic=count(0, 60).__next__))
     found = CounterexampleFinder(context).find(obligation)
     assert (found.before.fingerprint(), found.step) == (usual.before.fingerprint(), usual.step)
+
+
+WIDE = """
+protocol Wide
+opaque Id
+opaque Room
+enum Stage: Held, Paid, Gone
+record Booking(room: Room, price: int, stage: Stage, due: option int, late: bool, guest: Id)
+request Hold(id: KEY, room: Room, price: int, guest: Id)
+request Pay(id: KEY)
+role Desk single never crashes:
+    bookings: map KEY to option Booking
+    taken: set Room
+    on request Hold(id, room, price, guest) when id not in bookings and room not in taken:
+        bookings[id] := some Booking(room, price, Held, none, false, guest)
+        taken += room
+    on request Pay(id) when id in bookings and bookings[id].late:
+        bookings[id].stage := Paid
+safety once:
+    forall a, b in Desk.bookings: Desk.bookings[a].room = Desk.bookings[b].room implies a = b
+safety unpaid: forall a in Desk.bookings: Desk.bookings[a].stage != Paid
+"""
+
+
+@pytest.mark.parametrize("key", ["Id", "int"])
+def test_a_wide_row_has_its_counterexample_for_little_work(key: str) -> None:
+    model = model_of(WIDE.replace("KEY", key))
+    context = Context(model, model.properties)
+    hold, pay = (a for a in model.actions if a.handler.startswith("on_request"))
+    (table,) = (symbol for symbol in model.symbols if symbol.unique > 1)
+    finder = CounterexampleFinder(context)
+    for obligation in Obligation("preserved", "once", hold), Obligation("preserved", "unpaid", pay):
+        found = finder.find(obligation, 0.5)
+        assert found is not None
+        assert refutes(context, obligation, found)
+        assert len(found.before.relations[table]) == 1
+    assert finder.find(Obligation("preserved", "once", pay), 0.5) is None

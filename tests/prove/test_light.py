@@ -11,8 +11,10 @@ from accordant.deadline import Deadline, spend
 from accordant.pipeline.stages.of_spec import verify_with_derived
 from accordant.prove import light_solver
 from accordant.prove.assumed import work_of
+from accordant.prove.attempts import LARGE, MEDIUM
 from accordant.prove.engines import Engines, Outcome
 from accordant.prove.options import VerifyOptions
+from accordant.prove.prover import Prover, Theory
 from accordant.prove.solve import POSTPONED, solve
 from accordant.verdict import Proved
 
@@ -194,3 +196,47 @@ def test_failures_use_up_the_patience_and_are_not_repeated(hard_attempts):
     made = hard_attempts.count(first)
     solve(work, effort="quick", light=False, cache=cache)
     assert hard_attempts.count(first) == made
+
+
+def test_a_solver_with_tiny_sorts_proves_nothing():
+    declarations = ["(declare-sort |sort S| 0)", "(declare-fun a () |sort S|)"]
+    facts = ["(exists ((x |sort S|)) (not (= x a)))"]
+
+    def status(size):
+        solver = light_solver.LightSolver(declarations, size)
+        return solver.check(facts, [], 10_000, 60, model_based=True).status
+
+    assert (status(1), status(2), status(None)) == ("unknown", "sat", "sat")
+
+
+def test_the_search_for_models_stops_where_it_is_in_vain(monkeypatch):
+    searches = []
+
+    def check(self, facts, hypotheses, steps, seconds, *, model_based):
+        searches.append(model_based)
+        spend(0.1 if model_based else 0.0)
+        return light_solver.Answer("unknown" if model_based else "saturated")
+
+    monkeypatch.setattr(light_solver.LightSolver, "check", check)
+    work = work_of(model_of(shop(POSITIVE)), ())
+    for goal in work.goals:
+        assert work.light.prove(goal, {"positive"}, Deadline(None)).status == "unknown"
+    assert len(work.goals) > 5
+    assert 0 < sum(searches) <= 6
+
+
+def test_an_attempt_gets_no_more_steps_than_the_work_that_is_left(monkeypatch):
+    budgets = []
+
+    def run(self, task, hypotheses, attempt, seconds):
+        budgets.append(0 if attempt.is_model_based else attempt.budget)
+        return Outcome("unknown")
+
+    monkeypatch.setattr(Engines, "run", run)
+    work = work_of(model_of(shop(POSITIVE)), ())
+    task = next(goal.task for goal in work.goals if goal.inductive)
+    prover, failed = Prover(Theory.of(work), 0), {}
+    brief = prover.prove(task, "quick", (), Deadline(None).after_work(0.1), failed=failed)
+    assert (brief.status, max(budgets)) == ("late", MEDIUM)
+    assert prover.prove(task, "quick", (), Deadline(None), failed=failed).status == "unknown"
+    assert max(budgets) == LARGE

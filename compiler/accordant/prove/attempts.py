@@ -28,7 +28,7 @@ Engine: TypeAlias = Literal["z3", "forward", "both ways", "model-based", "blocki
 `triggers`; `instantiation`, without or with `blocking`; or E-matching in the `direct` encoding."""
 
 Condition: TypeAlias = Literal[
-    "", "hinted", "no sums", "only maps", "openable", "cyclic", "heavy", "probe"
+    "", "hinted", "no sums", "only maps", "openable", "cyclic", "heavy", "probe", "comprehension"
 ]
 """See `Prover._applies`."""
 
@@ -179,11 +179,15 @@ def _lists() -> Iterator[Attempt]:
     yield from _direct()
     for laws in Strength:
         yield Attempt(FIRST, "cached", "both ways", MEDIUM, total=True, laws=laws)
+    extensional = Attempt(
+        FIRST, "near universal", "both ways", MEDIUM, total=True, laws=Strength.EXTENSIONAL
+    )
+    yield extensional._replace(when="comprehension")
     yield Attempt(FIRST, "near universal", "forward", SMALL)
     yield (universal := Attempt(FIRST, "universal", "forward", MEDIUM, total=True))
     yield universal._replace(hypotheses="all")
     yield universal._replace(hypotheses="one witness")
-    yield Attempt(FIRST, "near universal", "both ways", MEDIUM, True, laws=Strength.EXTENSIONAL)
+    yield extensional
     yield Attempt(FIRST, "all", "model-based", WORK // 5, laws=Strength.ORDER)
     yield Attempt(SHORT, "few witnesses", "forward", LARGE, total=True)
     for row in (row for row in _integers() if row.efforts != FIRST or row.sums != Depth.STEP):

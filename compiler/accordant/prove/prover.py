@@ -19,7 +19,7 @@ from random import Random
 from typing import Final, Literal, assert_never
 
 from accordant.deadline import Deadline
-from accordant.model.term import INT, is_nonlinear, subterms
+from accordant.model.term import INT, Join, is_nonlinear, subterms
 from accordant.prove.attempts import LONG, MEDIUM, SHORT, TABLES, Attempt
 from accordant.prove.engines import LONGEST, Counts, Engines, Outcome
 from accordant.prove.goals import Task
@@ -236,6 +236,8 @@ class Prover:
                 return hinted
             case "probe":  # its long guard has most of what a proof needs
                 return (action := task.obligation.action) is not None and action.is_probe
+            case "comprehension":  # the rows before it say little of the list that one builds
+                return any(isinstance(part, Join) for f in task.formulas for part in subterms(f))
             case "no sums":
                 return not self._engines.has_sums(task.formulas)
             case "only maps":

@@ -47,7 +47,7 @@ def undecided(document: Verification, omitted: Collection[str] = ()) -> Iterator
         yield "Avoid the `exists` if you can, for example with a variable that stores the witness."
 
 
-def profile_lines(profile: Profile) -> Iterator[str]:
+def profile_lines(profile: Profile, width: int = WIDTH) -> Iterator[str]:
     """Yield the lines on the time that a proof took."""
     yield from _stage_lines(profile)
     if not profile.slowest:
@@ -57,7 +57,7 @@ def profile_lines(profile: Profile) -> Iterator[str]:
     titles = profile.titles
     for title, times in (("by action", profile.actions), ("by claim", profile.claims)):
         most = (f"{name} {seconds:.1f} s" for name, seconds in _titled(times, titles)[:3])
-        yield from _wrapped(f"{title}: {', '.join(most)}", 4)
+        yield from _wrapped(f"{title}: {', '.join(most)}", 4, width)
     yield "  the slowest obligations, proved again with profiling"
     for one in profile.slowest:
         verb = "asserts" if one.kind == "assertion" else "keeps"
@@ -66,16 +66,18 @@ def profile_lines(profile: Profile) -> Iterator[str]:
         yield f"    {one.seconds:5.1f} s  {goal if one.action else f'{name} holds initially'}"
         counts = (f"{name or 'itself'} {n:,.0f}" for name, n in _titled(one.applied, titles))
         if applied := ", ".join(counts):
-            yield from _wrapped(f"quantifier instantiations: {applied}", 13)
+            yield from _wrapped(f"quantifier instantiations: {applied}", 13, width)
         count = plural(one.given, "hypothesis", "hypotheses")
         needed = dict.fromkeys(titles.get(name, name) for name in one.needed)
         core = f"unsat core, {len(one.needed)} of {count}: {', '.join(needed)}"
         if one.needed == [""]:
             core = "proved without any hypothesis"
-        yield from _wrapped(core if one.needed else "not proved again within the time limit", 13)
+        yield from _wrapped(
+            core if one.needed else "not proved again within the time limit", 13, width
+        )
     if profile.advice:
         yield "  suggestions"
-        yield from (line for advice in profile.advice for line in _wrapped(advice, 4))
+        yield from (line for advice in profile.advice for line in _wrapped(advice, 4, width))
 
 
 def _titled(amounts: Mapping[str, float], titles: Mapping[str, str]) -> list[tuple[str, float]]:
@@ -87,9 +89,9 @@ def _titled(amounts: Mapping[str, float], titles: Mapping[str, str]) -> list[tup
     return sorted(sums.items(), key=lambda item: -item[1])
 
 
-def _wrapped(text: str, margin: int) -> list[str]:
+def _wrapped(text: str, margin: int, width: int) -> list[str]:
     first, rest = " " * margin, " " * (margin + 2)
-    return wrapped(text, WIDTH, first, rest)
+    return wrapped(text, width, first, rest)
 
 
 def _stage_lines(profile: Profile) -> Iterator[str]:

@@ -343,7 +343,7 @@ def _rest(document: Verification, details: bool, width: int) -> Iterator[str]:
         parts = ", ".join(f"{count} {words}" for words, count in counts(document).items())
         yield f"  {plural(len(document.obligations), 'obligation')}{parts and f': {parts}'}"
     if document.profile is not None:
-        yield from profile_lines(document.profile)
+        yield from profile_lines(document.profile, width)
     if details:
         yield from (f"  {one.severity}: {one.message}" for one in document.findings)
     else:
