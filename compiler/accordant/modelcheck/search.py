@@ -48,6 +48,9 @@ from accordant.verdict import NotReached, Reachable
 if TYPE_CHECKING:
     from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 
+_BRIEF_SOLVING = 0.5
+"""The solver's work for the steps of tasks that no other search has taken."""
+
 _BRIEF_WALKS, _BRIEF_WIDTH = 0.15, 0.4
 """The work of the first searches for each action. Width-based search finds most that walks miss."""
 
@@ -365,6 +368,9 @@ class Search:
                 missing - seen, deadline.after_work(deadline.work_left * 3 / 4)
             )
         missing -= seen
+        if all(self.model.resumes(a) for a in self.model.actions if a.name in missing):
+            # The later steps of tasks lie deeper than the solver gets in a spec of any size.
+            deadline = deadline.after_work(_BRIEF_SOLVING)
         taken, words = self._bounded.enabled(missing, deadline) if missing else (set[str](), "")
         return frozenset(seen | taken), "; ".join(filter(None, (self.walks.bound, words)))
 

@@ -75,9 +75,11 @@ _AFTER_FAILURE: Final = 30.0
 _QUICK_STEPS: Final = 1.0
 """In a quick run, all that follows the first failing step of each claim shares so much work."""
 
-_MISSES: Final = 3
-"""The first look for failing steps ends when it has found none for so many obligations, or for one
-that may be true."""
+_GLANCE: Final = 0.5
+"""A quick run has no later look, so an obligation that may be true gets so much work at once."""
+
+_MISSES: Final = 4.0
+"""The work for first looks that find no failing step."""
 
 _ABSTRACT_SHARE: Final = 0.5
 """Of the time that is left, so much may go into the proof with opaque payloads."""
@@ -390,16 +392,21 @@ class Induction:
             if not isinstance(answer.outcome, Proved) and self._of_the_spec(answer.obligation)
         ]
         shown: set[str] = set()
+        missed = 0.0
         for i in _claim_by_claim(answers, open_, self.options.first):
             answer = answers[i]
             if answer.obligation.name in shown:
                 continue
-            is_new = answer.obligation.key not in self._looked_at
-            if is_new and self._settle(answer, found, i, self._first_look):
-                shown.add(answer.obligation.name)
-                continue
-            self._looked_at.add(answer.obligation.key)
-            if len(self._looked_at) >= _MISSES or not isinstance(answer.outcome, Failed):
+            is_failed = isinstance(answer.outcome, Failed)
+            is_glance = self.options.quick and not is_failed
+            work = min(_GLANCE, self._first_look) if is_glance else self._first_look
+            if answer.obligation.key not in self._looked_at:
+                if self._settle(answer, found, i, work):
+                    shown.add(answer.obligation.name)
+                    continue
+                self._looked_at.add(answer.obligation.key)
+                missed += work
+            if missed >= _MISSES or not (is_failed or is_glance):
                 return
 
     def _settle(self, answer: Answer, found: _Found, position: int, work: float) -> bool:
@@ -600,13 +607,13 @@ def _claim_by_claim(answers: Sequence[Answer], open_: Sequence[int], first: Set[
 
     Those for which the solver has found a state come first, since they most likely have one.
     """
-    turns = Counter[str]()
+    turns = Counter[tuple[bool, str]]()
     rank: dict[int, tuple[bool, int]] = {}
     for i in sorted(open_, key=lambda i: answers[i].obligation.key not in first):
         is_undecided = not isinstance(answers[i].outcome, Failed)
-        name = answers[i].obligation.name
-        rank[i] = is_undecided, turns[name]
-        turns[name] += 0 if is_undecided else 1
+        kind = is_undecided, answers[i].obligation.name
+        rank[i] = is_undecided, turns[kind]
+        turns[kind] += 1
     return sorted(rank, key=rank.__getitem__)
 
 

@@ -296,6 +296,9 @@ class CounterexampleFinder:
         only = None if self._columns is None else action
         key = scope, start, "" if only is None else only.name
         if key not in self._instances:
+            # Each has a Z3 context of many megabytes, so only those of one action are kept.
+            for other in [other for other in self._instances if other[2] not in ("", key[2])]:
+                del self._instances[other]
             if (columns := self._columns) is not None:
                 self._instances[key] = _InColumns(columns, scope, start, facts, deadline, only)
             elif self._integers:
