@@ -72,8 +72,14 @@ _LONGER: Final = 6
 _AFTER_FAILURE: Final = 30.0
 """Once an obligation has a counterexample, the proof has failed. The others share so much work."""
 
-_QUICK_STEPS: Final = 4.0
-"""In a quick run, all that follows the first attempts shares so much work."""
+_QUICK_STEPS: Final = 1.0
+"""In a quick run, all that follows the first failing step of each claim shares so much work."""
+
+_GLANCE: Final = 0.5
+"""A quick run has no later look, so an obligation that may be true gets so much work at once."""
+
+_MISSES: Final = 4.0
+"""The work for first looks that find no failing step."""
 
 _ABSTRACT_SHARE: Final = 0.5
 """Of the time that is left, so much may go into the proof with opaque payloads."""
@@ -124,7 +130,8 @@ class Induction:
         """The limit for obligations that the first attempts leave open."""
         self._patience = options.patience
         self._first_look = min(_FIRST_LOOK, options.counterexample_seconds)
-        self._looked_at: Obligation | None = None  # if an early look has found no counterexample
+        self._looked_at: set[Key] = set()  # for which a first look has found no counterexample
+        self._searched: set[Key] = set()
         self._proofs: dict[Key, Answer] = {}  # of an abstraction that does not prove everything
         self._finders: dict[tuple[Property, ...], CounterexampleFinder] = {}
 
@@ -319,6 +326,7 @@ class Induction:
         found: dict[int, Verdict] = {}
         work = self.options.counterexample_seconds
         self._derive(answers, found, "quick")
+        self._first_steps(answers, found)
         if self.options.quick:
             self._limit = self._limit.after_work(_QUICK_STEPS)
         self._refute(answers, found, self._first_look, None)
@@ -363,6 +371,8 @@ class Induction:
             return answer.outcome
         if self._pending(answer.obligation):
             return UNSETTLED
+        if answer.obligation.key not in self._searched:
+            return Unknown(f"{answer.outcome.reason}; no counterexample was looked for")
         return Unknown(f"{answer.outcome.reason}, but no counterexample small enough to show")
 
     # --- counterexamples to induction ---------------------------------------------------------
@@ -370,9 +380,44 @@ class Induction:
     def _look_early(self, answer: Answer) -> None:
         """Take the first look for a counterexample at once, if the caller waits for a failure."""
         is_open = not isinstance(answer.outcome, Proved) and self._of_the_spec(answer.obligation)
-        is_due = self.options.on_failure is not None and is_open and self._looked_at is None
+        is_due = self.options.on_failure is not None and is_open and not self._looked_at
         if is_due and self._counterexample(answer, self._first_look) is None:
-            self._looked_at = answer.obligation
+            self._looked_at.add(answer.obligation.key)
+
+    def _first_steps(self, answers: list[Answer], found: _Found) -> None:
+        """Give each open claim one failing step, as long as these are easy to find."""
+        open_ = [
+            i
+            for i, answer in enumerate(answers)
+            if not isinstance(answer.outcome, Proved) and self._of_the_spec(answer.obligation)
+        ]
+        shown: set[str] = set()
+        missed = 0.0
+        for i in _claim_by_claim(answers, open_, self.options.first):
+            answer = answers[i]
+            if answer.obligation.name in shown:
+                continue
+            is_failed = isinstance(answer.outcome, Failed)
+            is_glance = self.options.quick and not is_failed
+            work = min(_GLANCE, self._first_look) if is_glance else self._first_look
+            if answer.obligation.key not in self._looked_at:
+                if self._settle(answer, found, i, work):
+                    shown.add(answer.obligation.name)
+                    continue
+                self._looked_at.add(answer.obligation.key)
+                missed += work
+            if missed >= _MISSES or not (is_failed or is_glance):
+                return
+
+    def _settle(self, answer: Answer, found: _Found, position: int, work: float) -> bool:
+        """Look for a counterexample to an obligation, note it, and return whether there is one."""
+        if (refuted := self._counterexample(answer, work)) is None:
+            return False
+        self._show_step(ObligationResult(answer.obligation, refuted, answer.seconds))
+        found[position] = refuted
+        self._limit = self._limited(self._limit, self.after_failure, 0.5)
+        self._note(answer.goal, refuted, answer.seconds)
+        return True
 
     def _refute(
         self, answers: list[Answer], found: _Found, work: float, among: list[int] | None
@@ -387,14 +432,8 @@ class Induction:
         wanted = range(len(answers)) if among is None else sorted(among)
         open_ = [i for i in wanted if i not in found and self._of_the_spec(answers[i].obligation)]
         for i in _claim_by_claim(answers, open_, self.options.first):
-            answer = answers[i]
-            is_new = among is not None or answer.obligation != self._looked_at
-            if is_new and (refuted := self._counterexample(answer, work)) is not None:
-                self._show_step(ObligationResult(answer.obligation, refuted, answer.seconds))
-                found[i] = refuted
-                self._limit = self._limited(self._limit, self.after_failure, 0.5)
-                self._note(answer.goal, refuted, answer.seconds)
-            elif among is None:
+            is_new = among is not None or answers[i].obligation.key not in self._looked_at
+            if not (is_new and self._settle(answers[i], found, i, work)) and among is None:
                 return
 
     def _show_step(self, result: ObligationResult) -> None:
@@ -406,6 +445,7 @@ class Induction:
         if work <= 0 or self._limit.remaining <= 0:
             return None
         obligation = answer.obligation
+        self._searched.add(obligation.key)
         self.progress(0, 1, f"looking for a step that breaks {obligation.name}")
         choices = [pending] if (pending := self._pending(obligation)) else [self.options.likely, ()]
         found: Counterexample | None = None
@@ -567,13 +607,13 @@ def _claim_by_claim(answers: Sequence[Answer], open_: Sequence[int], first: Set[
 
     Those for which the solver has found a state come first, since they most likely have one.
     """
-    turns = Counter[str]()
+    turns = Counter[tuple[bool, str]]()
     rank: dict[int, tuple[bool, int]] = {}
     for i in sorted(open_, key=lambda i: answers[i].obligation.key not in first):
         is_undecided = not isinstance(answers[i].outcome, Failed)
-        name = answers[i].obligation.name
-        rank[i] = is_undecided, turns[name]
-        turns[name] += 0 if is_undecided else 1
+        kind = is_undecided, answers[i].obligation.name
+        rank[i] = is_undecided, turns[kind]
+        turns[kind] += 1
     return sorted(rank, key=rank.__getitem__)
 
 

@@ -31,11 +31,20 @@ _MATCHING: Final = 40_000
 _MODEL_BASED: Final = 60_000
 """Z3's steps for E-matching, and for model-based instantiation after that."""
 
+_SIZES: Final = (1, 2)
+_SMALL_MODEL: Final = 120_000
+"""Where that ends without an answer, Z3 gets so many steps for a model with sorts of each size."""
+
 _CREDIT: Final = 0.5
 _REWARD: Final = 0.03
 """Failed attempts may take so much work, and so much more for each obligation that is decided here.
 Beyond that, an obligation is only tried with its own property. That keeps the loss small where
 quantifiers alternate, as in Paxos."""
+
+_MODEL_CREDIT: Final = 0.4
+_MODEL_REWARD: Final = 0.1
+"""The same for the search for models. It pays where claims lack lemmas, since a model spares the
+prover all its attempts. Where they are true and hard, it ends after a few failures."""
 
 _HARD: Final = "proved by the other engines"
 """In the cache, a core with only this says that the proof is filed under the obligation's task."""
@@ -92,6 +101,7 @@ class Light:
         self._queries: dict[Goal, _Query] = {}
         self._failures: dict[object, str] = {}
         self._credit = _CREDIT
+        self._model_credit = _MODEL_CREDIT
 
     # --- the cache ----------------------------------------------------------------------------
 
@@ -142,14 +152,11 @@ class Light:
             status, core = self._check(query, hypotheses, deadline, model_based=False)
             if status in ("unsat", "unknown"):
                 break
-        if status == "saturated" and self.is_worthwhile:
-            status, core = self._check(query, every, deadline, model_based=True)
-        result = Result("unknown")
-        if status == "unsat":
-            result = Result("unsat", core)
-        elif status == "sat" and self.is_worthwhile:
-            result = Result(self._meaning_of_sat(query, every))
-        self._credit += begun - meter().done if result.status == "unknown" else _REWARD
+        matching = meter().done - begun
+        result = Result("unsat", core) if status == "unsat" else Result("unknown")
+        if status in ("saturated", "sat") and self.is_worthwhile:
+            result = self._by_models(query, every, deadline, is_sat=status == "sat")
+        self._credit += -matching if result.status == "unknown" else _REWARD
         return result
 
     def attempt(self, goal: Goal, usable: Set[str], deadline: Deadline) -> frozenset[str] | None:
@@ -190,6 +197,41 @@ class Light:
             self._failures[key] = answer.status
         return answer.status, frozenset(hypotheses[position].name for position in answer.core)
 
+    def _by_models(
+        self, query: _Query, hypotheses: Sequence[_Hypothesis], deadline: Deadline, *, is_sat: bool
+    ) -> Result:
+        """Decide a query that E-matching has not proved, unless that is mostly in vain."""
+        meaning = self._meaning_of_sat(query, hypotheses)
+        if is_sat:
+            return Result(meaning)
+        if self._model_credit <= 0:
+            return Result("unknown")
+        begun = meter().done
+        status, core = self._check(query, hypotheses, deadline, model_based=True)
+        result = Result("unknown")
+        if status == "unsat":
+            result = Result("unsat", core)
+        elif status == "sat" or (
+            meaning != "unknown" and self._has_small_model(query, hypotheses, deadline)
+        ):
+            result = Result(meaning)
+        self._model_credit += begun - meter().done if result.status == "unknown" else _MODEL_REWARD
+        return result
+
+    def _has_small_model(
+        self, query: _Query, hypotheses: Sequence[_Hypothesis], deadline: Deadline
+    ) -> bool:
+        key = query.label, _SIZES, *(one.digest for one in hypotheses)
+        if key not in self._failures:
+            texts = [one.formula.text for one in hypotheses]
+            answers = (
+                solver.check(query.facts, texts, _SMALL_MODEL, deadline.remaining, model_based=True)
+                for solver in self._small_solvers
+                if deadline.remaining > 0
+            )
+            self._failures[key] = "sat" if any(a.status == "sat" for a in answers) else "unknown"
+        return self._failures[key] == "sat"
+
     def _meaning_of_sat(self, query: _Query, hypotheses: Iterable[_Hypothesis]) -> Status:
         """Return what a model shows. The other engines know more of counters, sums and lists."""
         inexact = [one.formula.reads for one in hypotheses if not one.formula.is_exact]
@@ -205,6 +247,12 @@ class Light:
         from accordant.prove.light_solver import LightSolver  # loads Z3
 
         return LightSolver(self._encoding.declarations)
+
+    @cached_property
+    def _small_solvers(self) -> list[LightSolver]:
+        from accordant.prove.light_solver import LightSolver
+
+        return [LightSolver(self._encoding.declarations, size) for size in _SIZES]
 
     @cached_property
     def _columns(self) -> Columns:
