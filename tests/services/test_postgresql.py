@@ -55,7 +55,9 @@ def test_nodes_share_a_pool_and_leave_nothing_in_it(pooler):
     url = pooler.url(shared().database())
     # PgBouncer itself gives each client its own `application_name`.
     settings = "SELECT pg_backend_pid(), name, setting FROM pg_settings "
-    settings += "WHERE name <> 'application_name' ORDER BY name"
+    settings += "WHERE name <> 'application_name' "
+    # The defaults of PL/pgSQL are listed only once a session has used it.
+    settings += "AND NOT (name ^@ 'plpgsql.' AND source = 'default') ORDER BY name"
     before = sql(url, settings)
 
     async def main():

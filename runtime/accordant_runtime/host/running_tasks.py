@@ -8,16 +8,17 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 from time import monotonic
 from typing import Any, Final
 
 from prometheus_client.core import GaugeMetricFamily, Metric
 
-from accordant_runtime.calls import Call, Values
+from accordant_runtime.calls import Call, Calls, Values
 from accordant_runtime.contract import Effects, Message, links, optional_table, time_bounds
 from accordant_runtime.host.events import DELIVER, REQUEST, TIMEOUT
+from accordant_runtime.host.passes import Passes
 from accordant_runtime.host.tasks import Task, Tasks
 from accordant_runtime.integers import show
 from accordant_runtime.payloads import unpack
@@ -47,6 +48,7 @@ class RunningTask:
 class _Run:
     began: float
     awaits: str
+    passes: Passes = field(default_factory=Passes)
 
 
 class RunningTasks:
@@ -57,6 +59,9 @@ class RunningTasks:
         self._host = host
         self._tasks: Tasks = host.callers.tasks
         self._runs: dict[tuple[Task, Values], _Run] = {}
+        self._ended: set[tuple[Task, Values]] = set()  # between two passes, for a stop
+        self._hurry_at: float | None = None
+        self._unknown = {site.unknown for site in Calls(module).sites.values()}
         self._lines = optional_table(module, "AWAIT_LINES") or {}
         self._lossless = links(module)
         self._has_punctual_timers = time_bounds(module)[0] is not None
@@ -68,20 +73,32 @@ class RunningTasks:
         """Learn that a handler has taken an event."""
         run = self._tasks.run_of(event) or self._tasks.run_in(effects)
         if run is not None:
-            self._update(run)
+            self._update(run, after_unknown=type(event) in self._unknown)
 
     def resume(self) -> None:
         """Find the tasks that the node has kept through a pause. Their age counts from now."""
         for run in self._tasks.runs(self._host.code):
             self._update(run)
 
-    def _update(self, run: tuple[Task, Values]) -> None:
+    def _update(self, run: tuple[Task, Values], *, after_unknown: bool = False) -> None:
         task, keys = run
         awaits = task.waits_at(self._host.code, keys)
         if awaits is None:
             self._runs.pop(run, None)
-        else:
-            self._runs.setdefault(run, _Run(monotonic(), awaits)).awaits = awaits
+            return
+        if (found := self._runs.get(run)) is None:
+            found = self._runs[run] = _Run(monotonic(), awaits)
+        found.awaits = awaits
+        found.passes.reached(awaits, after_unknown=after_unknown)
+        if self._hurry_at is None or self._tasks.has_caller(run) or self._has_punctual_timers:
+            return
+        if found.passes.may_end(hurried=monotonic() >= self._hurry_at):
+            del self._runs[run]
+            self._ended.add(run)
+
+    def has_ended(self, call: Call) -> bool:
+        """Whether a call would begin another pass of a task on a node that is stopping."""
+        return bool(self._ended) and self._tasks.caller_of(call) in self._ended
 
     def withholds(self, kind: int, event: Message, about: Any) -> bool:
         """Return whether an event must not be stepped, since it would start a task out of turn.
@@ -92,6 +109,8 @@ class RunningTasks:
         turns = self._host.turns
         if kind == REQUEST:
             return bool(turns.withholds(event, about))
+        if self._ended and self._tasks.run_of(event) in self._ended:
+            return True
         if not turns.closed or not self._tasks.may_start(event):
             return False
         if kind == TIMEOUT:
@@ -99,10 +118,14 @@ class RunningTasks:
         return kind == DELIVER and type(event) not in self._lossless
 
     async def drain(self, seconds: float) -> None:
-        """Start no more tasks, and wait at most so long for the running ones to end."""
+        """Start no more tasks, and wait at most so long for the running ones to end.
+
+        One that loops ends between two passes, unless a request has started it (passes.py).
+        """
         host = self._host
         host.turns.close()
         deadline = monotonic() + seconds
+        self._hurry_at = deadline - seconds / 2
         if self._runs and host.is_running:
             host.logger.info("waiting for tasks", tasks=len(self._runs), seconds=seconds)
         while self._runs and host.is_running:

@@ -30,8 +30,10 @@ from accordant_runtime.services.connection import (
     Caller,
     CallTooLarge,
     Connection,
+    LastAnswer,
     ServiceError,
     Unknown,
+    Watches,
 )
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.deployment import Deployment
@@ -58,6 +60,7 @@ class ServiceCalls:
         self._host, self._outcome = host, outcome
         self._checks = host.role in (needing_cluster(host.module) or ())
         self._connections: dict[str, Connection] = {}
+        self._watching: dict[str, Watches] = {}
         self._open: set[asyncio.Task[None]] = set()
         self._halted = False
         self._counts = Counter[tuple[str, str, str]]()
@@ -107,6 +110,9 @@ class ServiceCalls:
         named = {**config.services, **options.services}
         deployment = Deployment(services(module), named, options.rebind)
         await open_services(wanted, deployment, self._connections, host.logger)
+        self._watching = {
+            name: one for name, one in self._connections.items() if isinstance(one, Watches)
+        }
         self._save_seen()
         used = {INSTANCE + name: str(one.instance) for name, one in self._connections.items()}
         for name, old in options.rebind.items():
@@ -145,11 +151,20 @@ class ServiceCalls:
             check_request(self._host.module, self._host.role, self._connections, request)
 
     def make(self, number: int, call: Call) -> None:
-        """Make a call, unless the node is stopping."""
-        if not self._halted:
+        """Make a call, unless the node is stopping, or has ended the call's task for that."""
+        if not self._halted and not self._host.running_tasks.has_ended(call):
             task = asyncio.create_task(self._make(number, call))
             self._open.add(task)
             task.add_done_callback(self._open.discard)
+
+    def can_watch(self, call: Call) -> bool:
+        """Whether a call only reads, and its service has hints for `may_differ`."""
+        return call.site.lands is None and call.site.service in self._watching
+
+    async def may_differ(self, call: Call, answer: LastAnswer) -> bool:
+        """Whether a call is worth repeating. Raises like a call, or `TimeoutError`."""
+        async with asyncio.timeout(self._host.options.call_timeout):
+            return await self._watching[call.site.service].may_differ(answer)
 
     async def _make(self, number: int, call: Call) -> None:
         site, host, began = call.site, self._host, monotonic()

@@ -63,6 +63,7 @@ from accordant_runtime.host.events import (
     TIMEOUT,
     Event,
 )
+from accordant_runtime.host.idling import Idling
 from accordant_runtime.host.links import Links
 from accordant_runtime.host.node_clock import ClockedTimers, NodeClock, PunctualTimers
 from accordant_runtime.host.open_calls import OpenCalls
@@ -283,6 +284,7 @@ class Steps:
                 self.lateness = self._timers.violations
             self._sleep = Sleep(clock.asleep)
         self._states = States(loop, node)
+        self._idling = Idling(node, clock, self._fire)
         self._outbox = outbox
         pauses = node.code.ROLE in pausing(node.module)
         self._running = running = RunningTimers(notes) if pauses else None
@@ -418,6 +420,7 @@ class Steps:
         self.running = False
         self._states.close()
         self._timers.close()
+        self._idling.close()
         batch = self._batch
         delayed = [] if batch.links is None else batch.links.close()
         for kind, _, future in (*delayed, *batch.inbox):
@@ -511,6 +514,8 @@ class Steps:
             elif kind == REQUEST:
                 effects = request(content)
             elif kind == TIMEOUT:
+                if tasks is not None and self._idling.holds(content, about):
+                    continue
                 if not claim(content, about):
                     continue
                 if running is not None:
@@ -558,6 +563,7 @@ class Steps:
                 batch.origin = callers.tasks.continued(code, content)
             if tasks is not None:
                 tasks.stepped(content, effects)
+                self._idling.stepped(kind, content, effects)
             if effects:
                 carry_out(own, effects)
         if links is None:

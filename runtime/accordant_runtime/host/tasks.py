@@ -187,6 +187,10 @@ class Tasks:
         """Return the run that has made a call, unless no request has started it."""
         return self._running.get(self.caller_of(call))
 
+    def has_caller(self, run: tuple[Task, Values]) -> bool:
+        """Whether a request has started a run."""
+        return run in self._running
+
     def started(self, effects: Effects, origin: Origin) -> None:
         """Learn that a handler has taken a request; set `origin.task` if that has started a run."""
         run = self.run_in(effects)

@@ -113,3 +113,20 @@ class LimitsSize(Protocol):
 
     def check_size(self, value: object) -> None:
         """Raise `CallTooLarge` if every call that has this value in an argument is too large."""
+
+
+class LastAnswer(NamedTuple):
+    """The `result` that an `asker`, such as a timer, has last got from an operation that reads."""
+
+    asker: object
+    operation: str
+    arguments: Values
+    result: object = None
+
+
+@runtime_checkable
+class Watches(Protocol):
+    """A `Connection` that can tell cheaply whether a call is worth repeating."""
+
+    async def may_differ(self, answer: LastAnswer) -> bool:
+        """Return False if the call would probably get the same answer. Raises like `call`."""

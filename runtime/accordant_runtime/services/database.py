@@ -33,8 +33,8 @@ from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import clock_drift
 from accordant_runtime.plain_json import PlainCodec
-from accordant_runtime.services import field_orders, overlaps, records
-from accordant_runtime.services.connection import Caller, ServiceError, State, Unknown
+from accordant_runtime.services import field_orders, overlaps, records, watching
+from accordant_runtime.services.connection import Caller, LastAnswer, ServiceError, State, Unknown
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import INDEXED_FORMAT, Identity, admit, stored_variables
 from accordant_runtime.services.index_rows import Behind, IndexRows, columns
@@ -44,7 +44,7 @@ from accordant_runtime.services.lazy import Loader
 from accordant_runtime.services.marks import Marks, Seen
 from accordant_runtime.services.migration import has_migration, migration_changes
 from accordant_runtime.services.outcomes import Committed, Draft, MaybeCommitted, commit
-from accordant_runtime.services.overlaps import Footprint, Turns, Way
+from accordant_runtime.services.overlaps import Footprint, SlowOperations, Turns, Way
 from accordant_runtime.services.tables import (
     Table,
     by_variable,
@@ -108,7 +108,8 @@ class _Begun(NamedTuple):
 
     `marks` are all of them, and `work` is what remains for the indexes, if it has read these. If it
     must be compared with later commits, `since` is the number of the last one before it. The
-    `footprint` has what all runs of its calls have read of the indexes.
+    `footprint` has what all runs of its calls have read of the indexes. Its first reads have taken
+    so many `seconds`.
     """
 
     rows: Transaction
@@ -119,6 +120,7 @@ class _Begun(NamedTuple):
     since: str | None
     work: Result | None
     footprint: Footprint
+    seconds: float
 
 
 class _Effects(NamedTuple):
@@ -164,6 +166,8 @@ class DatabaseConnection:
         self._searching: set[str] = set()  # the operations that have searched an index
         self._commits = table_name(declaration, "commits$")
         self._turns = Turns()
+        self._slow = SlowOperations()
+        self._watcher = watching.Watcher(database, self._own, self._marks.query(), self._foresee)
         self._compares = False  # whether overlaps.py applies
         self._overlaps_timed = False
         # What each operation has read last time, with the positions of its arguments as keys.
@@ -194,6 +198,10 @@ class DatabaseConnection:
     async def call(self, operation: str, arguments: Values) -> object:
         """Run an operation at most once, and return its result."""
         return await self._submit(_Call(self._loop.create_future(), operation, arguments))
+
+    async def may_differ(self, answer: LastAnswer) -> bool:
+        """Return False if a call would probably get the same answer; see watching.py."""
+        return bool(await self._ask(partial(self._watcher.may_differ, answer)))
 
     async def state(self) -> State:
         """Read the whole state."""
@@ -451,7 +459,8 @@ class DatabaseConnection:
         first = [sql("setup"), marks.query(), sql("commit")] if all_before else []
         first.append(sql("setup" if compared else "begin"))
         in_turn = way is Way.IN_TURN and not exclusive
-        first += [sql("turn", self._commits)] if in_turn else []
+        has_turn = sql("has_turn", self._commits) if in_turn else None
+        first += [sql("turn", self._commits), has_turn] if has_turn else []
         if way in _WORK_LOCKS and compared:
             first.append(sql(_WORK_LOCKS[way], self._commits))
         first.append(sql("exclusive" if exclusive else "shared"))
@@ -461,12 +470,10 @@ class DatabaseConnection:
         first += [marks.query()] if all_inside else []
         first += [sql("rows", "", ["identity", marks.row, *own])]
         transaction = Transaction(self._database)
-        try:
-            results = transaction.read(reads, first)
-        except Conflict:
-            if in_turn:
-                self._turns.missed()
-            raise
+        began = time.monotonic()
+        results = transaction.read(reads, first)
+        if has_turn and results[first.index(has_turn)] != [("t",)]:
+            self._turns.missed()
         rows = {name: value for name, value, _ in results[-1]}
         if (stored := rows.get("identity")) != self._identity:
             rules = self._compares, self._overlaps_timed
@@ -486,6 +493,7 @@ class DatabaseConnection:
             None if since is None else results[first.index(since)][0][0],
             None if work is None else results[first.index(work)],
             Footprint(),
+            time.monotonic() - began,
         )
 
     def _transact(self, calls: Sequence[_Call], again: bool) -> _Draft[_Answers]:
@@ -508,6 +516,8 @@ class DatabaseConnection:
         changing = {name for name in by_operation if operations[name].changes}
         may_change = bool(changing)
         way = self._way(changing, again=again, timed=timed)
+        if self._slow.need_lock(by_operation.keys(), again=again):
+            way = Way.ALONE
         searches = self._upkeep.are_listed and not self._searching.isdisjoint(by_operation)
         begun = self._begin(
             reads, own, way, changes=may_change, compared=self._compares, searches=searches
@@ -527,9 +537,10 @@ class DatabaseConnection:
         if begun.since is not None and self._overlaps_timed and footprint.replaced:
             entries.insert(0, self._upkeep.layout.sql("vacate", [*footprint.replaced]))
         compare = self._comparison(begun, footprint, changes, timed=timed)
+        notify = self._notification(begun) if changes else []
         seen = self._mark(begun, changes)
         # Many transactions change the counters and the clock, so these follow the lock for commits.
-        last = counters
+        last = [*counters, *notify]
         if timed and now > before and begun.since is not None:
             last.append(self._sql("raise_clock", "", str(now)))
         elif timed and now > before:
@@ -550,6 +561,35 @@ class DatabaseConnection:
             last.append(self._sql("confirm"))
         answers = [(call.future, one) for call, one in zip(calls, effects.results, strict=True)]
         return Draft((answers, seen), [*stores, *entries, *compare, *last])
+
+    def _notification(self, begun: _Begun) -> list[Statement]:
+        """Return the statement that wakes idle nodes, if this connection's changes have paused."""
+        last_change = self._marks.seen.get(self._marks.row, 0)
+        has_paused = begun.clock - last_change >= watching.PAUSE * 1_000_000
+        return [self._sql("notify")] if has_paused and "notify" in self._database.sql else []
+
+    def _foresee(self, answer: LastAnswer) -> float:
+        """Return for how many seconds a call would get the same answer if nobody wrote."""
+        if self._marks.crowded:  # a real call must prune them
+            return 0.0
+        upkeep = self._upkeep
+        try:
+            begun = self._begin(
+                iter(()), ["clock"], Way.FREELY, changes=False, compared=self._compares
+            )
+            code = Loader(self._declaration, self._tables, begun.rows).code
+            entries = IndexRows(upkeep.layout, begun.rows, None, begun.footprint, reserves=False)
+            searcher = Searcher(upkeep.indexes, entries, code)
+            searcher.failed = not upkeep.are_listed or upkeep.are_paused
+
+            def is_same(now: int) -> bool:
+                ran = self._declaration.run(code, answer.operation, answer.arguments, now=now)
+                return bool(ran.result == answer.result)
+
+            now = max(int(begun.own.get("clock", 0)), begun.clock // 1000)
+            return watching.unchanged_for(is_same, now if answer.operation in self._timed else None)
+        finally:
+            self._database.rollback()
 
     def _comparison(
         self, begun: _Begun, footprint: Footprint, changes: Changes, *, timed: bool
@@ -649,6 +689,7 @@ class DatabaseConnection:
         searcher.failed = not upkeep.are_listed or upkeep.are_paused
         effects = _Effects([], defaultdict(dict), [], [], [])
         left = Counter(call.operation for call in calls)
+        seconds = defaultdict[str, float](float)
         for number, (_, name, arguments) in enumerate(calls):
             if number in failed:
                 effects.results.append(failed[number])
@@ -656,6 +697,7 @@ class DatabaseConnection:
             entries.page = left[name]
             left[name] -= 1
             searches = entries.searches
+            began = time.monotonic()
             try:
                 ran = declaration.run(code, name, arguments, now=now)
                 searcher.finish(ran.writes)
@@ -677,10 +719,13 @@ class DatabaseConnection:
                 failed[number] = Unknown(f"{declaration.name}.{name} has raised {error!r:.200}")
                 return None
             effects.results.append(ran.result)
+            seconds[name] += time.monotonic() - began
             habits.setdefault(name, set()).update(rows.habits(arguments))
             if entries.searches > searches:
                 self._searching.add(name)
         self._habits |= habits
+        for name, taken in seconds.items():
+            self._slow.ran(name, taken + begun.seconds)
         entries.learn()
         return effects if searcher.failed else effects._replace(entries=entries)
 

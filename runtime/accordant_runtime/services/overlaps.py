@@ -64,6 +64,7 @@ LONGEST: Final = 400
 
 _MOST_ATTEMPTS: Final = 8
 _SLOW: Final = 1.0
+_SLOW_FOR: Final = 60.0
 _LEAST_TURNS: Final = 8
 _MOST_TURNS: Final = 64
 _WITHOUT_TURNS: Final = 5.0
@@ -154,7 +155,6 @@ class Turns:
 
     def __init__(self) -> None:
         self._attempts = 0
-        self._began = 0.0
         self._last = Way.FREELY
         self._contended: set[str] = set()  # the operations of transactions that were repeated
         self._turns = 0  # how many to take after the next conflict
@@ -172,7 +172,6 @@ class Turns:
             way = Way.IN_TURN
         else:
             self._attempts = 1
-            self._began = now
             contends = not self._contended.isdisjoint(changing)
             way = Way.IN_TURN if contends and self._left else Way.FREELY
             if way is Way.IN_TURN:
@@ -181,7 +180,7 @@ class Turns:
                 self._turns = max(self._turns - 1, 0)
         if now < self._resume_at:
             way = Way.FREELY
-        if self._attempts > _MOST_ATTEMPTS or (self._attempts > 3 and now > self._began + _SLOW):
+        if self._attempts > _MOST_ATTEMPTS:
             way = Way.ALONE
         self._last = way
         return way
@@ -189,3 +188,29 @@ class Turns:
     def missed(self) -> None:
         """Note that the turn did not come in time."""
         self._resume_at = time.monotonic() + _WITHOUT_TURNS
+
+
+class SlowOperations:
+    """The operations that lock the service from their first attempt on.
+
+    A slow transaction is likely to conflict again, and its caller may give up before a second
+    attempt ends. So that one locks the service, and so do the next calls of its operations.
+    """
+
+    def __init__(self) -> None:
+        self._began = 0.0
+        self._until: dict[str, float] = {}
+
+    def need_lock(self, operations: Set[str], *, again: bool) -> bool:
+        """Whether an attempt that begins now must lock the service."""
+        now = time.monotonic()
+        if not again:
+            self._began = now
+        elif now > self._began + _SLOW:
+            self._until |= dict.fromkeys(operations, now + _SLOW_FOR)
+        return any(self._until.get(name, now) > now for name in operations)
+
+    def ran(self, operation: str, seconds: float) -> None:
+        """Note how long the calls of an operation took together in one attempt."""
+        if seconds < _SLOW / 4:
+            self._until.pop(operation, None)

@@ -1,8 +1,9 @@
 """A service in PostgreSQL.
 
-Statements go through psycopg's interface to libpq, in a pipeline. Unlike its cursors, that lets us
-stop waiting for a server that hangs. They are prepared only on a direct connection: behind a pooler
-they have no names, so that they never outlive their transaction (postgresql_session.py).
+Statements go through psycopg's interface to libpq, one message for each round trip
+(postgresql_script.py). Unlike its cursors, that lets us stop waiting for a server that hangs. They
+are prepared only on a direct connection: behind a pooler nothing may outlive its transaction
+(postgresql_session.py).
 
 A commit that is visible can still be missing on a synchronous standby: if the primary has restarted
 since, or if the wait for the standby was cancelled. So every transaction, even one that only reads,
@@ -20,11 +21,10 @@ another server, so there `unlock` does nothing.
 
 from __future__ import annotations
 
-import json
 import math
 import re
 import selectors
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -38,8 +38,9 @@ from accordant_runtime.services import database, postgresql_session
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.index_upkeep import index_table
+from accordant_runtime.services.postgresql_script import CHECK, CONFLICTS, UNLOCK, Script
 from accordant_runtime.services.snapshots import Reading
-from accordant_runtime.services.tables import digest, table_name
+from accordant_runtime.services.tables import table_name
 from accordant_runtime.services.transaction import (
     SQL,
     Conflict,
@@ -51,11 +52,9 @@ from accordant_runtime.services.transaction import (
 )
 from accordant_runtime.services.view_dialects import PostgreSQLViews
 
-_OVERLAP: Final = "accordant: the transaction has overlapped another one, and is repeated"
 _MICROSECONDS: Final = "(extract(epoch FROM clock_timestamp()) * 1e6)::int8"
 _LOCKS: Final = "hashtext($literal || '.{0}')"
 _VACATED: Final = "accordant.vacated"
-_UNLOCK: Final = "SET LOCAL synchronous_commit = off"
 
 _INDEXES: Final = {
     "create_indexes": 'CREATE TABLE IF NOT EXISTS "{0}" (id text COLLATE "C" CONSTRAINT "id${1}" '
@@ -110,16 +109,18 @@ _OVERLAPS: Final = {
     'INSERT INTO "{0}" SELECT * FROM "{0}" WHERE false',
     "since": 'SELECT coalesce(max(number), 0) FROM "{0}"',
     "commit_lock": f"SELECT pg_advisory_xact_lock({_LOCKS}, hashtext('commit'))",
-    "unlock": _UNLOCK,
+    "unlock": UNLOCK,
     "share_work": f"SELECT pg_advisory_xact_lock_shared({_LOCKS}, hashtext('work'))",
     "finish_work": f"SELECT pg_advisory_xact_lock({_LOCKS}, hashtext('work'))",
     "unclaimed": f"{SQL['some']} FOR UPDATE SKIP LOCKED",
-    "turn": "SELECT set_config('lock_timeout', usual, true) FROM ("
-    f"SELECT usual, pg_advisory_xact_lock({_LOCKS}, hashtext('turn')) FROM ("
-    "SELECT usual, set_config('lock_timeout', '250ms', true) FROM ("
-    "SELECT current_setting('lock_timeout') AS usual OFFSET 0) AS a OFFSET 0) AS b OFFSET 0) AS c",
-    # The parameters are reads, writes, starts, stops, since, timed and kept. The cast raises.
-    "compare": f"""SELECT (CASE WHEN count(*) FILTER (WHERE
+    "turn": f"""DO $turn$ DECLARE usual text := current_setting('lock_timeout'); BEGIN
+            PERFORM set_config('lock_timeout', '250ms', true);
+            PERFORM pg_advisory_xact_lock({_LOCKS}, hashtext('turn'));
+            PERFORM set_config('lock_timeout', usual, true);
+        EXCEPTION WHEN lock_not_available THEN NULL; END $turn$""",
+    "has_turn": f"SELECT pg_try_advisory_xact_lock({_LOCKS}, hashtext('turn'))",
+    # The parameters are reads, writes, starts, stops, since, timed and kept.
+    "compare": f"""{CHECK} count(*) FILTER (WHERE
             number >= $5::int8 + $7::int8
             OR EXISTS (SELECT unnest(writes) INTERSECT SELECT unnest($1::text[] || $2::text[]))
             OR EXISTS (SELECT FROM unnest(writes) AS w, unnest($3::text[], $4::text[]) AS r(a, b)
@@ -128,7 +129,7 @@ _OVERLAPS: Final = {
                 EXISTS (SELECT unnest(reads) INTERSECT SELECT unnest($2::text[]))
                 OR EXISTS (SELECT FROM unnest($2::text[]) AS w, unnest(starts, stops) AS r(a, b)
                     WHERE w COLLATE "C" >= a AND w COLLATE "C" < b))
-        ) > 0 THEN '{_OVERLAP}' ELSE '0' END)::int FROM "{{0}}" WHERE number > $5::int8""",
+        ) > 0 FROM "{{0}}" WHERE number > $5::int8""",
     # This keeps the present positions of some entries until `announce` adds them to the writes.
     "vacate": f"SELECT FROM set_config('{_VACATED}', "
     'ARRAY(SELECT key FROM "{0}" WHERE id = ANY ($1))::text, true)',
@@ -167,6 +168,7 @@ _VARIABLES: Final = {
     "confirm": "SELECT 1 FROM \"{0}\" WHERE id = 'identity' "
     "AND current_setting('synchronous_standby_names') <> '' FOR KEY SHARE",
     "flush": "SELECT 1 FROM \"{0}\" WHERE id = 'identity' FOR KEY SHARE",
+    "notify": "SELECT pg_notify('{0}', '')",
     "footprint": 'INSERT INTO "{0}" VALUES ($1, json_build_object('
     "'server', extract(epoch FROM pg_postmaster_start_time()), "
     "'id', txid_current(), 'snapshot', txid_current_snapshot()::text)::text, $2)",
@@ -180,7 +182,6 @@ _URL: Final = (
     "its URL should be postgresql://USER:PASSWORD@HOST:PORT/DATABASE, with libpq's options if any; "
     "write @ / ? % in a password as %40 %2F %3F %25"
 )
-_CONFLICTS: Final = ("40001", "40P01", "55P03")
 _DENIED: Final = "42501"
 _RIGHTS: Final = (
     "the user needs USAGE on the schema, and SELECT, INSERT, UPDATE and DELETE on the service's "
@@ -202,8 +203,6 @@ _ADVICE: Final = {
     "42P01": "correct the URL, or restore the service's tables",
     "42P07": "it does not belong to this state; drop it, or use another schema or database",
 }
-_PLACEHOLDER: Final = re.compile(r"\$schema\b|\$literal\b")
-_array: Final = json.JSONEncoder(ensure_ascii=False).encode
 
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
@@ -256,10 +255,17 @@ def _parse(url: str) -> dict[str, Any] | None:
     return options if clear and re.fullmatch("[0-9,]*", str(options.get("port", ""))) else None
 
 
-def _name(command: bytes) -> bytes:
-    """Return the name of a prepared statement. It can mean nothing else in any session."""
-    text = command.decode()
-    return f"accordant_{text.split()[0]}_{digest(text):.32}".encode()
+def _rows(result: PGresult) -> Result:
+    get = result.get_value
+    columns = range(result.nfields)
+    return [tuple([(get(r, c) or b"").decode() for c in columns]) for r in range(result.ntuples)]
+
+
+def _one_line(text: str) -> str:
+    """Nothing is masked. No message quotes the password of a URL that `_parse` has accepted, and
+    hiding a name that happens to contain it would give it away.
+    """
+    return " ".join(text.split())
 
 
 class _PostgreSQL:
@@ -276,7 +282,9 @@ class _PostgreSQL:
         self._tables = tables
         self._schema: str | None = None  # chosen once, so that it never changes under a node
         self._connection: psycopg.Connection[Any] | None = None
-        self._prepared: dict[str, bytes] = {}
+        self._prepared: set[str] = set()
+        self._listens = False
+        self._was_notified = False
         self._pooled = False
         self._settings: list[Statement] = []
         self._wait_was_cancelled = False
@@ -294,7 +302,7 @@ class _PostgreSQL:
             self.close()  # unread results must not pass for those of later statements
             if isinstance(error, Failure):
                 raise
-            text = self._clean(str(error))
+            text = _one_line(str(error))
             if not was_connected:
                 known = (advice for part, advice in _CONNECTION_ADVICE.items() if part in text)
                 text += "; " + next(known, "check the URL, and that the server runs")
@@ -307,7 +315,6 @@ class _PostgreSQL:
         if connection.info.parameter_status("server_encoding") not in ("UTF8", "SQL_ASCII"):
             raise Unusable("its database must have the encoding UTF8")
         connection.add_notice_handler(self._notice)
-        connection.pgconn.enter_pipeline_mode()
         run = partial(self._exchange, connection.pgconn, prepare=False)
         try:
             info = connection.info
@@ -331,9 +338,9 @@ class _PostgreSQL:
     def _run_directly(self, server: PGconn, statements: Sequence[Statement]) -> list[Result]:
         """Run statements, of which those after `unlock` get a transaction of their own."""
         texts = [text for text, _ in statements]
-        if _UNLOCK not in texts:
+        if UNLOCK not in texts:
             return self._exchange(server, statements, prepare=True)
-        end = texts.index(_UNLOCK) + 1
+        end = texts.index(UNLOCK) + 1
         both = [*statements[:end], (_SQL["commit"], ()), (_SQL["setup"], ()), *statements[end:]]
         results = self._exchange(server, both, prepare=True, committed_after=end + 1)
         return results[:end] + results[end + 2 :]
@@ -344,15 +351,11 @@ class _PostgreSQL:
         positions = list[int]()
         for one in statements:
             positions.append(len(extended))
-            extended.append(("SELECT", ()) if one[0] == _UNLOCK else one)
+            extended.append(("SELECT", ()) if one[0] == UNLOCK else one)
             if one[0].startswith("BEGIN"):
                 extended += self._settings
         results = self._exchange(server, extended, prepare=False)
         return [results[at] for at in positions]
-
-    def _with_schema(self, text: str) -> bytes:
-        forms = {"$schema": postgresql_session.identifier, "$literal": postgresql_session.literal}
-        return _PLACEHOLDER.sub(lambda found: forms[found[0]](self._schema or ""), text).encode()
 
     def _exchange(
         self,
@@ -367,59 +370,46 @@ class _PostgreSQL:
         Writes are `committed_after` so many statements. A later error is no `Conflict`, since the
         caller would repeat them.
         """
-        new, sent = dict[str, bytes](), list[str | None]()
+        if not statements:
+            return []
+        script = Script(statements, self._schema or "", self._prepared if prepare else None)
         self._wait_was_cancelled = False
-        for text, values in statements:
-            # The texts are JSON, so only quotes and backslashes are escaped, as arrays need it.
-            given = [v if isinstance(v, str) else f"{{{_array(v)[1:-1]}}}" for v in values]
-            parameters = [one.encode() for one in given]
-            if not prepare:
-                server.send_query_params(self._with_schema(text), parameters)
-            else:
-                if (name := self._prepared.get(text) or new.get(text)) is None:
-                    command = self._with_schema(text)
-                    name = new[text] = _name(command)
-                    server.send_prepare(name, command)
-                    sent.append(text)
-                server.send_query_prepared(name, parameters)
-            sent.append(None)
-        server.pipeline_sync()
+        server.send_query(script.message)
         while server.flush():
             self._selector.modify(server.socket, selectors.EVENT_READ | selectors.EVENT_WRITE)
             self._wait(server)
             self._selector.modify(server.socket, selectors.EVENT_READ)
-        results: list[Result] = []
+        received: list[Result] = []
+        done = 0
         failure: Failure | None = None
-        for prepared in sent:
-            result = self._next(server)
+        for result in self._results(server):
             if result.status not in (ExecStatus.TUPLES_OK, ExecStatus.COMMAND_OK):
-                if len(results) >= committed_after:
-                    raise Failure(str(self._failure(result)))
-                if not isinstance(failure := failure or self._failure(result), Conflict):
+                failure = self._failure(result)
+                if not isinstance(failure, Conflict):
                     raise failure
-            elif prepared is not None:
-                self._prepared[prepared] = new[prepared]
-            else:
-                get, columns = result.get_value, range(result.nfields)
-                rows = range(result.ntuples)
-                results.append(
-                    [tuple([(get(r, c) or b"").decode() for c in columns]) for r in rows]
-                )
-        if (end := self._next(server)).status != ExecStatus.PIPELINE_SYNC:
-            raise Failure(str(self._failure(end)))
+                if done >= committed_after:
+                    raise Failure(str(failure))
+                continue
+            command = script.commands[len(received)]
+            if command.prepares is not None:
+                self._prepared.add(command.prepares)
+            if command.answers is not None:
+                done = command.answers + 1
+            received.append(_rows(result))
+        self._take_notifications(server)
         if self._wait_was_cancelled:
             raise Failure("the wait for the synchronous standby was cancelled")
         if failure is not None:
             raise failure
-        return results
+        return script.results(received)
 
-    def _next(self, server: PGconn) -> PGresult:
-        for _ in range(2):  # None separates the results of two statements
+    def _results(self, server: PGconn) -> Iterator[PGresult]:
+        while True:
             while server.is_busy():
                 self._wait(server)
-            if (result := server.get_result()) is not None:
-                return result
-        raise OSError("the connection is lost")
+            if (result := server.get_result()) is None:
+                return
+            yield result
 
     def _wait(self, server: PGconn) -> None:
         if not self._selector.select(database.PATIENCE):
@@ -429,17 +419,35 @@ class _PostgreSQL:
     def _failure(self, result: PGresult) -> Failure:
         code = (result.error_field(DiagnosticField.SQLSTATE) or b"").decode()
         message = result.error_field(DiagnosticField.MESSAGE_PRIMARY) or result.error_message
-        text = self._clean(message.decode(errors="replace"))
+        text = _one_line(message.decode(errors="replace"))
         if code == _DENIED:  # rights can come back, so this does not stop a running node
             return Failure(f"{text}; {_RIGHTS}")
         if code in _ADVICE:
             return Unusable(f"{text}; {_ADVICE[code]}")
-        return Conflict(text) if code in _CONFLICTS or _OVERLAP in text else Failure(text)
+        return Conflict(text) if code in CONFLICTS else Failure(text)
 
-    def _clean(self, text: str) -> str:
-        for secret in filter(None, map(self._options.get, ("password", "sslpassword"))):
-            text = text.replace(secret, "***")
-        return " ".join(text.split())
+    def may_be_notified(self, channel: str) -> bool:
+        if self._connection is None or self._pooled:
+            return True
+        if not self._listens:
+            self.run([(f"LISTEN {postgresql_session.identifier(channel)}", ())])
+            self._listens = True
+            return True
+        server = self._connection.pgconn
+        try:
+            server.consume_input()
+        except psycopg.Error:
+            self.close()
+            return True
+        self._take_notifications(server)
+        was_notified = self._was_notified
+        self._was_notified = False
+        return was_notified
+
+    def _take_notifications(self, server: PGconn) -> None:
+        """Empty libpq's list, which would grow while nobody asks."""
+        while server.notifies() is not None:
+            self._was_notified = True
 
     def rollback(self) -> None:
         connection = self._connection
@@ -453,7 +461,8 @@ class _PostgreSQL:
         return False
 
     def close(self) -> None:
-        connection, self._connection, self._prepared = self._connection, None, {}
+        connection, self._connection, self._prepared = self._connection, None, set()
+        self._listens = False
         if connection is not None:
             self._selector.close()
             connection.close()
