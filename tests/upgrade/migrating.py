@@ -20,8 +20,8 @@ class Pair(NamedTuple):
     def module(self) -> str:
         """Return the text of the new version's module."""
         old, new = versions(*self)
-        entry = recorded(Plan((old,), new, "stop"), "stop")
-        return emit(new.protocol, spec_path="new.accord", proved=False, upgrades=[entry])
+        entries = recorded(Plan((old,), new, "stop"), "stop")
+        return emit(new.protocol, spec_path="new.accord", proved=False, upgrades=entries)
 
 
 _BOOKS = """\

@@ -339,7 +339,7 @@ def _assumed(one: Compiled, proof: _Proof) -> list[str]:
 
 def _without_proof(one: Compiled, target: Path, plan: Plan | None) -> _Module:
     def text() -> str:
-        upgrades = () if plan is None else (recorded(plan, None),)
+        upgrades = () if plan is None else recorded(plan, None)
         return _text(one, target, _Proof(None, upgrades), wording.UNPROVED)
 
     return _Module(phase(_EMITTING, text), Validated(()))
@@ -385,9 +385,9 @@ def _upgrade(plan: Plan, settings: VerifySettings, pool: WorkerPool | None, call
             checked.new, (), Diagnostic(Code.UNPROVED, message, plan.new.protocol.span, advice)
         )
     rolling = checked.proves("rolling")
-    entry = recorded(plan, "rolling" if rolling else "stop", rollback=checked.proves("rollback"))
+    entries = recorded(plan, "rolling" if rolling else "stop", rollback=checked.proves("rollback"))
     notes = (n for one in checked.attempts.values() if one.proved for n in limits(one.composed))
-    return _Proof(checked.new, (entry,), limits=tuple(dict.fromkeys(notes)), upgrade=checked)
+    return _Proof(checked.new, entries, limits=tuple(dict.fromkeys(notes)), upgrade=checked)
 
 
 def _refusal(one: Compiled, report: Report) -> Diagnostic:

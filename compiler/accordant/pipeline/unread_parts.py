@@ -117,7 +117,8 @@ def upgrades_of(
         return None
     verdicts: dict[str, Literal["rolling", "stop"]]
     verdicts = {"proved to roll": "rolling", "proved after a full stop": "stop"}
-    return (recorded(plan, verdicts.get(verdict), rollback=rollback == "proved"),)
+    # An earlier release has written only the last entry.
+    return recorded(plan, verdicts.get(verdict), rollback=rollback == "proved")[-len(stated) :]
 
 
 def _differences(text: str, emitted: str, *, upgrades_known: bool) -> Iterator[_Finding]:

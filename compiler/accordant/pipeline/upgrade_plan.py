@@ -31,6 +31,10 @@ class Plan:
         """The modes that the specs declare for the earlier upgrades of a chain."""
         return tuple(_declared(later, one) for one, later in pairwise(self.old))
 
+    def declared(self, old: Compiled) -> Mode | None:
+        """Return the mode that the new spec declares for the upgrade from one of the versions."""
+        return _declared(self.new, old)
+
     @property
     def arguments(self) -> str:
         """The arguments that name this upgrade on the command line."""

@@ -1,13 +1,17 @@
-"""What a module records about an earlier version."""
+"""What a module records about earlier versions."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from typing import Literal
 
 from accordant.emit.identity import spec_hash
 from accordant.emit.upgrades import Move, Previous
 from accordant.frontend import Compiled
 from accordant.pipeline.upgrade_plan import Plan
+from accordant.typecheck import checked
+from accordant.typecheck.types import Type
 from accordant.upgrade import migrations
 
 
@@ -34,15 +38,70 @@ def previous(
 
 def recorded(
     plan: Plan, proved: Literal["rolling", "stop"] | None, *, rollback: bool = False
-) -> Previous:
-    """Return the entry that `build` writes for a plan, given what was proved."""
+) -> tuple[Previous, ...]:
+    """Return the entries that `build` writes for a plan, given what was proved; the newest last."""
     if proved is None:
-        return previous(plan.old[-1], plan.new, proved=None, reason="it was built with --unproved")
-    return previous(
+        reason = "it was built with --unproved"
+        return (previous(plan.old[-1], plan.new, proved=None, reason=reason),)
+    last = previous(
         plan.old[-1],
         plan.new,
         proved=proved,
         reason="" if proved == "rolling" else "a rolling upgrade was not proved",
         rollback=rollback,
-        earlier=tuple(spec_hash(one.protocol) for one in plan.old[:-1]),
+        earlier=_hashes(plan.old[:-1]),
     )
+    return (*_skipping(plan), last)
+
+
+def _hashes(versions: Sequence[Compiled]) -> tuple[str, ...]:
+    return tuple(spec_hash(one.protocol) for one in versions)
+
+
+def _skipping(plan: Plan) -> Iterator[Previous]:
+    """Yield the entries of older versions that the spec names `by stop`, and that need no steps."""
+    versions = (*plan.old, plan.new)
+    for at, old in enumerate(plan.old[:-1]):
+        is_distinct = _hashes(versions).count(spec_hash(old.protocol)) == 1
+        if plan.declared(old) == "stop" and is_distinct and _only_adds(versions[at:]):
+            reason = "it skips a version"
+            earlier = _hashes(versions[:at])
+            yield previous(old, plan.new, proved="stop", reason=reason, earlier=earlier)
+
+
+def _only_adds(versions: Sequence[Compiled]) -> bool:
+    """Whether the proof of a chain covers going from its first version straight to its last.
+
+    It covers an execution in which each version between them starts, and ends before any of its
+    calls has run. That leaves no trace if nodes keep nothing and send nothing, and if no upgrade
+    does more to a service than to add variables.
+    """
+    protocols = [one.protocol for one in versions]
+    if any(one.messages for one in protocols):
+        return False
+    for old, new in pairwise(versions):
+        found = migrations(old, new)
+        roles = {role.type.name: role for role in new.protocol.roles}
+        if found.protocol is not None or roles.keys() != found.moves["upgrade"].keys():
+            return False
+        for role in old.protocol.roles:
+            if (successor := roles.get(role.type.name)) is None:
+                return False
+            before = _stored(role)
+            after = _stored(successor)
+            if role.service:
+                kept = found.moves["upgrade"][role.type.name].kept
+                if not (before.items() <= after.items() and before.keys() <= set(kept)):
+                    return False
+            elif before or after or _keeps_more(role) or _keeps_more(successor):
+                return False
+    return True
+
+
+def _stored(role: checked.Role) -> dict[str, Type]:
+    return {one.name: one.type for one in role.variables if one.kind == "durable"}
+
+
+def _keeps_more(role: checked.Role) -> bool:
+    """Whether a node keeps anything but its durable variables through an upgrade."""
+    return role.state_durable or role.never_crashes or role.stops

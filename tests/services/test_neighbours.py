@@ -1,0 +1,172 @@
+"""A node neither holds up the other clients of PostgreSQL, nor fills its log."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from contextlib import asynccontextmanager, suppress
+
+import pytest
+from accordant_runtime.services import overlaps
+from accordant_runtime.services.connection import ServiceError, Unknown
+
+from tests.servers.postgresql import PgBouncer, shared
+from tests.services.test_databases import call, of_text, opened, sql
+from tests.services.test_overlaps import HOUR, QUEUE, overtaken, workers
+
+pytestmark = pytest.mark.ci
+
+KEYS = """protocol Keys
+opaque Key
+request Go(key: Key)
+service Store:
+    keys: set Key
+    operation add(key: Key): keys += key
+    operation has(key: Key): bool = key in keys
+role Client:
+    async on request Go(key):
+        await Store.add(key)
+        await Store.has(key)
+"""
+
+
+@asynccontextmanager
+async def pausing_relay(port, armed, paused):
+    """Yield a port that leads to another. Once `armed`, a client pauses as it sends `COMMIT`."""
+
+    async def forward(reader, writer, *, may_pause):
+        with suppress(ConnectionError):
+            while data := await reader.read(1 << 20):
+                if may_pause and armed.is_set() and b"COMMIT" in data:
+                    writer.write(data[: data.index(b"COMMIT")])
+                    paused.set()
+                    return
+                writer.write(data)
+
+    async def serve(reader, writer):
+        answers, server = await asyncio.open_connection("127.0.0.1", port)
+        try:
+            await asyncio.gather(
+                forward(reader, server, may_pause=True), forward(answers, writer, may_pause=False)
+            )
+        finally:
+            server.close()
+            writer.close()
+
+    async with await asyncio.start_server(serve, "127.0.0.1", 0) as relay:
+        yield relay.sockets[0].getsockname()[1]
+
+
+def test_a_client_that_pauses_in_the_middle_of_a_commit_loses_its_locks():
+    server = shared()
+    url = server.database()
+    hasty = "?options=-c%20idle_in_transaction_session_timeout%3D1000"
+
+    async def main():
+        armed = asyncio.Event()
+        paused = asyncio.Event()
+        async with pausing_relay(server.port, armed, paused) as port:
+            relayed = server.url(url.rpartition("/")[2], port=port) + hasty
+            async with opened(of_text(), relayed) as one, opened(of_text(), url) as other:
+                assert await one.call("add", ()) == 1
+                armed.set()
+                added = asyncio.ensure_future(one.call("add", ()))
+                await paused.wait()
+                with pytest.raises(Unknown, match="idle-in-transaction|closed"):
+                    await added
+                assert await other.call("add", ()) == 2
+
+    asyncio.run(main())
+
+
+def errors_in_log():
+    lines = (shared().directory / "log").read_text().splitlines()
+    return [line for line in lines if " ERROR: " in line]
+
+
+def as_user(name, password):
+    """Return the URL of a new database, for a new superuser."""
+    server = shared()
+    server.sql(f"CREATE ROLE {name} LOGIN SUPERUSER PASSWORD '{password}'")
+    return server.url(server.database().rpartition("/")[2], user=name, password=password)
+
+
+@pytest.mark.parametrize("password", ["accordant", "transaction"])
+def test_an_overlap_and_a_missed_turn_are_repeated_without_an_error(password):
+    url = as_user(f"knows_{password}", password)
+    before = errors_in_log()
+
+    async def main():
+        async with workers(url=url) as (one, other):
+            for connection in (one, other):  # as after a conflict
+                connection._turns.next(again=False, changing={"claim"})
+                connection._turns.next(again=True, changing={"claim"})
+            return await overtaken(one, ("claim", (0, HOUR)), other.call("claim", (0, HOUR)))
+
+    assert asyncio.run(main()) == (2, 1, True)
+    assert errors_in_log() == before
+
+
+def test_nor_does_a_write_to_a_row_that_has_changed_log_an_error():
+    url = shared().database()
+    before = errors_in_log()
+
+    async def main():
+        async with opened(of_text(), url) as one, opened(of_text(), url) as other:
+            return await overtaken(one, ("add", ()), other.call("add", ()))
+
+    assert asyncio.run(main()) == (2, 1, True)
+    assert errors_in_log() == before
+
+
+def test_a_message_does_not_show_where_the_password_occurs_in_it():
+    url = as_user("weak", "shop").rpartition("/")[0] + "/shop_typo"
+    with pytest.raises(ServiceError, match='database "shop_typo" does not exist'):
+        call(of_text(), url, "add")
+
+
+@pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
+def test_no_value_is_taken_for_sql(pooled):
+    keys = ["$q0$", "$q0", "$q0$; SELECT 1 / 0; --", "$1", "$schema", "$literal", "'", "\\'"]
+
+    async def main(url):
+        async with opened(of_text(KEYS), url) as connection:
+            for key in keys:
+                await connection.call("add", (key,))
+                assert await connection.call("has", (key,))
+            assert sql(url, "SELECT count(*) FROM keys__store__keys") == [(len(keys),)]
+
+    with PgBouncer(shared()) as pooler:
+        url = shared().database()
+        asyncio.run(main(pooler.url(url) if pooled else url))
+
+
+def test_a_slow_operation_that_has_conflicted_locks_the_service_while_it_is_slow(monkeypatch):
+    monkeypatch.setattr(overlaps, "_SLOW", 0.01)
+    service = of_text(QUEUE)
+    run = service.run
+
+    def slowly(code, operation, *arguments, **options):
+        time.sleep(0.02 if operation == "overdue" else 0)
+        return run(code, operation, *arguments, **options)
+
+    monkeypatch.setattr(service, "run", slowly)
+
+    async def main():
+        async with workers() as (one, other):
+            begin = one._begin
+            ways = []
+
+            def noting(reads, own, way, **options):
+                ways.append(way)
+                return begin(reads, own, way, **options)
+
+            one._begin = noting
+            await overtaken(one, ("overdue", (0,)), other.call("finish", (0, 1)))
+            assert await one.call("overdue", (0,)) == 2
+            monkeypatch.setattr(overlaps, "_SLOW", 1000)
+            await one.call("overdue", (0,))
+            await one.call("overdue", (0,))
+            return [way is overlaps.Way.ALONE for way in ways]
+
+    assert asyncio.run(main()) == [False, True, True, True, False]
