@@ -216,6 +216,18 @@ class Upgrade:
             raise MigrationError(f"the {direction} of {node} fails: {reason}") from error
 
 
+def rows_of(module: Module, code: Any) -> list[Write]:
+    """Return the rows that give a new service of a module the state of some `code`."""
+    role = module.ROLES[code.ROLE]
+    fresh = role(code.id, code.cluster, ())
+    shapes = Types(module).variables(role)
+    return [
+        module.Write(name, keys, value)
+        for name, attribute in role.VARIABLES.items()
+        for keys, value in _rows(fresh, name, shapes[attribute], getattr(code, attribute), ())
+    ]
+
+
 def upgrades(module: Module) -> Mapping[str, Upgrade]:
     """Return the versions that a module can take over from, by their `SPEC_SHA256`."""
     table = optional_table(module, "UPGRADES")

@@ -260,8 +260,8 @@ def test_the_old_invariants_cover_late_calls_after_a_stop():
 def test_a_refuted_upgrade_of_a_service_has_advice_that_works(tmp_path):
     bug = edited(COUNT, ("if n > 0: total", "total"))
     result = verify(tmp_path, bug, COUNT)
-    assert (result.code, "--unproved" in result.out) == (1, False)
-    assert "with the data of S needs a proved upgrade" in result.out
+    assert (result.code, "--unproved" in result.out) == (1, True)
+    assert "If the data of S violates a claim" in result.out
     assert "remove it from the new spec" in result.out
     (tmp_path / "new.accord").write_text(COUNT.partition("safety")[0])
     specs = tmp_path / "new.accord", "--from", tmp_path / "old.accord"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 import re
 import sqlite3
 import threading
@@ -25,6 +24,7 @@ from accordant.emit import Previous, emit
 from accordant.emit.scans import scans
 from accordant.pipeline.modules import module_of
 from accordant.upgrade import migrations
+from accordant_runtime.host.logger import node_logger
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.payloads import pack
@@ -102,8 +102,8 @@ def of_text(text=COUNTER, name="Store", **sizes):
     return declared(module_of(compile_text(text).protocol), name, **sizes)
 
 
-def opening(service, url, **options):
-    return connect(service, url, Caller("n1", logging.getLogger(__name__), **options))
+def opening(service, url, logger=None, **options):
+    return connect(service, url, Caller("n1", logger or node_logger("n1"), **options))
 
 
 @asynccontextmanager

@@ -39,11 +39,16 @@ HUGE = (*range(-2, 3), 2**64, -(2**64), 16**400, 16**400 + 1, 16**400 + 2, -(16*
 VALUES = {"plain": PLAIN, "long": (LONG, HUGE)}
 
 
+class Arguments(tuple):
+    """Those of one call, with the clock and the picks of its last run."""
+
+    ran = ()
+
+
 class Observed:
     """The clock and picks of each run of an operation, and the operations that have scanned."""
 
     def __init__(self, monkeypatch):
-        self.runs = []
         self.scanning = set()
         self.run = run = Declaration.run
         find = Searcher.find
@@ -51,7 +56,8 @@ class Observed:
         def running(service, code, name, arguments, **options):
             self.name = name
             ran = run(service, code, name, arguments, **options)
-            self.runs.append((options["now"], ran.picked))
+            if isinstance(arguments, Arguments):
+                arguments.ran = options["now"], ran.picked
             return ran
 
         def finding(searcher, kind, queries):
@@ -63,20 +69,28 @@ class Observed:
         monkeypatch.setattr(Searcher, "find", finding)
 
     async def compare(self, connection, memory, batch):
-        """Make calls in one transaction, and then on the scanning code."""
+        """Make calls in one transaction, and then on the scanning code.
+
+        Those that have to wait for the indexes take effect later, in the order of the answers.
+        """
+        answered = []
+
+        async def make(name, arguments):
+            try:
+                answered.append((name, arguments, await connection.call(name, arguments)))
+            except Unknown as error:
+                answered.append((name, arguments, error))
+
         busy = threading.Event()
         held = asyncio.ensure_future(connection._ask(busy.wait))
-        futures = [asyncio.ensure_future(connection.call(*one)) for one in batch]
+        futures = [asyncio.ensure_future(make(name, Arguments(given))) for name, given in batch]
         await asyncio.sleep(0)
         busy.set()
-        _, *results = await asyncio.gather(held, *futures, return_exceptions=True)
-        returned = sum(not isinstance(one, Exception) for one in results)
-        runs = iter(self.runs[len(self.runs) - returned :])
-        for one, result in zip(batch, results, strict=True):
-            if isinstance(result, Unknown):
-                assert memory.run(*one, run=self.run) is AssertionError, result
-            else:
-                assert memory.run(*one, *next(runs), run=self.run) == result, one
+        await asyncio.gather(held, *futures)
+        for name, arguments, result in answered:
+            found = memory.run(name, arguments, *arguments.ran, run=self.run)
+            expected = AssertionError if isinstance(result, Unknown) else result
+            assert found == expected, (name, arguments, result)
 
 
 def batch_of(service, random, values):
@@ -106,18 +120,25 @@ def identity_of(url, table="searches__store"):
     return json.loads(sql(url, f"SELECT value FROM {table} WHERE id = 'identity'")[0][0])
 
 
-NEXT = SEARCHES.replace(
+SHARING = SEARCHES.replace(
     "where due[k] <= n by due[k]\n        if", "by (rank[k], due[k])\n        if"
 )
+NEXT = SHARING.replace("by (rank[k], due[k])\n        if", "by (due[k], rank[k])\n        if")
 
 
-@pytest.mark.ci_cases("postgresql-kept", "sqlite-dropped")
-@pytest.mark.parametrize("most_work", [10_000, 3], ids=["kept", "dropped"])
-def test_they_are_built_and_stay_right_beside_other_modules(url, most_work, monkeypatch):
-    """An earlier build of the spec has no indexes, and the next version has other ones."""
+@pytest.mark.ci_cases("postgresql-kept", "sqlite-dropped", "sqlite-shared")
+@pytest.mark.parametrize(
+    ("most_work", "newer", "sets"),
+    [(10_000, NEXT, 2), (3, NEXT, None), (10_000, SHARING, 1)],
+    ids=["kept", "dropped", "shared"],
+)
+def test_they_are_built_and_stay_right_beside_other_modules(
+    url, most_work, newer, sets, monkeypatch
+):
+    """An earlier build of the spec has no indexes, and the next version has others or the same."""
     monkeypatch.setattr(index_rows, "WORK_AT_ONCE", 4)
     monkeypatch.setattr(index_upkeep, "MOST_WORK", most_work)
-    services = built(indexes=False), built(), upgraded(SEARCHES, NEXT)
+    services = built(indexes=False), built(), upgraded(SEARCHES, newer)
     random = Random(2)
     observed = Observed(monkeypatch)
     listed = []
@@ -144,8 +165,8 @@ def test_they_are_built_and_stay_right_beside_other_modules(url, most_work, monk
 
     asyncio.run(main())
     assert listed[0] == 0
-    assert (listed == sorted(listed) and listed[-1] == 2) == (most_work > 3)
-    assert identity_of(url)["format"] == 3
+    assert (listed[-1] if listed == sorted(listed) else None) == sets
+    assert identity_of(url)["format"] == 4
 
 
 def portable(service, write):

@@ -32,7 +32,7 @@ _GROUPS = {
     "learn": "guide explain library example",
     "write specs": "check fmt step show export",
     "model check and prove": "explore infer check-proof validate",
-    "operate": "cluster members state certs",
+    "operate": "cluster members state indexes certs",
     "test real systems": "torture check-trace check-history check-adapter",
 }
 """The commands in the order of the help. The others are listed as tools."""
@@ -92,6 +92,7 @@ def command_line() -> argparse.ArgumentParser:
     _export_options(commands)
     _node_options(commands)
     _state_options(commands)
+    _indexes_options(commands)
     _certs_options(commands)
     _format_options(commands)
     _explain_options(commands)
@@ -313,10 +314,30 @@ def _state_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "0: it was printed; 2: invalid input; 3: no such moment was found, so try again."
         ),
     )
+    _service_arguments(parser)
+    parser.set_defaults(run=lazily("state"))
+
+
+def _indexes_options(commands: argparse._SubParsersAction[Parser]) -> None:
+    parser = commands.add_parser(
+        "indexes",
+        help="check or rebuild the indexes of a service in a database",
+        description=(
+            "Compare the indexes of a service with its rows. Exit code 0: they agree; 1: they "
+            "differ; 2: invalid input; 3: they are not built yet."
+        ),
+    )
+    _service_arguments(parser)
+    parser.add_argument(
+        "--rebuild", action="store_true", help="first build them again; searches wait meanwhile"
+    )
+    parser.set_defaults(run=lazily("indexes"))
+
+
+def _service_arguments(parser: Parser) -> None:
     parser.add_argument("module", type=library.module, metavar="MODULE")
     parser.add_argument("service", metavar="SERVICE")
     parser.add_argument("place", metavar="URL", help="the URL that its nodes use")
-    parser.set_defaults(run=lazily("state"))
 
 
 def _certs_options(commands: argparse._SubParsersAction[Parser]) -> None:

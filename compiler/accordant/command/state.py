@@ -8,6 +8,7 @@ import sys
 
 from accordant_common.errors import without_passwords
 from accordant_runtime.calls import services
+from accordant_runtime.contract import Module
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import ServiceError, Unknown
@@ -18,8 +19,8 @@ from accordant.command.main import UNKNOWN
 from accordant.errors import UsageError
 
 
-def run(options: argparse.Namespace) -> int:
-    """Print the state, or nothing unless all of it was read."""
+def module_with_service(options: argparse.Namespace) -> Module:
+    """Return the module of a command line, if it has the service. Raises `UsageError`."""
     try:
         module = load(options.module)
         if options.service not in services(module):
@@ -27,9 +28,18 @@ def run(options: argparse.Namespace) -> int:
             raise UsageError(
                 f"{module.PROTOCOL} has no service `{options.service}`; there are: {known}"
             )
-        reading = Reading(module, options.service)
+        Reading(module, options.service)  # which refuses what no node could run
+    except LoadError as error:
+        raise UsageError(str(error)) from None
+    return module
+
+
+def run(options: argparse.Namespace) -> int:
+    """Print the state, or nothing unless all of it was read."""
+    reading = Reading(module_with_service(options), options.service)
+    try:
         code = asyncio.run(places.read(reading, options.place))
-    except (LoadError, ServiceError) as error:
+    except ServiceError as error:
         raise UsageError(str(error)) from None
     except Unknown as error:
         sys.stderr.write(f"unknown: {without_passwords(str(error))}\n")

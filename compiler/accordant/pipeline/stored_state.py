@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from accordant_runtime.contract import Module, NodeId
+from accordant_runtime.calls import services
+from accordant_runtime.contract import Module, NodeId, Role
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.restarts import volatile_variables
 from accordant_runtime.host.upgrade import TYPES_ONLY, Preview, UpgradeRefused
@@ -43,13 +44,19 @@ class StoredStateCheck:
         results: dict[str, bool] = {}
 
         def evaluate() -> None:
-            code, volatile = {}, {}
+            code: dict[NodeId, Role] = {}
+            volatile: dict[str, Collection[str]] = {}
             for id, node in config.everyone.items():
                 constants = config.constants(module, id)
                 code[id] = module.ROLES[node.role](id, cluster, (), **constants)
                 volatile[node.role] = volatile_variables(module, cluster, id, node.role, constants)
+            code |= {name: module.ROLES[name](name, cluster, ()) for name in services(module)}
             code |= {id: preview.code for id, preview in nodes.items()}
-            for only in (None,) if nodes.keys() == code.keys() else nodes:
+            seen = {preview.code.ROLE for preview in nodes.values()}
+            for role in module.ROLES.keys() - seen:  # none of its variables is known
+                volatile[role] = module.ROLES[role].VARIABLES
+            is_whole = all(id in nodes for id, one in code.items() if one.ROLE in seen)
+            for only in (None,) if is_whole else nodes:
                 for name, holds in evaluate_stored(model, module, cluster, code, only, volatile):
                     results[name] = holds and results.get(name, True)
 

@@ -43,7 +43,7 @@ def migrates_services(old: Compiled, new: Compiled) -> bool:
 
 
 def shared_services(old: Compiled, new: Compiled) -> list[str]:
-    """Return the services of both versions. Their places accept only a proved upgrade."""
+    """Return the services of both versions."""
     before = {role.type.name for role in old.protocol.roles if role.service}
     return [role.type.name for role in new.protocol.roles if role.type.name in before]
 

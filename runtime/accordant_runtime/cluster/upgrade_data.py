@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, TypeAlias
 
+from accordant_runtime.calls import services
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout, write_config
 from accordant_runtime.cluster.services import refuse
@@ -22,6 +24,7 @@ from accordant_runtime.host.config import (
 )
 from accordant_runtime.host.identity import identity
 from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.service_overrides import Unproved, find_unproved, upgrade_anyway
 from accordant_runtime.host.upgrade import (
     TYPES_ONLY,
     Preview,
@@ -225,15 +228,35 @@ def upgrade_what_is_down(layout: Layout, module: Module, options: UpgradeOptions
         for upgrade in upgrades:
             require_proof(upgrade, override=options.unproved)
         previews = previews_of(layout, module, config)
-        unproved = any(upgrade.proved is None for upgrade in upgrades)
-        override = check_previews(previews, options) if unproved else None
+        unproved = _unproved_services(layout, module, config, previews) if options.unproved else {}
+        override = None
+        if unproved or any(upgrade.proved is None for upgrade in upgrades):
+            for name, one in unproved.items():
+                previews[name] = Preview(one.code, one.declaration.cluster, config)
+            override = check_previews(previews, options)
+        for one in unproved.values():
+            asyncio.run(upgrade_anyway(one, override or TYPES_ONLY))
         save_config(layout, upgrades)
         write_config(layout.config, config)
         done = [id for id in config.nodes if migrate_node(layout, module, config, id, override)]
     report = [f"override: checked {override}"] if override else []
+    report += [f"{name} migrated" for name in unproved]
     return report + [
         f"{id} {'migrated' if id in done else 'has nothing to migrate'}" for id in config.nodes
     ]
+
+
+def _unproved_services(
+    layout: Layout, module: Module, config: ClusterConfig, previews: Mapping[NodeId, Preview]
+) -> dict[str, Unproved]:
+    """Return the services that the nodes could not upgrade when they start."""
+    cluster = next(iter(previews.values())).cluster if previews else config.cluster(module)
+    located = {
+        name: (url, layout.config.parent)
+        for name, url in config.services.items()
+        if name in services(module)
+    }
+    return asyncio.run(find_unproved(module, cluster, located, node_logger("upgrade")))
 
 
 def roll_back_what_is_down(layout: Layout, new: Module, old: Module, unproved: bool) -> list[str]:

@@ -37,8 +37,11 @@ class Options:
     """The most bytes of unacknowledged fifo and reliable messages to each node."""
     serve_clients: bool = False
     """Let clients make requests and see outputs. Otherwise only administrators may."""
-    unproved_upgrade: bool = False
-    """Migrate the node's data even if that upgrade is not proved."""
+    unproved_upgrade: bool | str = False
+    """Migrate the node's data and its services even if that upgrade is not proved.
+
+    A text says how the services' states have been checked, and is recorded with them.
+    """
     join: bool = False
     """If the node has no data, join a running cluster, and never found a new one."""
     learn_addresses: bool = True

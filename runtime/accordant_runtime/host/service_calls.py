@@ -25,7 +25,15 @@ from accordant_runtime.host.config import ClusterConfig
 from accordant_runtime.host.identity import founding
 from accordant_runtime.host.large_requests import check_request
 from accordant_runtime.host.seen_states import SeenStates
-from accordant_runtime.host.service_opening import Wanted, check_names, locate, open_services
+from accordant_runtime.host.service_opening import (
+    Wanted,
+    called_by,
+    check_names,
+    locate,
+    open_services,
+)
+from accordant_runtime.host.service_overrides import find_unproved
+from accordant_runtime.host.upgrade import TYPES_ONLY
 from accordant_runtime.services.connection import (
     Caller,
     CallTooLarge,
@@ -80,12 +88,12 @@ class ServiceCalls:
         wanted = []
         module = host.module
         options = host.options
-        called = {site.service for site in self.calls.sites.values() if site.role == host.role}
+        called = called_by(module, host.role)
         if not called:
             return {}
         check_names(module, config, options)
         self._seen = SeenStates(data, host.logger)
-        for name in sorted(called):
+        for name in called:
             place, directory, stand_in = locate(
                 module, name, config, options, data, host.working_directory
             )
@@ -104,6 +112,7 @@ class ServiceCalls:
             declaration = Declaration(module, name, host.cluster, founding(module, config, zero))
             wanted.append(Wanted(declaration, place, caller, stand_in))
             self._older_states[name] = 0
+        await self._allow_unproved(wanted)
         named = {**config.services, **options.services}
         deployment = Deployment(services(module), named, options.rebind)
         await open_services(wanted, deployment, self._connections, host.logger)
@@ -117,6 +126,16 @@ class ServiceCalls:
                 advice = "remove the option, unless its instance or the service's URL is wrong"
                 host.logger.warning("nothing to rebind", service=name, advice=advice)
         return {key: instance for key, instance in used.items() if notes.get(key) != instance}
+
+    async def _allow_unproved(self, wanted: list[Wanted]) -> None:
+        """Pass the option `unproved_upgrade` on to the services. Raises `ServiceError`."""
+        host = self._host
+        checked = host.options.unproved_upgrade
+        if checked and not isinstance(checked, str):
+            await find_unproved(host.module, host.cluster, self.places, host.logger)
+            checked = TYPES_ONLY
+        for one in wanted:
+            one.declaration.override = checked or None
 
     def _save_seen(self) -> None:
         assert self._seen is not None
@@ -154,6 +173,8 @@ class ServiceCalls:
     async def _make(self, number: int, call: Call) -> None:
         site, host, began = call.site, self._host, monotonic()
         try:
+            if site.service in self._unanswered:
+                self._note_outage(call)
             try:
                 request, outcome = await self._answer(call), "answered"
                 self._waits.pop(site.service, None)
@@ -163,6 +184,7 @@ class ServiceCalls:
             except Unknown as error:
                 request, outcome = call.unknown(), "unknown"
                 self._log(call, str(error))
+                self._note_outage(call)
             except CallTooLarge as error:
                 request, outcome = call.unknown(), "unknown"
                 await self._refuse(call, error)
@@ -177,6 +199,10 @@ class ServiceCalls:
         except Exception as error:  # as in a step, whatever goes wrong is a crash
             if not self._halted:
                 host.fail(error)
+
+    def _note_outage(self, call: Call) -> None:
+        if (run := self._host.callers.tasks.waiting_for(call)) is not None:
+            run.met_outage = True
 
     async def _answer(self, call: Call) -> Message:
         """Return the request with the answer to a call; raises `Unknown`."""

@@ -14,10 +14,11 @@ from pathlib import Path
 from time import monotonic
 from typing import Any, Final
 
-from accordant_runtime.calls import misnamed_service, services
+from accordant_runtime.calls import Calls, misnamed_service, services
 from accordant_runtime.contract import Module
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.options import Options
+from accordant_runtime.host.service_overrides import warn_of_overrides
 from accordant_runtime.host.tls import is_loopback
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import (
@@ -49,6 +50,11 @@ class Wanted:
     def name(self) -> str:
         """The service's name."""
         return self.declaration.name
+
+
+def called_by(module: Module, role: str) -> list[str]:
+    """Return the services that a role calls, in the order of their names."""
+    return sorted({site.service for site in Calls(module).sites.values() if site.role == role})
 
 
 def check_names(module: Module, config: ClusterConfig, options: Options) -> None:
@@ -116,6 +122,7 @@ async def open_services(
         # From here on, a rebinding by another node stops this one (`admit`).
         one.declaration.founding = one.declaration.founding | instances
         logger.info("service opened", service=one.name, instance=opened[one.name].instance)
+        await warn_of_overrides(one.declaration, opened[one.name], logger)
         if one.stand_in is not None:
             file = str(one.stand_in)
             logger.warning("service has no URL, so it is on SQLite", service=one.name, file=file)

@@ -10,10 +10,11 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import Callable, Iterator
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from math import inf
 from pathlib import Path
@@ -50,15 +51,34 @@ POLL: Final = 0.2
 """Seconds between two looks at a table in which nothing was due."""
 
 _AT_ONCE: Final = 32
+"""So many requests of one class run at a time. Each class has its own, so none holds up another."""
 _SLOW: Final = 5.0
-"""After so many seconds an attempt no longer counts for `_AT_ONCE`, so it holds up no others."""
+"""After so many seconds an attempt no longer counts for `_AT_ONCE`, so it holds up no others. Nor
+does one that has waited for a service that fails."""
 _MOST: Final = 1000
+"""The limit on all attempts of one class."""
+_SKIP_SHARE: Final = 0.1
+"""Skipping a class reads all of its backlog, so a node spends at most this share of its time on
+doing that in vain."""
 _LONGEST_DELAY: Final = 300.0
 _COUNT_EVERY: Final = 5.0
 _COUNT_SHARE: Final = 0.02
 """Counting reads the whole table, so a node spends at most this share of its time on it."""
 _LONGEST_PAUSE: Final = 10.0
 _LAST_ROUND: Final = 2.0
+
+
+@dataclass(slots=True)
+class _Attempt:
+    """A claimed request. `run` is known once a handler has taken it."""
+
+    task: asyncio.Task[None]
+    began: float
+    run: Origin | None = None
+
+    def is_active(self, now: float) -> bool:
+        """Whether it counts for `_AT_ONCE`."""
+        return now - self.began < _SLOW and not (self.run is not None and self.run.met_outage)
 
 
 class Submissions:
@@ -77,7 +97,7 @@ class Submissions:
         self._name = owned_table_name(host.module.PROTOCOL, host.role, "requests")
         self._thread: _TableThread | None = None
         self._loop_task: asyncio.Task[None] | None = None
-        self._attempts: dict[Claim, tuple[asyncio.Task[None], float]] = {}  # with when it began
+        self._attempts: dict[Claim, _Attempt] = {}
         self._finished: list[Claim] = []
         self._released: list[Release] = []
         self._wake = asyncio.Event()
@@ -85,6 +105,7 @@ class Submissions:
         self._next_count = -inf
         self._earliest_count = -inf
         self._took_suspect = -inf
+        self._earliest_skip = -inf
         self._outcomes = dict.fromkeys(("ended", "failed"), 0)
 
     # --- life ---
@@ -153,8 +174,7 @@ class Submissions:
     def _cancel_attempts(self) -> list[Claim]:
         claims = list(self._attempts)
         for claim in claims:
-            task, _ = self._attempts.pop(claim)
-            task.cancel()
+            self._attempts.pop(claim).task.cancel()
         return claims
 
     # --- the table ---
@@ -180,15 +200,29 @@ class Submissions:
         if self.problem is not None:
             self.target = await thread.run(SubmissionTable.open)
         now = monotonic()
-        recent = sum(now - began < _SLOW for _, began in self._attempts.values())
-        wanted = max(0, min(_AT_ONCE - recent, _MOST - len(self._attempts)))
-        for claim in await self._exchange(thread, 0 if self._host.turns.closed else wanted):
-            self._attempts[claim] = asyncio.create_task(self._attempt(claim)), monotonic()
+        wanted, skipped = self._room(now)
+        if self._host.turns.closed or (skipped and now < self._earliest_skip):
+            wanted = 0
+        claims = await self._exchange(thread, wanted, skipped)
+        if wanted and skipped and not claims:
+            self._earliest_skip = now + min((monotonic() - now) / _SKIP_SHARE, _SLOW)
+        for claim in claims:
+            self._attempts[claim] = _Attempt(asyncio.create_task(self._attempt(claim)), monotonic())
         if now >= max(self._next_count, self._earliest_count):
             await self._count(thread)
         if self.problem is not None:
             self.problem = None
             self._host.logger.info("submitted requests can be run again", table=self._name)
+
+    def _room(self, now: float) -> tuple[int, list[str]]:
+        """Return how many requests to claim, and the classes that have no room for any."""
+        known = self._host.module.REQUESTS  # any other row fails at once
+        running = Counter(claim.request for claim in self._attempts if claim.request in known)
+        active = Counter(c.request for c, one in self._attempts.items() if one.is_active(now))
+        room = {name: _AT_ONCE - active[name] for name in running}
+        full = [name for name in room if room[name] <= 0 or running[name] + _AT_ONCE > _MOST]
+        wanted = min((room[name] for name in room if name not in full), default=_AT_ONCE)
+        return wanted, sorted(full)
 
     async def _count(self, thread: _TableThread) -> None:
         """Count the rows, and notice a table that another node has created anew."""
@@ -198,7 +232,9 @@ class Submissions:
         self._next_count = began + _COUNT_EVERY
         self._earliest_count = began + min((monotonic() - began) / _COUNT_SHARE, _LONGEST_DELAY)
 
-    async def _exchange(self, thread: _TableThread, wanted: int) -> list[Claim]:
+    async def _exchange(
+        self, thread: _TableThread, wanted: int, skipped: Sequence[str] = ()
+    ) -> list[Claim]:
         """Store what has become of the claims, and return new ones."""
         now = monotonic()
         lease = self._host.options.submission_lease
@@ -210,6 +246,7 @@ class Submissions:
             lease=lease,
             wanted=wanted,
             takes_suspect=now >= self._took_suspect + POLL,
+            skipped=skipped,
         )
         claims = await thread.run(lambda table: table.exchange(work))
         del self._finished[: len(work.finished)]
@@ -261,6 +298,7 @@ class Submissions:
         if waiting.own is None:
             self._fail(claim, "no handler's condition holds")
             return
+        self._attempts[claim].run = waiting.own
         await _ended(waiting.own)
         label = waiting.own.ended_by_unknown
         if label is None:

@@ -58,7 +58,8 @@ class Origin:
     the functions in `at_end` are called. Their keys serve to remove them. `problem` says why one
     of its calls could not be made. `ended_by_unknown` is the label of the call whose unknown
     outcome no `except` has caught. A module of an earlier compiler does not say which are caught,
-    so there it is any call whose unknown outcome was the run's last step.
+    so there it is any call whose unknown outcome was the run's last step. It has `met_outage` once
+    it has waited for a service whose latest outcome was unknown.
     """
 
     request: Message | None
@@ -67,6 +68,7 @@ class Origin:
     ended: bool = False
     problem: str | None = None
     ended_by_unknown: str | None = None
+    met_outage: bool = False
     at_end: dict[object, Callable[[], object]] = field(default_factory=dict)
 
 

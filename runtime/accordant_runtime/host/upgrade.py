@@ -15,7 +15,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from accordant_runtime.calls import services
 from accordant_runtime.contract import Module, NodeId, Role, Write, legacy_hash, pausing
 from accordant_runtime.host import zero
 from accordant_runtime.host.config import ClusterConfig, ConfigError
@@ -169,18 +168,10 @@ def require_proof(upgrade: Upgrade, *, override: bool) -> None:
     """Raise `UpgradeRefused` unless an upgrade is proved, or overridden."""
     if upgrade.proved is not None or override:
         return
-    advice = (
-        "To deploy it anyway, make a backup, and upgrade all nodes in one full stop with "
-        f"{OVERRIDE}"
-    )
-    if any(name in upgrade.old.ROLES for name in services(upgrade.new)):
-        advice = (
-            "Prove it with `accordant build NEW --from OLD`, since a database, bucket or Raft "
-            "cluster accepts no other upgrade"
-        )
     raise UpgradeRefused(
         f"the data is of the version {upgrade.sha256[:12]}, and the upgrade from it is not "
-        f"proved: {upgrade.reason}. {advice}"
+        f"proved: {upgrade.reason}. To deploy it anyway, make a backup, and upgrade all nodes in "
+        f"one full stop with {OVERRIDE}"
     )
 
 

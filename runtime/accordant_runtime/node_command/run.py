@@ -22,9 +22,12 @@ from accordant_runtime.host.host import Options
 from accordant_runtime.host.joining import as_founders, is_empty, join
 from accordant_runtime.host.logger import node_logger
 from accordant_runtime.host.process import run_node
+from accordant_runtime.host.service_opening import called_by, check_names, locate
+from accordant_runtime.host.service_overrides import find_unproved
 from accordant_runtime.host.upgrade import Preview, migrate, pending, preview, roll_back
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.storage.directory import StorageError
+from accordant_runtime.storage.memory import NO_DIRECTORY
 from accordant_runtime.storage.store import MissingData
 
 INPUT_ERRORS: Final = (LoadError, ConfigError, StorageError, ClusterFailure)
@@ -36,11 +39,11 @@ StateCheck: TypeAlias = Callable[[Module, Mapping[NodeId, Preview]], str]
 def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
     """Run a node until it is stopped; return 0, or 1 if it has failed. Raises `INPUT_ERRORS`.
 
-    With `check`, the data is converted between versions even if that has no proof.
+    With `check`, its data and services change their version even if that has no proof.
     """
     module = load(options.module)
     if options.id is None or options.data is None:
-        return _run_anonymous(module, options)
+        return _run_anonymous(module, options, check)
     config = _config(module, options)
     if options.restore is not None or options.force_new_cluster is not None:
         return _recover(module, config, options)
@@ -60,13 +63,10 @@ def run(options: argparse.Namespace, check: StateCheck | None = None) -> int:
         return 0
     if options.rollback:
         return _roll_back(module, known, options, unproved=check is not None)
-    if check is not None:
-        with suppress(MissingData):  # a new node, or one whose start will explain that
-            _override(module, known, options, check)
-    return _run(module, config, options)
+    return _run(module, config, options, check, known)
 
 
-def _run_anonymous(module: Module, options: argparse.Namespace) -> int:
+def _run_anonymous(module: Module, options: argparse.Namespace, check: StateCheck | None) -> int:
     """Run a node that has neither a name nor data, or raise `ConfigError` if it needs them."""
     if options.id is not None or options.data is not None:
         raise ConfigError(
@@ -76,10 +76,18 @@ def _run_anonymous(module: Module, options: argparse.Namespace) -> int:
         if getattr(options, name):
             raise ConfigError(f"--{name.replace('_', '-')} needs --id and --data")
     options.id = new_name()
-    return _run(module, _config(module, options), options)
+    config = _config(module, options)
+    return _run(module, config, options, check, config)
 
 
-def _run(module: Module, config: ClusterConfig, options: argparse.Namespace) -> int:
+def _run(
+    module: Module,
+    config: ClusterConfig,
+    options: argparse.Namespace,
+    check: StateCheck | None,
+    known: ClusterConfig,
+) -> int:
+    """Run a node. `known` is its `config` with the members that its data has recorded."""
     settings = Options(insecure_listen=options.insecure_listen, trace=options.trace)
     settings = replace(settings, serve_clients=options.serve_clients, join=options.join)
     settings = replace(settings, services=dict(options.service or ()))
@@ -101,6 +109,8 @@ def _run(module: Module, config: ClusterConfig, options: argparse.Namespace) -> 
         settings = replace(settings, submissions=options.submissions)
     if options.no_submissions:
         settings = replace(settings, submissions=False)
+    if check is not None:
+        settings = _override(module, known, options, settings, check)
     return run_node(
         module, options.id, config, options.data, options.app, settings, options.log_level
     )
@@ -184,12 +194,36 @@ def _roll_back(
 
 
 def _override(
-    module: Module, config: ClusterConfig, options: argparse.Namespace, check: StateCheck
-) -> None:
-    """Check and migrate the node's data, if it needs an upgrade that has no proof."""
-    id, data = options.id, options.data
-    upgrade = pending(module, data)
-    if upgrade is not None and upgrade.proved is None:
-        checked = check(module, {id: preview(module, id, config, data)})
-        logger = node_logger(id)  # an override is logged at every level
+    module: Module,
+    config: ClusterConfig,
+    options: argparse.Namespace,
+    settings: Options,
+    check: StateCheck,
+) -> Options:
+    """Check the node's data and services, as far as they need an upgrade that has no proof.
+
+    Migrate the data, and return the settings with which the node upgrades the services.
+    """
+    id, data = options.id, options.data or NO_DIRECTORY
+    if id not in config.nodes:  # its start will explain that
+        return settings
+    logger = node_logger(id)  # an override is logged at every level
+    own: dict[NodeId, Preview] = {}
+    with suppress(MissingData):  # a new node, or one whose start will explain that
+        upgrade = pending(module, data) if options.data else None
+        if upgrade is not None and upgrade.proved is None:
+            own[id] = preview(module, id, config, data)
+    cluster = own[id].cluster if own else config.cluster(module)
+    check_names(module, config, settings)
+    located = {
+        name: locate(module, name, config, settings, data, None)[:2]
+        for name in called_by(module, config.nodes[id].role)
+    }
+    unproved = asyncio.run(find_unproved(module, cluster, located, logger))
+    previews = own | {name: Preview(one.code, cluster, config) for name, one in unproved.items()}
+    if not previews:
+        return settings
+    checked = check(module, previews)
+    if own:
         migrate(module, id, config, data, logger=logger, override=checked)
+    return replace(settings, unproved_upgrade=checked) if unproved else settings

@@ -77,7 +77,7 @@ async def connect(declaration: Declaration, place: str, caller: Caller) -> Conne
 async def read(reading: Reading, place: str) -> Role:
     """Return the state of a cluster by reads alone. Raises `ServiceError` and `Unknown`."""
     try:
-        client = _Client(reading.provisional, place, Caller("reader", None))
+        client = _Client(reading.provisional, place, Caller("reader", None, reading.directory))
     except ConfigError as error:
         raise ServiceError(f"{reading.provisional.name}: {error}") from None
     try:

@@ -20,7 +20,7 @@ import asyncio
 import threading
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from queue import SimpleQueue
@@ -36,15 +36,18 @@ from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.services import field_orders, overlaps, records
 from accordant_runtime.services.connection import Caller, ServiceError, State, Unknown
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.identity import INDEXED_FORMAT, Identity, admit, stored_variables
+from accordant_runtime.services.identity import INDEXED_FORMAT, Identity, admit
+from accordant_runtime.services.index_building import IndexBuilder
 from accordant_runtime.services.index_rows import Behind, IndexRows, columns
 from accordant_runtime.services.index_upkeep import IndexChanges, IndexUpkeep
-from accordant_runtime.services.indexes import Change, Searcher
+from accordant_runtime.services.indexes import Change
 from accordant_runtime.services.lazy import Loader
 from accordant_runtime.services.marks import Marks, Seen
-from accordant_runtime.services.migration import has_migration, migration_changes
+from accordant_runtime.services.migration import has_migration, migrate
 from accordant_runtime.services.outcomes import Committed, Draft, MaybeCommitted, commit
 from accordant_runtime.services.overlaps import Footprint, Turns, Way
+from accordant_runtime.services.progress_log import ProgressLog
+from accordant_runtime.services.table_names import table_names, with_prefix
 from accordant_runtime.services.tables import (
     Table,
     by_variable,
@@ -53,7 +56,6 @@ from accordant_runtime.services.tables import (
     loads,
     table_name,
     tables_of,
-    variable_table,
 )
 from accordant_runtime.services.transaction import (
     Changes,
@@ -74,7 +76,6 @@ PATIENCE = 15.0
 """For so many seconds a database may be locked or silent."""
 
 _BATCH: Final = 128
-_MANY_STEPS: Final = 5
 _WORK_LOCKS: Final = {Way.SHARING_WORK: "share_work", Way.FINISHING_WORK: "finish_work"}
 
 _Answers: TypeAlias = Sequence[tuple[asyncio.Future[Any], object]]
@@ -135,10 +136,8 @@ class _Effects(NamedTuple):
     entries: IndexRows | None = None
 
 
-def table_names(declaration: Declaration) -> list[str]:
-    """Return the names of a service's tables: its own, that of the outputs, and the variables'."""
-    variables = [variable_table(declaration, one) for one in stored_variables(declaration)]
-    return [table_name(declaration), table_name(declaration, "_outputs"), *variables]
+class _Occupied(Conflict):
+    """Another node is starting, and may be migrating the state."""
 
 
 class DatabaseConnection:
@@ -154,7 +153,8 @@ class DatabaseConnection:
         self._plain = PlainCodec(declaration.module)
         self._stored: dict[str, Table] = {}
         self._tables: dict[str, Table] = {}
-        self._own, self._outputs, *_ = table_names(declaration)
+        self._own = table_name(declaration)
+        self._outputs = ""  # this name and `_commits` depend on the identity
         self._marks = Marks(database, self._own, caller)
         self._takes_turns = database.sql["shared"] == database.sql["exclusive"]
         timed = clock_drift(declaration.module) is not None
@@ -162,7 +162,12 @@ class DatabaseConnection:
         self._identity = ""
         self._upkeep = IndexUpkeep(database, declaration)
         self._searching: set[str] = set()  # the operations that have searched an index
-        self._commits = table_name(declaration, "commits$")
+        self._builder = IndexBuilder(
+            partial(self._ask, self._index_step),
+            partial(ProgressLog, self._logger, declaration.name, "building indexes"),
+            rests=self._takes_turns,
+        )
+        self._commits = ""
         self._turns = Turns()
         self._compares = False  # whether overlaps.py applies
         self._overlaps_timed = False
@@ -182,7 +187,7 @@ class DatabaseConnection:
         """Create, migrate or check the stored state and its `views`. Raises `ServiceError`."""
         self._views = views
         try:
-            await self._ask(self._open_state)
+            await self._builder.catch_up(partial(self._ask, self._open_state))
             await self._ask(
                 partial(refresh_views, self._database, views, self._declaration, self._logger)
             )
@@ -192,8 +197,29 @@ class DatabaseConnection:
         return self
 
     async def call(self, operation: str, arguments: Values) -> object:
-        """Run an operation at most once, and return its result."""
-        return await self._submit(_Call(self._loop.create_future(), operation, arguments))
+        """Run an operation at most once, and return its result.
+
+        One that finds the indexes behind has had no effect. It waits for them, while others run.
+        """
+
+        def run() -> Awaitable[object]:
+            return self._submit(_Call(self._loop.create_future(), operation, arguments))
+
+        for _ in range(2):
+            with suppress(Behind):
+                return await run()
+            await self._builder.catch_up(
+                partial(self._ask, partial(self._open_state, searching=True))
+            )
+        while True:
+            with suppress(Behind):
+                return await run()
+            self._upkeep.pause()
+
+    async def rebuild_indexes(self) -> None:
+        """Drop all indexes, and build this module's again. Raises `ServiceError` and `Unknown`."""
+        rebuild = partial(self._open_state, searching=True, afresh=True)
+        await self._builder.catch_up(partial(self._ask, rebuild))
 
     async def state(self) -> State:
         """Read the whole state."""
@@ -211,6 +237,7 @@ class DatabaseConnection:
         """Make the open calls unknown, and disconnect as soon as the thread is free."""
         if not self._closed:
             self._closed, waiting, done = True, list(self._open), self._loop.create_future()
+            self._builder.stop()
             _settle([(one, Unknown(f"{self._declaration.name} is closed")) for one in waiting])
             self._queue.put(_Task(done, self._database.close))
             await asyncio.wait([done], timeout=0 if waiting else 1)
@@ -230,31 +257,46 @@ class DatabaseConnection:
 
     # --- the thread ---
 
-    def _open_state(self) -> None:
-        identity = self._commit(lambda _: self._start())
+    def _open_state(self, *, searching: bool = False, afresh: bool = False) -> bool:
+        """Return whether the indexes are behind; see `IndexUpkeep.with_own` for the options."""
+        log = ProgressLog(self._logger, self._declaration.name, "waiting for another node's start")
+        while True:
+            with suppress(_Occupied):
+                identity, is_behind = self._commit(
+                    lambda _: self._start(searching=searching, afresh=afresh)
+                )
+                break
+            log.note()
         self.instance = identity.instance
         self._follow(identity, identity.text)
         self._stored = tables_of(self._declaration, identity)
         self._tables = self._upkeep.layout.tables = by_variable(self._declaration, self._stored)
         self._habits = {}
         self._upkeep.layout.usual.clear()
-        steps = 0
-        while self._upkeep.are_listed and any(
-            self._commit(partial(self._index_work, way)) for way in _WORK_LOCKS
-        ):
-            steps += 1
-        if steps >= _MANY_STEPS:  # every search would pass the deleted work until the next vacuum
-            with suppress(Failure):
-                self._database.run([self._upkeep.layout.sql("vacuum")])
+        return is_behind
 
     def _follow(self, identity: Identity, text: str) -> None:
         self._identity = text
-        self._upkeep.adopt(identity)
-        self._compares = identity.format == INDEXED_FORMAT and not self._takes_turns
+        self._name_tables(identity)
+        self._compares = identity.is_indexed and not self._takes_turns
         self._overlaps_timed = self._compares and identity.timed is True
 
+    def _name_tables(self, identity: Identity) -> None:
+        names = table_names(self._declaration, prefixed=identity.is_prefixed)
+        self._outputs = names.outputs
+        self._commits = names.commits
+        self._upkeep.adopt(identity)
+
+    def _index_step(self) -> bool:
+        """Do some of the work that remains for the indexes; return whether to go on."""
+        goes_on = self._upkeep.are_listed and any(
+            self._commit(partial(self._index_work, way)) for way in _WORK_LOCKS
+        )
+        self._upkeep.after_step(is_last=not goes_on)
+        return goes_on
+
     def _index_work(self, way: Way, again: bool) -> _Draft[bool]:
-        """Do some of the work that remains for the indexes; return whether to go on.
+        """Begin one transaction of an `_index_step`.
 
         What others leave meanwhile is done by calls, since there may always be some.
         """
@@ -300,14 +342,8 @@ class DatabaseConnection:
                         return
 
     def _run_calls(self, calls: Sequence[_Call]) -> _Answers:
-        transact = partial(self._transact, calls)
         try:
-            for _ in range(2):
-                with suppress(Behind):
-                    return self._commit(transact)
-                self._open_state()
-            self._upkeep.pause()
-            return self._commit(transact)
+            return self._commit(partial(self._transact, calls))
         except Exception as error:
             return [(call.future, self._public(error)) for call in calls]
 
@@ -351,72 +387,119 @@ class DatabaseConnection:
     def _sql(self, kind: str, table: str = "", *values: str | list[str]) -> Statement:
         return statement(self._database, kind, table or self._own, *values)
 
-    def _start(self) -> _Draft[Identity]:
+    def _start(self, *, searching: bool, afresh: bool) -> _Draft[tuple[Identity, bool]]:
+        """Return the identity, and whether the indexes are behind. Only a change holds up calls."""
         run, sql = self._database.run, self._sql
-        *_, exists = run([sql("setup"), sql("alone"), sql("exists", "", self._own)])
+        declaration = self._declaration
+        run([sql("setup")])
+        try:
+            _, exists = run([sql("alone"), sql("exists", "", self._own)])
+        except Conflict as error:
+            raise _Occupied(str(error)) from None
         stored = self._stored_identity() if exists else None
         if self._identity:  # a running node must not migrate
             self._admit(stored)
-        identity, is_new = admit(self._declaration, stored, self.instance)
+        identity, _ = admit(declaration, stored, self.instance)
         before = msgspec.json.decode(stored, type=Identity) if stored else None
-        migrated = before is not None and has_migration(self._declaration, before, identity)
-        identity = field_orders.with_all_orders(self._declaration, identity)
-        identity = self._with_overlaps(self._upkeep.with_own(identity, migrated=migrated))
         seen = self._marks.check(run([self._marks.query()])[0]) if exists else {}
-        names = table_names(self._declaration)
-        if is_new or identity != before:
-            had = (*before.variables, *before.removed) if before else ()
-            new = (one for one in stored_variables(self._declaration) if one not in had)
-            added = [variable_table(self._declaration, one) for one in new]
-            create = self._database.sql["create"].format
-            run([sql("exclusive")] if exists else [])
-            if exists and added:
-                free_names(self._database, self._views, self._declaration, added)
-            run([(create(name, digest(name)[:32]), ()) for name in (added if exists else names)])
-            run(self._upkeep.changed(before, identity, migrated=migrated))
-            run(self._upkeep.triggers(identity))
-            was_indexed = before is not None and before.format == INDEXED_FORMAT
-            if identity.format == INDEXED_FORMAT and not was_indexed and not self._takes_turns:
-                create = self._database.sql["create_commits"].format
-                run([(create(self._commits, digest(self._commits)[:32]), ())])
-                run([sql("store_plainly", self._commits)])  # compressing them would take longer
-            changes: Changes = {}
-            if before is not None:
-                changes = migration_changes(self._database, self._declaration, before, identity)
-            run(
-                [
-                    *self._statements(changes),
-                    sql("put", "", ["identity"], ["null"], [identity.text]),
-                ]
-            )
-            if before is not None:
-                field_orders.check_ids(self._database, self._declaration, before, identity)
-        # These change nothing, but fail if a table or a right is missing.
-        if identity.format == INDEXED_FORMAT:
+        is_damaged = before is not None and self._has_damaged_indexes(before)
+        afresh |= is_damaged or (
+            before is not None and has_migration(declaration, before, identity)
+        )
+        identity = field_orders.with_all_orders(declaration, identity)
+        identity = self._upkeep.with_own(identity, searching=searching, afresh=afresh)
+        identity = with_prefix(declaration, before, self._with_overlaps(identity))
+        self._name_tables(identity)
+        try:
+            if identity != before or afresh:
+                self._change_tables(before, identity, afresh=afresh)
+            self._check_tables(identity)
+            return Draft(((identity, self._upkeep.are_behind()), seen))
+        finally:
+            if before is not None:  # the transaction may yet fail
+                self._name_tables(before)
+
+    def _has_damaged_indexes(self, identity: Identity) -> bool:
+        """Whether a table of the stored indexes is missing, or they were built for other rows."""
+        self._name_tables(identity)
+        if self._missing_tables(identity):
+            reason = "one of their tables is missing"
+        elif self._upkeep.are_foreign():
+            reason = "tables were restored or copied, or their triggers have changed"
+        else:
+            return False
+        name = self._declaration.name
+        self._logger.warning("indexes must be built again", service=name, reason=reason)
+        return True
+
+    def _missing_tables(self, identity: Identity) -> list[str]:
+        """Return the missing tables among those that can be made again from the variables."""
+        if not identity.is_indexed:
+            return []
+        indexes = self._upkeep.layout.table
+        names = [indexes] if self._takes_turns else [indexes, self._commits]
+        found = self._database.run([self._sql("exists", "", name) for name in names])
+        return [name for name, exists in zip(names, found, strict=True) if not exists]
+
+    def _change_tables(self, before: Identity | None, after: Identity, *, afresh: bool) -> None:
+        """Lock the service, and take its tables from one identity to the next."""
+        run, sql = self._database.run, self._sql
+        declaration = self._declaration
+        names = table_names(declaration, prefixed=after.is_prefixed)
+        added = names.basic
+        if before is not None:
+            run([sql("changing"), sql("exclusive")])
+            had = (*before.variables, *before.removed)
+            added = [table for variable, table in names.variables.items() if variable not in had]
+            if added:
+                free_names(self._database, self._views, declaration, added)
+        create = self._database.sql["create"].format
+        run([(create(name, digest(name)[:32]), ()) for name in added])
+        missing = self._missing_tables(after)
+        if names.indexes in missing:
+            self._upkeep.create_table()
+        if names.commits in missing:
+            create = self._database.sql["create_commits"].format
+            run([(create(self._commits, digest(self._commits)[:32]), ())])
+            run([sql("store_plainly", self._commits)])  # compressing them would take longer
+        self._upkeep.change(before, after, afresh=afresh)
+        if before is not None and has_migration(declaration, before, after):
+            migrate(self._database, declaration, before, after, self._statements, self._logger)
+        run([sql("put", "", ["identity"], ["null"], [after.text])])
+        if before is not None:
+            field_orders.check_ids(self._database, declaration, before, after)
+
+    def _check_tables(self, identity: Identity) -> None:
+        """Run statements that change nothing, but fail if a table or a right is missing."""
+        run, sql = self._database.run, self._sql
+        names = table_names(self._declaration, prefixed=identity.is_prefixed).basic
+        if identity.is_indexed:
             names.append(self._upkeep.layout.table)
             run([] if self._takes_turns else [sql("check_commits", self._commits)])
         run([s for name in names for s in (sql("put", name, [], [], []), sql("delete", name, []))])
-        return Draft((identity, seen))
 
     def _with_overlaps(self, identity: Identity) -> Identity:
         """Return an identity under which this module's operations with `now` overlap others."""
         if self._takes_turns or not self._timed or not self._upkeep.indexes.are_described:
             return identity
         indexes = identity.listed_indexes
-        return msgspec.structs.replace(identity, format=INDEXED_FORMAT, indexes=indexes, timed=True)
+        format_ = max(identity.format, INDEXED_FORMAT)
+        return msgspec.structs.replace(identity, format=format_, indexes=indexes, timed=True)
 
     def _stored_identity(self) -> str:
         [rows] = self._database.run([self._sql("rows", "", ["identity"])])
         return rows[0][1] if rows else ""
 
     def _change_identity(self, change: Callable[[Identity], Identity]) -> _Draft[None]:
-        # A node that starts holds only `alone` between reading the identity and replacing it.
-        self._database.run([*map(self._sql, ("setup", "alone", "exclusive"))])
+        # Whoever changes the identity holds `alone` from before reading it.
+        run, sql = self._database.run, self._sql
+        run([sql("setup"), sql("alone")])
         old = self._admit(self._stored_identity())
-        new = change(old)
-        put = self._sql("put", "", ["identity"], ["null"], [new.text])
-        statements = [] if new == old else [*self._upkeep.changed(old, new), put]
-        return Draft((None, self._marks.seen), statements)
+        if (new := change(old)) == old:
+            return Draft((None, self._marks.seen))
+        run([sql("changing"), sql("exclusive")])
+        self._upkeep.change(old, new)
+        return Draft((None, self._marks.seen), [sql("put", "", ["identity"], ["null"], [new.text])])
 
     def _admit(self, stored: str | None) -> Identity:
         """Return the stored identity, if this running node may still use it."""
@@ -456,7 +539,7 @@ class DatabaseConnection:
             first.append(sql(_WORK_LOCKS[way], self._commits))
         first.append(sql("exclusive" if exclusive else "shared"))
         since = sql("since", self._commits) if compared and not exclusive else None
-        work = self._upkeep.layout.work_query() if searches else None
+        work = self._upkeep.layout.search_query() if searches else None
         first += filter(None, (since, work))  # `since` must precede all other reads
         first += [marks.query()] if all_inside else []
         first += [sql("rows", "", ["identity", marks.row, *own])]
@@ -512,13 +595,11 @@ class DatabaseConnection:
         begun = self._begin(
             reads, own, way, changes=may_change, compared=self._compares, searches=searches
         )
-        if self._upkeep.indexes and not (self._upkeep.are_listed or self._upkeep.are_paused):
-            raise Behind("its indexes were dropped")
         for name, several in by_operation.items():
             begun.rows.see([*operations[name].parameters.values()], several)
         before = int(begun.own.get("clock", 0))
         now = max(before, begun.clock // 1000)
-        failed = dict[int, Unknown]()
+        failed = dict[int, Exception]()
         reserves = may_change and way is Way.FREELY and begun.since is not None
         while (effects := self._run(begun, calls, now, failed, reserves=reserves)) is None:
             pass
@@ -633,7 +714,7 @@ class DatabaseConnection:
         begun: _Begun,
         calls: Sequence[_Call],
         now: int,
-        failed: dict[int, Unknown],
+        failed: dict[int, Exception],
         *,
         reserves: bool,
     ) -> _Effects | None:
@@ -645,8 +726,7 @@ class DatabaseConnection:
         upkeep = self._upkeep
         code = Loader(declaration, self._tables, rows).code
         entries = IndexRows(upkeep.layout, rows, begun.work, begun.footprint, reserves=reserves)
-        searcher = Searcher(upkeep.indexes, entries, code)
-        searcher.failed = not upkeep.are_listed or upkeep.are_paused
+        searcher = upkeep.searcher(entries, code)
         effects = _Effects([], defaultdict(dict), [], [], [])
         left = Counter(call.operation for call in calls)
         for number, (_, name, arguments) in enumerate(calls):
@@ -670,6 +750,11 @@ class DatabaseConnection:
                         effects.outputs.append(row)
                     if record := declaration.record(name, arguments, now, ran):
                         effects.records.append(record)
+            except Behind as error:
+                rows.habits(arguments)
+                self._searching.add(name)
+                failed[number] = error
+                return None
             except Failure:
                 raise
             except Exception as error:

@@ -60,7 +60,8 @@ class Declaration:
 
     `variables` has the shapes by the spec's names. All values are packed (payloads.py). `brief`
     encodes them as traces do. `founding` is what a cluster file says about the nodes, as far as the
-    proof needs all callers to agree on it.
+    proof needs all callers to agree on it. With an `override`, which says how the state has been
+    checked, a place accepts an upgrade that has no proof.
     """
 
     def __init__(
@@ -68,6 +69,7 @@ class Declaration:
     ) -> None:
         self.module, self.name, self.cluster = module, name, cluster
         self.founding = dict(founding or {})
+        self.override: str | None = None
         self.is_bucket = name in buckets(module)
         self.codec, self.brief = Codec(module), Codec(module, fingerprint)
         self._calls, self._questions = Calls(module), Questions(module)

@@ -54,7 +54,7 @@ async def connect(declaration: Declaration, place: str, caller: Caller) -> Conne
 
 async def read(reading: Reading, place: str) -> Role:
     """Return the state in a directory; see `bucket_snapshots.read`."""
-    folder = _folder(reading.provisional, place)
+    folder = reading.directory / _folder(reading.provisional, place)
     return bucket_snapshots.read(reading, lambda: Directory(folder.absolute()))
 
 

@@ -13,6 +13,7 @@ adds them, after checking that no row has a wrong id. Until then the previous on
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import chain
 from typing import Final
 
 import msgspec
@@ -24,11 +25,11 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import stored_variables
 from accordant_runtime.services.stored_identity import Fields, Identity
 from accordant_runtime.services.tables import Table, tables_of
-from accordant_runtime.services.transaction import Database, statement
+from accordant_runtime.services.transaction import Database, pages
 from accordant_runtime.types import TupleShape
 from accordant_runtime.versions import upgrade_from
 
-_PAGE: Final = "10000"
+_PAGE: Final = 10_000
 """The number of rows that are checked at a time."""
 
 
@@ -94,7 +95,7 @@ def _has_first_orders(declaration: Declaration, identity: Identity, *variables: 
 
 
 def _check_table(database: Database, declaration: Declaration, table: Table) -> None:
-    for stored, key in _ids_and_keys(database, table):
+    for stored, key, _ in chain.from_iterable(pages(database, table.name, _PAGE)):
         try:
             right = table.id(table.decode_keys(key))
         except (CodecError, ValueError):
@@ -106,10 +107,3 @@ def _check_table(database: Database, declaration: Declaration, table: Table) -> 
                 f"find it. Stop all nodes, and change that id to '{right}'. If a row has that id "
                 "already, the key was stored twice: keep one of the rows"
             )
-
-
-def _ids_and_keys(database: Database, table: Table) -> Iterator[tuple[str, str]]:
-    start = ""
-    while rows := database.run([statement(database, "some", table.name, start, "~", _PAGE)])[0]:
-        yield from ((id, key) for id, key, _ in rows)
-        start = f"{rows[-1][0]}~"

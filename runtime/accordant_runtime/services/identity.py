@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
+from copy import copy
 from typing import Final
 from uuid import uuid4
 
@@ -17,7 +18,7 @@ from accordant_runtime.codec import CodecError
 from accordant_runtime.services import stored_values
 from accordant_runtime.services.connection import ADAPTED, ServiceError
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.stored_identity import Fields
+from accordant_runtime.services.stored_identity import PREFIXED_FORMAT, Fields
 from accordant_runtime.services.stored_identity import Identity as Identity
 from accordant_runtime.versions import Upgrade, upgrade_from
 
@@ -33,6 +34,10 @@ INSTANCE_OF: Final = "service "
 
 NODES_OF: Final = "nodes of the role "
 """With a role's name, the entry of `Identity.founding` that has its nodes (host/identity.py)."""
+
+_UNPROVED: Final = "unproved upgrade "
+"""With a position in `Identity.versions`, the entry of `Identity.founding` which says that this
+version has taken over without a proof."""
 
 
 class OtherState(ServiceError):
@@ -96,16 +101,19 @@ def admit(
     head = f"{name}: its state belongs to version {last[:12]} of the spec, and this is {own[:12]}"
     if upgrade is None and own in old.versions:
         raise ServiceError(f"{head}, which no proof lets run beside it; use the newer module")
-    if upgrade is None or upgrade.proved is None:
+    if upgrade is None:
         raise ServiceError(
             f"{head}. Prove the upgrade with `accordant build NEW --from OLD` and skip no "
             "version, or use another URL"
         )
-    if missing := [one[:12] for one in old.versions[:-1] if one not in upgrade.earlier]:
-        raise ServiceError(
-            f"{head}. The proof of the upgrade omits the state's earlier versions "
-            f"({', '.join(missing)}); build with one `--from` for each version, the oldest first"
-        )
+    if gap := _gap_in_proof(upgrade, old):
+        if declaration.override is None:
+            raise ServiceError(
+                f"{head}. {gap}. To deploy it anyway, make a backup, stop all nodes, and start one "
+                "with --unproved-upgrade"
+            )
+        record = f"from {last[:12]} to {own[:12]}; checked {declaration.override}"
+        founding[f"{_UNPROVED}{len(old.versions)}"] = record
     if back := [one for one in variables if one in old.removed]:
         raise ServiceError(f"{head}. An earlier version had a variable `{back[0]}`; rename yours")
     kept = set(upgrade.kept(name)).intersection(variables)
@@ -119,11 +127,46 @@ def admit(
         _with_new_types(declaration, upgrade, old),
         versions=(*old.versions, own),
         admitted={own: settings}
-        | ({last: old.admitted[last]} if upgrade.proved == "rolling" else {}),
+        | ({last: old.admitted[last]} if upgrade.proved == "rolling" and not gap else {}),
         variables=variables,
         founding=founding,
         removed=(*old.removed, *(one for one in old.variables if one not in variables)),
     ), True
+
+
+def needs_override(declaration: Declaration, stored: Identity) -> bool:
+    """Whether a module may use a place only with an override. Raises `ServiceError` if never."""
+    overriding = copy(declaration)
+    overriding.override = ""
+    identity, _ = admit(overriding, stored.text, None)
+    return overrides(identity) != overrides(stored)
+
+
+def overrides(identity: Identity) -> dict[int, str]:
+    """Return the records of the upgrades without a proof, by the new version's position."""
+    keys = {at: f"{_UNPROVED}{at}" for at in range(len(identity.versions))}
+    return {at: identity.founding[key] for at, key in keys.items() if key in identity.founding}
+
+
+def _history(identity: Identity) -> tuple[str, ...]:
+    """Return the versions before the present one that the proof of an upgrade must cover.
+
+    An override has assumed that the state is one which its version could have reached alone. Later
+    proofs rest on the same assumption, or none could ever be accepted again.
+    """
+    return identity.versions[max(overrides(identity), default=0) : -1]
+
+
+def _gap_in_proof(upgrade: Upgrade, old: Identity) -> str | None:
+    """Return advice if no proof covers an upgrade of some state."""
+    if upgrade.proved is None:
+        return "Prove the upgrade with `accordant build NEW --from OLD`"
+    if missing := [one[:12] for one in _history(old) if one not in upgrade.earlier]:
+        return (
+            f"The proof of the upgrade omits the state's earlier versions ({', '.join(missing)}); "
+            "build with one `--from` for each version, the oldest first"
+        )
+    return None
 
 
 def _is_revert(name: str, upgrade: Upgrade, old: Identity) -> bool:
@@ -134,7 +177,7 @@ def _is_revert(name: str, upgrade: Upgrade, old: Identity) -> bool:
     and that of a node which merely restarts does not.
     """
     *earlier, last = old.versions
-    if upgrade.proved is not None and Counter(earlier) <= Counter(upgrade.earlier):
+    if upgrade.proved is not None and Counter(_history(old)) <= Counter(upgrade.earlier):
         return True
     # A migration must not be skipped, unless it has led to the previous version.
     return upgrade.has_statements(name) and earlier[-2:-1] != [last]
@@ -193,13 +236,13 @@ def _founding(declaration: Declaration, old: Identity) -> dict[str, str]:
 def parse_identity(name: str, stored: str | bytes) -> Identity:
     """Return the identity that the service `name` has stored. Raises `ServiceError`."""
     try:
-        if (found := json.loads(stored)["format"]) in (FORMAT, GROWN_FORMAT, INDEXED_FORMAT):
+        if (found := json.loads(stored)["format"]) in range(FORMAT, PREFIXED_FORMAT + 1):
             return msgspec.json.decode(stored, type=Identity)
     except (ValueError, TypeError, KeyError, msgspec.DecodeError):
         raise ServiceError(f"{name}: its stored identity is damaged; restore a backup") from None
     raise ServiceError(
         f"{name}: its state has the format {found}, and this version of Accordant supports only "
-        f"{FORMAT} to {INDEXED_FORMAT}; install a newer one"
+        f"{FORMAT} to {PREFIXED_FORMAT}; install a newer one"
     )
 
 

@@ -1,12 +1,13 @@
 """The entries of a module's indexes in an SQL table, as one transaction reads and changes them.
 
-The rows of the indexes have ids that begin with their name, and are of three kinds:
+The rows of the indexes have ids that begin with their name, and are of four kinds:
 
 - An entry. Its `key` is its position, on which the database has an index of its own.
 - A counter, with the number of entries whose positions begin with a group, or with a group and some
   digits of a key. A range is counted from at most 15 of them for each digit of its ends.
 - Work that remains: a row that somebody has written who could not update the entries, or how far
   they have been built. No search is answered before all of it is done (index_upkeep.py).
+- The stamp, which says for which tables they were built (index_upkeep.py).
 """
 
 from __future__ import annotations
@@ -46,23 +47,62 @@ class Behind(Failure):
 class Layout:
     """Where a connection finds `indexes`: in `table`, beside the `tables` of the variables.
 
-    `usual` has, for each index, the tables that were last read at the keys of its entries. Like all
-    guesses about what to read, it affects only speed.
+    `watched` are the names of the tables that they read. `usual` has, for each index, the
+    tables that were last read at the keys of its entries. Like all guesses about what to read, it
+    affects only speed.
     """
 
     database: Database
     table: str
     indexes: Indexes
     tables: Mapping[str, Table]
+    watched: list[str] = field(default_factory=list)
     usual: dict[int, set[Table]] = field(default_factory=dict)
 
     def sql(self, kind: str, *values: str | list[str]) -> Statement:
         """Return a statement on the table."""
         return statement(self.database, kind, self.table, *values)
 
-    def work_query(self, kind: str = "some") -> Statement:
+    def work_query(self, kind: str) -> Statement:
         """Return the statement that reads the remaining work, and one row more than is done."""
         return self.sql(kind, *work_of(self.indexes.name), str(WORK_AT_ONCE + 1))
+
+    def search_query(self) -> Statement:
+        """Return the `work_query` of a search. It adds a `building_row` if the stamp is wrong."""
+        _, values = self.work_query("some")
+        return self.sql("work", *values, self.stamp_id, self.watched)
+
+    @property
+    def stamp_id(self) -> str:
+        """The id of the stamp."""
+        return f"{self.indexes.name}="
+
+    def entry_id(self, index: Index, row: Keys) -> str:
+        """Return the id of a row's entry."""
+        return f"{self.indexes.name}:{index.number} {self.tables[index.source].id(row)}"
+
+    def encoded(self, index: Index, at: str, entry: Entry) -> tuple[str, str, str]:
+        """Return the columns of an entry."""
+        row = self.tables[index.source].encode_keys(entry.row)
+        value = [len(entry.group), len(entry.key), entry.position[LONGEST:], row]
+        return at, entry.position[:LONGEST], dumps(value)
+
+    def decoded(self, index: Index, _: str, key: str, value: str) -> Entry:
+        """Undo `encoded`."""
+        parts: Any = loads(value)
+        group, length, rest, row = parts
+        position = key + rest
+        keys = self.tables[index.source].decode_keys(row)
+        return Entry(keys, position, position[:group], position[group : group + length])
+
+    def counter(self, prefix: str) -> str:
+        """Return the id of the counter of the positions that begin with a prefix."""
+        return f"{self.indexes.name}#{digest(prefix):.32}"
+
+    def counters(self, index: Index, entry: Entry) -> list[str]:
+        """Return the ids of the counters that count an entry of a counted index."""
+        digits = len(entry.key) if index.counts == "ranges" else 0
+        return [self.counter(entry.group + entry.key[:length]) for length in range(digits + 1)]
 
 
 def work_of(name: str) -> Range:
@@ -92,7 +132,7 @@ def is_behind(work: Result) -> bool:
 
 
 class IndexRows:
-    """A `Store` for one run of a transaction's calls. `work` is its `work_query`, if that has run.
+    """A `Store` for one run of a transaction's calls. `work` is its `search_query`, if it has run.
 
     If it `reserves`, it prefers entries that no other open transaction is about to pick. `page` is
     how many entries it reads at once. It adds to the transaction's `footprint`.
@@ -134,10 +174,10 @@ class IndexRows:
         if self._done is not None:
             return ()
         layout = self._layout
-        work = self._run(layout.work_query()) if self._work is None else self._work
-        self.footprint.ranges.add(work_of(layout.indexes.name))
+        work = self._run(layout.search_query()) if self._work is None else self._work
         if is_behind(work):
             raise Behind("its indexes are being built")
+        self.footprint.ranges.add(work_of(layout.indexes.name))
         self._done = [row[0] for row in work]
         return written_changes(layout.tables, work)
 
@@ -149,8 +189,7 @@ class IndexRows:
 
     def put(self, index: Index, row: Keys, entry: Entry | None) -> None:
         """Replace or remove the entry of a row."""
-        layout = self._layout
-        at = f"{layout.indexes.name}:{index.number} {layout.tables[index.source].id(row)}"
+        at = self._layout.entry_id(index, row)
         old = self._changed[at][1] if at in self._changed else self._stored.get(at)
         self._changed[at] = index, entry
         if old is not None:
@@ -174,7 +213,7 @@ class IndexRows:
         groups = [one for one in dict.fromkeys(guesses) if one not in asked]
         asked.update((own, *groups))
         if counting:
-            self._read_counters([*map(self._counter, groups)])
+            self._read_counters([*map(self._layout.counter, groups)])
         elif groups:
             self._load(index, [*map(positions.beginning_with, groups)], 1)
 
@@ -228,9 +267,8 @@ class IndexRows:
         steps = Counter[str]()
         for index, moved, step in self._moves():
             self.footprint.writes.add(moved.position)
-            digits = len(moved.key) if index.counts == "ranges" else 0
-            for length in range(digits + 1):
-                steps[self._counter(moved.group + moved.key[:length])] += step
+            for counter in self._layout.counters(index, moved):
+                steps[counter] += step
         gone = list(self._done or ())
         kept: list[tuple[str, str, str]] = []
         for at, (index, entry) in sorted(self._changed.items()):
@@ -240,7 +278,7 @@ class IndexRows:
                 gone.append(at)
                 self.footprint.replaced.add(at)
             else:
-                kept.append(self._encoded(index, at, entry))
+                kept.append(self._layout.encoded(index, at, entry))
                 self.footprint.writes.update((at, entry.position))
                 self.footprint.replaced.add(at)
         self.footprint.writes.update(gone)
@@ -291,7 +329,7 @@ class IndexRows:
         self._keep(index, [row for result in results for row in result])
 
     def _keep(self, index: Index, result: Result) -> list[Entry]:
-        entries = [self._decoded(index, *row) for row in result]
+        entries = [self._layout.decoded(index, *row) for row in result]
         for (at, *_), entry in zip(result, entries, strict=True):
             if at not in self._stored:
                 self._stored[at] = entry
@@ -305,22 +343,7 @@ class IndexRows:
         self._rows.read(Read(one, row[-len(one.keys) :]) for one in alike for row in rows)
         self._rows.see(shapes, rows)
 
-    def _encoded(self, index: Index, at: str, entry: Entry) -> tuple[str, str, str]:
-        row = self._layout.tables[index.source].encode_keys(entry.row)
-        value = [len(entry.group), len(entry.key), entry.position[LONGEST:], row]
-        return at, entry.position[:LONGEST], dumps(value)
-
-    def _decoded(self, index: Index, _: str, key: str, value: str) -> Entry:
-        parts: Any = loads(value)
-        group, length, rest, row = parts
-        position = key + rest
-        keys = self._layout.tables[index.source].decode_keys(row)
-        return Entry(keys, position, position[:group], position[group : group + length])
-
     # --- counting ---
-
-    def _counter(self, prefix: str) -> str:
-        return f"{self._layout.indexes.name}#{digest(prefix):.32}"
 
     def _read_counters(self, counters: Sequence[str]) -> None:
         if wanted := [at for at in counters if at not in self._counters]:
@@ -343,10 +366,10 @@ class IndexRows:
         """Yield the counters that add up to the entries of a group before a position."""
         for at in range(len(group), len(position)):
             if position[at] == END:
-                yield self._counter(position[:at])
+                yield self._layout.counter(position[:at])
             else:
                 smaller = DIGITS[: DIGITS.index(position[at])]
-                yield from (self._counter(position[:at] + digit) for digit in smaller)
+                yield from (self._layout.counter(position[:at] + digit) for digit in smaller)
 
     def _moves(self) -> Iterator[tuple[Index, Entry, int]]:
         """Yield each entry of a counted index that this transaction adds, with 1, or removes."""
@@ -354,7 +377,7 @@ class IndexRows:
         if unknown := [at for at in counted if at not in self._stored]:
             self._stored |= dict.fromkeys(unknown)
             for row in self._run(self._layout.sql("entries", unknown)):
-                self._stored[row[0]] = self._decoded(counted[row[0]][0], *row)
+                self._stored[row[0]] = self._layout.decoded(counted[row[0]][0], *row)
         for at, (index, new) in counted.items():
             if (old := self._stored[at]) != new:
                 if old is not None:

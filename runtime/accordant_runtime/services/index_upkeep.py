@@ -1,44 +1,62 @@
 """Which indexes an SQL database has, and how they stay right while several modules use it.
 
-The identity lists the indexes of each module that has started, with the variables that they read.
-A transaction updates those of its own module. For all others it leaves a row of work for each write
-to those variables, and whoever searches them does that work first. New indexes likewise begin as
-work: to go through all rows of their sources. So this always holds: an entry differs from what the
-variables say only if a row of work leads to it.
+The identity lists the indexes of the modules that use them, with the variables that they read.
+Modules that define the same indexes share them (index_names.py). A transaction updates those of its
+own module. For all others it leaves a row of work for each write to those variables, and whoever
+searches them does that work first. New indexes likewise begin as work: to go through all rows of
+their sources. So this always holds: an entry differs from what the variables say only if a row of
+work leads to it.
 
 A runtime that knows nothing of this is kept out by the identity's format. For rows that are written
 by hand, triggers leave the work; a row `!TABLE NAME` tells them which indexes read a table. Indexes
-whose work piles up are dropped, since their module seems to be gone. If it is not, it builds them
-again.
+whose work piles up are dropped, since their module seems to be gone. If it is not, its next search
+builds them again.
+
+Restoring some of the tables goes past the triggers: it creates them again after the rows, or
+disables them meanwhile. Either changes their entries in the database's catalog. So indexes have a
+stamp of those entries, which every transaction that searches compares with the catalog. If it
+differs, all indexes are dropped and built again.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
 import msgspec
 
 from accordant_runtime.codec import CodecError
+from accordant_runtime.contract import Role
 from accordant_runtime.services import index_rows
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import INDEXED_FORMAT
+from accordant_runtime.services.index_names import stored_name
 from accordant_runtime.services.index_positions import END, beginning_with
-from accordant_runtime.services.index_rows import IndexRows, Layout, columns
+from accordant_runtime.services.index_rows import Behind, IndexRows, Layout, columns
 from accordant_runtime.services.indexes import Change, Indexes, Searcher
 from accordant_runtime.services.lazy import Loader
 from accordant_runtime.services.overlaps import Footprint
 from accordant_runtime.services.stored_identity import Identity, StoredIndexes
-from accordant_runtime.services.tables import Table, digest, loads, table_name, variable_table
-from accordant_runtime.services.transaction import Database, Statement, Transaction, statement
+from accordant_runtime.services.table_names import table_names
+from accordant_runtime.services.tables import Table, digest, loads, variable_table
+from accordant_runtime.services.transaction import (
+    Database,
+    Failure,
+    Statement,
+    Transaction,
+    statement,
+)
 
 MOST_WORK = 10_000
 """With more rows of work than this, indexes are dropped."""
 
 _PAUSE: Final = 10.0
 """For so many seconds a connection scans after it could not bring its indexes up to date."""
+
+_DELETED_AT_ONCE: Final = "50000"
+_MANY_STEPS: Final = 5
 
 
 class IndexChanges(NamedTuple):
@@ -49,9 +67,11 @@ class IndexChanges(NamedTuple):
     footprint: Footprint
 
 
-def index_table(declaration: Declaration) -> str:
-    """Return the name of the table that has all indexes of a service."""
-    return table_name(declaration, "indexes$")
+class _Unlisted(Searcher):
+    """Stands in while the database lacks a module's indexes. Only a search needs them."""
+
+    def find(self, kind: str, queries: Callable[[], Any]) -> bool:
+        raise Behind("its indexes were dropped")
 
 
 class IndexUpkeep:
@@ -59,8 +79,11 @@ class IndexUpkeep:
 
     def __init__(self, database: Database, declaration: Declaration) -> None:
         self._declaration = declaration
-        self.indexes = Indexes(declaration)
-        self.layout = Layout(database, index_table(declaration), self.indexes, {})
+        self.indexes = Indexes(declaration, stored_name(declaration))
+        self.layout = Layout(database, "", self.indexes, {})
+        read = {self.indexes.stored(r.variable) for one in self.indexes for r in one.reads}
+        self._read = tuple(sorted(read))
+        self._steps = 0
         self._listed: Mapping[str, StoredIndexes] = {}
         self._scans_until = 0.0
         self._work_until_check = 1
@@ -68,6 +91,9 @@ class IndexUpkeep:
     def adopt(self, identity: Identity) -> None:
         """Follow the stored identity."""
         self._listed = identity.listed_indexes
+        names = table_names(self._declaration, prefixed=identity.is_prefixed)
+        self.layout.table = names.indexes
+        self.layout.watched = [names.variables[variable] for variable in self._read]
 
     @property
     def are_listed(self) -> bool:
@@ -83,74 +109,98 @@ class IndexUpkeep:
         """Scan for a while."""
         self._scans_until = time.monotonic() + _PAUSE
 
-    # --- the identity; these need the service locked ---
+    def searcher(self, entries: IndexRows, code: Role) -> Searcher:
+        """Return what answers the searches of some code. They may raise `Behind`."""
+        is_needed = bool(self.indexes) and not (self.are_listed or self.are_paused)
+        searcher = (_Unlisted if is_needed else Searcher)(self.indexes, entries, code)
+        searcher.failed = not self.are_listed or self.are_paused
+        return searcher
 
-    def with_own(self, identity: Identity, *, migrated: bool) -> Identity:
-        """Return an identity that lists this module's indexes, and none that cannot be used.
+    # --- the identity; these need an open transaction, and for changes the service locked ---
 
-        Those are all earlier ones if the rows have been `migrated`.
+    def are_foreign(self) -> bool:
+        """Whether this module's indexes are listed, but were built for other tables."""
+        layout = self.layout
+        query = layout.sql("is_stamped", layout.stamp_id, layout.watched)
+        return self.are_listed and not layout.database.run([query])[0]
+
+    def with_own(self, identity: Identity, *, searching: bool, afresh: bool) -> Identity:
+        """Return an identity that lists no indexes that cannot be used, or none if `afresh`.
+
+        It lists this module's if that is the newest version. An earlier version may be about to
+        go, so it gets them only once it is `searching`.
         """
         listed = {
             name: one
             for name, one in identity.listed_indexes.items()
-            if one.version in identity.admitted and not migrated
+            if one.version in identity.admitted and not afresh
         }
-        if self.indexes:
-            read = {self.indexes.stored(r.variable) for one in self.indexes for r in one.reads}
-            version = self._declaration.module.SPEC_SHA256
-            listed[self.indexes.name] = StoredIndexes(version, tuple(sorted(read)))
-        if not listed and identity.indexes is msgspec.UNSET:
+        name = self.indexes.name
+        version = self._declaration.module.SPEC_SHA256
+        is_newest = version == identity.versions[-1]
+        if self.indexes and (is_newest or (searching and name not in listed)):
+            listed[name] = StoredIndexes(version, self._read)
+        if not listed and not identity.is_indexed:
             return identity
-        return msgspec.structs.replace(identity, format=INDEXED_FORMAT, indexes=listed)
+        format_ = max(identity.format, INDEXED_FORMAT)
+        return msgspec.structs.replace(identity, format=format_, indexes=listed)
 
-    def changed(
-        self, before: Identity | None, after: Identity, *, migrated: bool = False
-    ) -> list[Statement]:
-        """Return the statements that create and drop indexes as the identity says."""
+    def create_table(self) -> None:
+        """Create the table of the indexes, unless it exists."""
+        database = self.layout.database
+        table = self.layout.table
+        templates = (database.sql[kind] for kind in ("create_indexes", "create_positions"))
+        database.run([(text.format(table, digest(table)[:32]), ()) for text in templates])
+
+    def change(self, before: Identity | None, after: Identity, *, afresh: bool = False) -> None:
+        """Create and drop indexes as the identity says. If `afresh`, no entry is kept."""
         layout = self.layout
         name = self.indexes.name
         had = set(before.listed_indexes if before else ())
-        kept = set() if migrated else had.intersection(after.listed_indexes)
+        kept = set() if afresh else had.intersection(after.listed_indexes)
         is_new = name in after.listed_indexes and name not in kept
-        statements: list[Statement] = []
-        if after.format == INDEXED_FORMAT and (before is None or before.format != INDEXED_FORMAT):
-            for kind in ("create_indexes", "create_positions"):
-                text = layout.database.sql[kind].format(layout.table, digest(layout.table)[:32])
-                statements.append((text, ()))
+        if not is_new and had == kept:
+            return
         # A restored dump can have left rows that its identity does not list.
-        for one in sorted((had - kept) | ({name} if is_new else set())):
-            statements.append(layout.sql("delete_range", *beginning_with(one)))
-        if is_new or had != kept:
-            statements.append(layout.sql("delete_range", *beginning_with("!")))
-            readers = [
-                (f"!{variable_table(self._declaration, variable)} {reader}", "", reader)
-                for reader, one in after.listed_indexes.items()
-                for variable in one.variables
-            ]
-            statements += [layout.sql("replace", *columns(readers))] if readers else []
-        if is_new:
-            sources = sorted({one.source for one in self.indexes})
-            work = [index_rows.building_row(name, source, "") for source in sources]
-            statements.append(layout.sql("replace", *columns(work)))
-        return statements
-
-    def triggers(self, identity: Identity) -> list[Statement]:
-        """Return the statements that create the missing triggers, in an open transaction."""
-        database = self.layout.database
-        own = identity.listed_indexes.get(self.indexes.name)
-        tables = (
-            {one: variable_table(self._declaration, one) for one in own.variables} if own else {}
-        )
-        queries = [self.layout.sql("is_noted", table) for table in tables.values()]
-        found = database.run(queries) if queries else []
-        templates = [text for kind, text in database.sql.items() if kind.startswith("note_")]
-        triggers: list[Statement] = [
-            (text.format(self.layout.table, table, f"'{variable}'"), ())
-            for (variable, table), exists in zip(tables.items(), found, strict=True)
-            for text in templates
-            if not exists
+        dropped = {*had, name, "!"} - kept if kept else {""}
+        for prefix in sorted(dropped):
+            self._delete(prefix)
+        prefixed = after.is_prefixed
+        rows = [
+            (f"!{variable_table(self._declaration, one, prefixed=prefixed)} {reader}", "", reader)
+            for reader, listed in after.listed_indexes.items()
+            for one in listed.variables
         ]
-        return [self.layout.sql("create_noting"), *triggers] if triggers else []
+        if is_new:
+            self._create_triggers()
+            layout.database.run([layout.sql("stamp", layout.stamp_id, layout.watched)])
+            sources = sorted({one.source for one in self.indexes})
+            rows += [index_rows.building_row(name, source, "") for source in sources]
+        if rows:
+            layout.database.run([layout.sql("replace", *columns(rows))])
+
+    def _delete(self, prefix: str) -> None:
+        """Delete the rows whose ids have a prefix, by statements that are short enough."""
+        layout = self.layout
+        start, stop = beginning_with(prefix)
+        while rest := layout.database.run([layout.sql("beyond", start, stop, _DELETED_AT_ONCE)])[0]:
+            layout.database.run([layout.sql("delete_range", start, rest[0][0])])
+            start = rest[0][0]
+        layout.database.run([layout.sql("delete_range", start, stop)])
+
+    def _create_triggers(self) -> None:
+        """Create those that are missing."""
+        layout = self.layout
+        database = layout.database
+        found = database.run([layout.sql("noted", table) for table in layout.watched])
+        triggers: list[Statement] = [
+            (text.format(layout.table, table, f"'{variable}'"), ())
+            for variable, table, kinds in zip(self._read, layout.watched, found, strict=True)
+            for kind, text in database.sql.items()
+            if kind.startswith("note_") and (kind,) not in kinds
+        ]
+        if triggers:
+            database.run([layout.sql("create_noting"), *triggers])
 
     def without_abandoned(self, identity: Identity) -> Identity:
         """Return an identity without the indexes that have too much work."""
@@ -191,6 +241,22 @@ class IndexUpkeep:
         names = list(self._listed)
         queries = [layout.sql("beyond", *index_rows.work_of(n), str(MOST_WORK)) for n in names]
         return [n for n, rows in zip(names, layout.database.run(queries), strict=True) if rows]
+
+    def are_behind(self) -> bool:
+        """Whether more work remains than a call should do, in an open transaction."""
+        layout = self.layout
+        query = layout.work_query("some")
+        return self.are_listed and index_rows.is_behind(layout.database.run([query])[0])
+
+    def after_step(self, *, is_last: bool) -> None:
+        """Note a step of the work, outside a transaction."""
+        self._steps += 1
+        if is_last:
+            # Every search would pass the deleted work until the next vacuum.
+            if self._steps > _MANY_STEPS:
+                with suppress(Failure):
+                    self.layout.database.run([self.layout.sql("vacuum")])
+            self._steps = 0
 
     def next_work(self, rows: Transaction, *, shares: bool) -> tuple[IndexChanges, bool] | None:
         """Return the changes that do some of the remaining work, in an open transaction.

@@ -97,14 +97,14 @@ class Store(Protocol):
 
 
 class Indexes(Sequence[Index]):
-    """The indexes of a module's service. `name` differs wherever their entries may."""
+    """The indexes of a module's service. Their positions begin with `name` (index_names.py)."""
 
-    def __init__(self, declaration: Declaration) -> None:
+    def __init__(self, declaration: Declaration, name: str = "") -> None:
         module = declaration.module
         table = getattr(module.ROLES[declaration.name], "_INDEXES", None)
         self.are_described = table is not None
-        table = table or {"digest": "", "indexes": []}
-        self.name = digest(module.SPEC_SHA256 + table["digest"])[:12]
+        table = table or {"indexes": []}
+        self.name = name
         self._all = [
             msgspec.convert({**one, "number": number}, Index)
             for number, one in enumerate(table["indexes"])
@@ -246,14 +246,15 @@ class Searcher:
         store = self._store
         try:
             for index in indexes.helpers_first if only is None else only:
-                if rows := list(dict.fromkeys(self._affected(index, changes))):
+                if rows := list(dict.fromkeys(self.affected(index, changes))):
                     for row in store.affected(index, rows):
                         store.put(index, row, indexes.entry(self._code, index, row))
         except Exception as error:
             _reraise_if_fatal(error)
             self.failed = True
 
-    def _affected(self, index: Index, changes: Collection[Change]) -> Iterator[Keys]:
+    def affected(self, index: Index, changes: Collection[Change]) -> Iterator[Keys]:
+        """Yield the rows whose entries in an index depend on some writes."""
         for read in index.reads:
             names = read.variable, self._indexes.stored(read.variable)
             for keys in (keys for variable, keys in changes if variable in names):

@@ -7,7 +7,7 @@ stay equal, and an old log gives the same state.
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any
 
 from accordant_runtime.codec import Codec
@@ -33,8 +33,9 @@ class MemoryIndexes:
         code: Role,
         rows: Iterable[Change],
         searcher: type[Searcher] = Searcher,
+        name: str = "",
     ) -> None:
-        self._indexes = Indexes(declaration)
+        self._indexes = Indexes(declaration, name)
         self._codec = declaration.codec
         self._sources = {self._indexes.stored(one.source) for one in self._indexes}
         self._trees = [CountedTree() for _ in self._indexes]
@@ -70,6 +71,15 @@ class MemoryIndexes:
         changes: Iterable[Change] = self._searcher.open_writes
         self.attach(code)
         self._searcher.update([*changes])
+
+    def entries(self) -> Iterator[tuple[Index, Entry]]:
+        """Yield all entries."""
+        return ((self._indexes[number], entry) for (number, _), entry in self._by_row.items())
+
+    def affected_by(self, changes: Collection[Change]) -> Iterator[tuple[Index, Keys]]:
+        """Yield the rows whose entries some writes may have changed."""
+        for index in self._indexes:
+            yield from ((index, row) for row in self._searcher.affected(index, changes))
 
     def outdated(self) -> Collection[Change]:
         """Return nothing, since every write is followed at once."""

@@ -25,6 +25,7 @@ import math
 import re
 import selectors
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
@@ -37,8 +38,8 @@ from accordant_runtime.contract import Role
 from accordant_runtime.services import database, postgresql_session
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.index_upkeep import index_table
 from accordant_runtime.services.snapshots import Reading
+from accordant_runtime.services.table_names import table_names
 from accordant_runtime.services.tables import digest, table_name
 from accordant_runtime.services.transaction import (
     SQL,
@@ -56,6 +57,15 @@ _MICROSECONDS: Final = "(extract(epoch FROM clock_timestamp()) * 1e6)::int8"
 _LOCKS: Final = "hashtext($literal || '.{0}')"
 _VACATED: Final = "accordant.vacated"
 _UNLOCK: Final = "SET LOCAL synchronous_commit = off"
+
+_STAMP: Final = """(
+    SELECT concat(to_regclass(format('%I.%I', $literal::text, '{{0}}'))::oid,
+        string_agg(concat(' ', t.oid, '.', t.xmin), '' ORDER BY t.oid))
+    FROM pg_catalog.pg_trigger AS t WHERE tgname IN ('work$', 'work$all') AND tgrelid = ANY (ARRAY(
+        SELECT to_regclass(format('%I.%I', $literal::text, name))::oid
+        FROM unnest({tables}::text[]) AS name)))"""
+"""The ids of the indexes' table and of the triggers on some `tables`, and of the transactions that
+have last changed those triggers."""
 
 _INDEXES: Final = {
     "create_indexes": 'CREATE TABLE IF NOT EXISTS "{0}" (id text COLLATE "C" CONSTRAINT "id${1}" '
@@ -92,8 +102,13 @@ _INDEXES: Final = {
     'EXECUTE FUNCTION "{0}"({2})',
     "note_truncate": 'CREATE TRIGGER "work$all" BEFORE TRUNCATE ON "{1}" '
     'EXECUTE FUNCTION "{0}"({2})',
-    "is_noted": "SELECT 1 FROM pg_catalog.pg_trigger WHERE tgname = 'work$' "
+    "noted": "SELECT CASE tgname WHEN 'work$' THEN 'note_rows' ELSE 'note_truncate' END "
+    "FROM pg_catalog.pg_trigger WHERE tgname IN ('work$', 'work$all') "
     "AND tgrelid = format('%I.%I', $literal::text, $1::text)::regclass",
+    "stamp": f"""INSERT INTO "{{0}}" VALUES ($1, '', {_STAMP.format(tables="$2")})""",
+    "is_stamped": f'SELECT 1 FROM "{{0}}" WHERE id = $1 AND value = {_STAMP.format(tables="$2")}',
+    "work": f"({SQL['some']}) UNION ALL SELECT '?build ', '', '' WHERE NOT EXISTS ("
+    f'SELECT FROM "{{0}}" WHERE id = $4 AND value = {_STAMP.format(tables="$5")})',
     # Nobody waits for these locks. They only show which entries others are about to take.
     "reserve": 'SELECT * FROM (SELECT id, key, value FROM "{0}" WHERE key >= $1 AND key < $2 '
     f"ORDER BY key OFFSET 0) AS entries WHERE pg_try_advisory_xact_lock({_LOCKS}, hashtext(id)) "
@@ -154,6 +169,11 @@ _VARIABLES: Final = {
     "exclusive": 'LOCK "{0}" IN EXCLUSIVE MODE',
     "setup": "BEGIN ISOLATION LEVEL READ COMMITTED",
     "alone": "SELECT pg_advisory_xact_lock(hashtext('{0}'))",
+    # Calls queue behind a request for a lock, so it must not wait long, as behind maintenance.
+    # The change itself may take any time (migration.py).
+    "changing": "SELECT set_config(name, value, true) FROM pg_catalog.pg_settings JOIN (VALUES "
+    "('lock_timeout', '2s'), ('transaction_timeout', '0'), ('statement_timeout', '0')"
+    ") AS given (name, value) USING (name)",
     "exists": "SELECT 1 FROM pg_catalog.pg_tables WHERE tablename = $1 AND schemaname = $literal",
     "create": 'CREATE TABLE "{0}" (id text COLLATE "C" CONSTRAINT "id${1}" PRIMARY KEY, '
     "key text NOT NULL, value text NOT NULL)",
@@ -208,7 +228,8 @@ _array: Final = json.JSONEncoder(ensure_ascii=False).encode
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
     """Open `postgresql://USER:PASSWORD@HOST:PORT/DATABASE?OPTIONS`. Raises `ServiceError`."""
-    tables = [*database.table_names(declaration), index_table(declaration)]
+    both = [table_names(declaration, prefixed=prefixed) for prefixed in (False, True)]
+    tables = [table for names in both for table in (*names.basic, names.indexes)]
     server = _PostgreSQL(_options(declaration, place), tables)
     return await database.DatabaseConnection(declaration, server, caller).opened(PostgreSQLViews())
 
@@ -217,14 +238,22 @@ async def read(reading: Reading, place: str) -> Role:
     """Return the state in a database, from a snapshot of it. Raises `ServiceError`."""
     declaration = reading.provisional
     own = table_name(declaration)
-    server = _PostgreSQL(_options(declaration, place), [own], session="primary")
+    options = _options(declaration, place)
+    server = _PostgreSQL(options, [own], session="primary")
 
-    def select(table: str, condition: str) -> Result:
-        return server.run([(f'SELECT key, value FROM $schema."{table}" WHERE {condition}', ())])[0]
+    def select(table: str, columns: str, condition: str) -> Result:
+        return server.run([(f'SELECT {columns} FROM $schema."{table}" WHERE {condition}', ())])[0]
 
     try:
-        begin = "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY DEFERRABLE"
-        _, exists = server.run([(begin, ()), (_SQL["exists"], [own])])
+        try:
+            server.run([("BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY DEFERRABLE", ())])
+        except Failure as error:
+            server = _PostgreSQL(options, [own], session="standby")
+            try:  # a standby has no serializable transactions
+                server.run([("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", ())])
+            except Failure as other:
+                raise other if isinstance(other, Unusable) else error from None
+        [exists] = server.run([(_SQL["exists"], [own])])
         return reading.of_tables(select, is_used=bool(exists))
     except Failure as error:
         reason = str(error).replace(_RIGHTS, "the user needs SELECT on the service's tables")
@@ -312,6 +341,9 @@ class _PostgreSQL:
         try:
             info = connection.info
             session = postgresql_session.inspect(run, info.backend_pid, info.options)
+            if self._options["target_session_attrs"] == "standby":
+                read_only = {**session.settings, "transaction_read_only": "on"}
+                session = replace(session, settings=read_only)
             self._pooled = session.pooled
             self._settings = session.statements()
             if not session.pooled:

@@ -7,8 +7,9 @@ Each kind of place has a function `read`, which gets a `Reading`.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from types import SimpleNamespace
-from typing import Final
+from typing import Final, TypeAlias
 
 from accordant_runtime.codec import CodecError
 from accordant_runtime.contract import Module, NodeId, Role, Write
@@ -21,14 +22,19 @@ from accordant_runtime.services.transaction import Result
 UNREADABLE: Final = (CodecError, ValueError, TypeError)
 """What decoding a damaged row raises."""
 
+Select: TypeAlias = Callable[[str, str, str], Result]
+"""Returns the rows for a table, some columns and a condition. Its calls share a transaction."""
+
 
 class Reading:
     """The service `name` of a module, whose parameters and constants only its place knows.
 
     `provisional` serves for names and types until `declared` has returned the real declaration.
+    Relative paths start from `directory`.
     """
 
-    def __init__(self, module: Module, name: str) -> None:
+    def __init__(self, module: Module, name: str, directory: Path = Path()) -> None:
+        self.directory = directory
         nodes = {module.CLUSTER_FIELDS[role]: (role,) for role in module.ROLES}
         self.provisional = Declaration(module, name, SimpleNamespace(**nodes))
 
@@ -62,15 +68,16 @@ class Reading:
         except (*UNREADABLE, KeyError) as error:
             raise ServiceError(f"{name}: its recorded constants do not fit: {error}") from None
 
-    def of_tables(self, select: Callable[[str, str], Result], *, is_used: bool) -> Role:
-        """Return the state in a database, which `is_used` if it has the service's own table.
+    def of_tables(self, select: Select, *, is_used: bool) -> Role:
+        """Return the state in a database, which `is_used` if it has the service's own table."""
+        rows = select(table_name(self.provisional), "value", "id = 'identity'") if is_used else []
+        return self.of_variables(select, *self.declared(rows[0][0] if rows else None))
 
-        `select(table, condition)` gives keys and values. All of its calls share a transaction.
-        """
-        rows = select(table_name(self.provisional), "id = 'identity'") if is_used else []
-        declaration, identity = self.declared(rows[0][1] if rows else None)
+    def of_variables(self, select: Select, declaration: Declaration, identity: Identity) -> Role:
+        """Return the state in the tables of the variables."""
         # Decoding comes last, since a server ends a transaction that is idle for long.
-        stored = {t: select(t.name, "1 = 1") for t in tables_of(declaration, identity).values()}
+        tables = tables_of(declaration, identity).values()
+        stored = {table: select(table.name, "key, value", "1 = 1") for table in tables}
         writes: list[Write] = []
         for table, found in stored.items():
             try:

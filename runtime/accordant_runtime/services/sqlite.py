@@ -47,10 +47,16 @@ def _trigger(event: str, *rows: str) -> str:
     return f"{head} BEGIN {' '.join(inserts)} END"
 
 
+_STAMP: Final = (
+    "(SELECT coalesce(group_concat(rowid), '') FROM sqlite_master WHERE name = '{{0}}' "
+    f"OR name LIKE '{_TRIGGER}%' AND tbl_name IN (SELECT value FROM json_each({{tables}})))"
+)
+"""The positions in the schema of the indexes' table, and of the triggers on some `tables`."""
+
 _SQL: Final = {kind: re.sub(r"\$\d", "?", text) for kind, text in SQL.items()} | {
     # Readers lock too: one that overtook a paused writer would make that writer's `now` stale.
     **dict.fromkeys(("begin", "setup"), _BEGIN),
-    **dict.fromkeys(("shared", "exclusive", "alone"), ""),
+    **dict.fromkeys(("shared", "exclusive", "alone", "changing"), ""),
     "exists": "SELECT 1 FROM sqlite_master WHERE name = ?",
     "create": 'CREATE TABLE "{0}" (id TEXT PRIMARY KEY, key TEXT NOT NULL, value TEXT NOT NULL)',
     "rows": 'SELECT id, value, microseconds() FROM "{0}" '
@@ -69,7 +75,12 @@ _SQL: Final = {kind: re.sub(r"\$\d", "?", text) for kind, text in SQL.items()} |
     "note_update": _trigger("UPDATE", "OLD", "NEW"),
     "note_delete": _trigger("DELETE", "OLD"),
     **dict.fromkeys(("create_noting", "vacuum"), ""),
-    "is_noted": "SELECT 1 FROM sqlite_master "
+    "stamp": f"""REPLACE INTO "{{0}}" VALUES (?1, '', {_STAMP.format(tables="?2")})""",
+    "is_stamped": f'SELECT 1 FROM "{{0}}" WHERE id = ?1 AND value = {_STAMP.format(tables="?2")}',
+    "work": f"SELECT * FROM ({SQL['some'].replace('$', '?')}) UNION ALL SELECT '?build ', '', '' "
+    'WHERE NOT EXISTS (SELECT 1 FROM "{0}" '
+    f"WHERE id = ?4 AND value = {_STAMP.format(tables='?5')})",
+    "noted": f"SELECT 'note_' || lower(substr(name, {len(_TRIGGER) + 1}, 6)) FROM sqlite_master "
     f"WHERE type = 'trigger' AND tbl_name = ? AND name LIKE '{_TRIGGER}%'",
     "entries": 'SELECT id, key, value FROM "{0}" WHERE id IN (SELECT value FROM json_each(?))',
     "replace": 'INSERT OR REPLACE INTO "{0}" VALUES (?, ?, ?)',
@@ -103,7 +114,7 @@ async def read(reading: Reading, place: str) -> Role:
     """Return the state in a file, without the write lock. Raises `ServiceError`."""
     declaration = reading.provisional
     try:
-        path = _path(place, Path()).resolve()
+        path = _path(place, reading.directory).resolve()
         if not path.exists():
             reading.declared(None)  # refuses
         if problem := other_name(path):
@@ -115,8 +126,8 @@ async def read(reading: Reading, place: str) -> Role:
             file.execute("BEGIN")
             is_used = bool(file.execute(_SQL["exists"], [table_name(declaration)]).fetchall())
 
-            def select(table: str, condition: str) -> Result:
-                query = f'SELECT key, value FROM "{table}" WHERE {condition}'
+            def select(table: str, columns: str, condition: str) -> Result:
+                query = f'SELECT {columns} FROM "{table}" WHERE {condition}'
                 return file.execute(query).fetchall()
 
             return reading.of_tables(select, is_used=is_used)

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Final
 
 import msgspec
+
+PREFIXED_FORMAT: Final = 4
+"""The format once an SQL database has a table whose name has a hash after the service's prefix
+(table_names.py). It keeps out runtimes that would look for another name."""
 
 
 class Fields(msgspec.Struct, frozen=True):
@@ -15,7 +19,7 @@ class Fields(msgspec.Struct, frozen=True):
 
 
 class StoredIndexes(msgspec.Struct, frozen=True):
-    """The indexes of one module: its `version` of the spec, and the `variables` that they read."""
+    """Some indexes: the newest `version` that has them, and the `variables` that they read."""
 
     version: str
     variables: tuple[str, ...]
@@ -29,7 +33,8 @@ class Identity(msgspec.Struct, frozen=True):
     and `removed` those that only earlier ones had. `founding` has that of all its callers,
     and the record of the services that it belongs with. `records` exists from format 2 on, and has
     the changed records of each variable (stored_values.py). The format 3 has `indexes` by their
-    names (index_upkeep.py), and is `timed` once transactions that read `now` overlap others.
+    names (index_upkeep.py), and is `timed` once transactions that read `now` overlap others. The
+    format 4 may have any of these.
     """
 
     format: int
@@ -48,6 +53,16 @@ class Identity(msgspec.Struct, frozen=True):
     def records_of(self, variable: str) -> dict[str, Fields]:
         """Return the changed records of a variable, by their paths."""
         return {} if self.records is msgspec.UNSET else self.records.get(variable, {})
+
+    @property
+    def is_indexed(self) -> bool:
+        """Whether an SQL database has the tables for indexes and for comparing transactions."""
+        return self.indexes is not msgspec.UNSET
+
+    @property
+    def is_prefixed(self) -> bool:
+        """Whether names with a hash begin with the service's prefix too."""
+        return self.format >= PREFIXED_FORMAT
 
     @property
     def listed_indexes(self) -> dict[str, StoredIndexes]:

@@ -128,7 +128,7 @@ class Round:
     """What one transaction does.
 
     It deletes the `finished` rows, and keeps the `renewed` ones for `lease` seconds. It claims as
-    many as are `wanted`, and one more if it `takes_suspect`.
+    many as are `wanted`, and one more if it `takes_suspect`, but no `skipped` requests.
     """
 
     finished: Sequence[Claim]
@@ -137,6 +137,7 @@ class Round:
     lease: float
     wanted: int
     takes_suspect: bool
+    skipped: Sequence[str] = ()
 
 
 class Counts(NamedTuple):
@@ -200,7 +201,8 @@ class SubmissionTable:
         """Commit a round, and return its claims. After a `Failure` it can be repeated."""
         if not (work.finished or work.released or work.renewed):
             # An idle node only reads, which holds up no writer in SQLite.
-            due = f"SELECT 1 FROM {self._table} WHERE {self._is_due()} ORDER BY due LIMIT 1"
+            condition = f"{self._is_due()} AND {_is_none_of(work.skipped)}"
+            due = f"SELECT 1 FROM {self._table} WHERE {condition} ORDER BY due LIMIT 1"
             if not (work.wanted and self._query(due)):
                 return []
         return self._transaction(lambda: self._exchange(work))
@@ -211,11 +213,13 @@ class SubmissionTable:
         statements += [self._renew(claim, work.lease) for claim in work.renewed]
         if statements:
             self._database.run(statements)
-        rows = self._due(f"NOT {_SUSPECT}", work.wanted) if work.wanted else []
+        is_wanted = _is_none_of(work.skipped)
+        rows = self._due(f"NOT {_SUSPECT} AND {is_wanted}", work.wanted) if work.wanted else []
         if work.wanted and work.takes_suspect:
             # In a backlog, only rows before those just found are searched, and not all of it.
             is_backlog = len(rows) == work.wanted
-            rows += self._due(_SUSPECT, 1, int(rows[-1][-1]) - 1 if is_backlog else None)
+            latest = int(rows[-1][-1]) - 1 if is_backlog else None
+            rows += self._due(f"{_SUSPECT} AND {is_wanted}", 1, latest)
         claims = [
             Claim(int(id), token_hex(8), int(attempts) + 1, request, fields)
             for id, attempts, request, fields, _ in rows
@@ -312,6 +316,11 @@ class SubmissionTable:
     def close(self) -> None:
         """Disconnect."""
         self._database.close()
+
+
+def _is_none_of(requests: Sequence[str]) -> str:
+    """Return the condition that leaves out some requests, whose names are those of a spec."""
+    return " AND ".join(f"request <> '{name}'" for name in requests) or "true"
 
 
 def _text(value: object) -> str:

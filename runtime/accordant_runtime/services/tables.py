@@ -17,7 +17,7 @@ from typing import Any, Final, TypeAlias
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import stored_variables
-from accordant_runtime.services.stored_identity import Fields, Identity
+from accordant_runtime.services.stored_identity import Identity
 from accordant_runtime.services.stored_values import StoredCodec
 from accordant_runtime.types import (
     BoolShape,
@@ -38,20 +38,26 @@ _ESCAPED: Final = re.compile(r"\\\\|\\u(d[89a-f]..)")
 _REGULAR: Final = re.compile(r"(([A-Z][a-z0-9]*)+\.){2}(_?[a-z][a-z0-9_]*)?")
 
 
-def variable_table(declaration: Declaration, variable: str) -> str:
+def variable_table(declaration: Declaration, variable: str, *, prefixed: bool) -> str:
     """Return the name of a variable's table, which is none of those that the service keeps itself.
 
     Of those, only the table of the outputs is named like a variable; no variable's name has a `$`.
     """
-    return table_name(declaration, "_outputs$" if variable == "_outputs" else variable)
+    name = "_outputs$" if variable == "_outputs" else variable
+    return table_name(declaration, name, prefixed=prefixed)
 
 
-def table_name(declaration: Declaration, variable: str = "") -> str:
+def table_name(declaration: Declaration, variable: str = "", *, prefixed: bool = False) -> str:
     """Return the name of one of a service's tables, or of its own. It has only `[a-z0-9_$]`.
 
-    Names in the usual style can be read back from it. Any others, and long ones, get a hash.
+    Names in the usual style can be read back from it. Any others, and long ones, get a hash and
+    begin with `_`. In a place that is `prefixed`, they do so only if the service's own table does.
     """
-    return owned_table_name(declaration.module.PROTOCOL, declaration.name, variable)
+    owners = declaration.module.PROTOCOL, declaration.name
+    name = owned_table_name(*owners, variable)
+    if prefixed and not owned_table_name(*owners, "").startswith("_"):
+        return name.removeprefix("_")
+    return name
 
 
 def owned_table_name(protocol: str, role: str, variable: str) -> str:
@@ -85,11 +91,11 @@ def loads(text: str) -> Json:
 class Table:
     """The table of a variable: `depth` maps around a `leaf`. A row has `keys` and a `value`."""
 
-    def __init__(
-        self, declaration: Declaration, variable: str, recorded: Mapping[str, Fields]
-    ) -> None:
+    def __init__(self, declaration: Declaration, variable: str, identity: Identity | None) -> None:
         self.variable = variable
-        self.name = variable_table(declaration, variable)
+        prefixed = identity is not None and identity.is_prefixed
+        self.name = variable_table(declaration, variable, prefixed=prefixed)
+        recorded = identity.records_of(variable) if identity else {}
         self._plain = StoredCodec(declaration.module, declaration.variables[variable], recorded)
         self._codec = self._plain.positional
         leaf, keys = declaration.variables[variable], list[Shape]()
@@ -147,10 +153,7 @@ class Table:
 
 def tables_of(declaration: Declaration, identity: Identity | None = None) -> dict[str, Table]:
     """Return the tables of the stored variables, for the place that has an `identity`."""
-    return {
-        variable: Table(declaration, variable, identity.records_of(variable) if identity else {})
-        for variable in stored_variables(declaration)
-    }
+    return {name: Table(declaration, name, identity) for name in stored_variables(declaration)}
 
 
 def by_variable(declaration: Declaration, stored: Mapping[str, Table]) -> dict[str, Table]:

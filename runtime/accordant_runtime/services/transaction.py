@@ -29,12 +29,13 @@ Changes: TypeAlias = dict[str, dict[str, tuple[str, str] | None]]
 
 SQL: Final = {
     "commit": "COMMIT",
+    "heartbeat": "SELECT 1",
     "scan": 'SELECT key, value FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id',
     "ends": 'SELECT (SELECT min(id) FROM "{0}"), (SELECT max(id) FROM "{0}")',
     # The table of the indexes.
     "some": 'SELECT id, key, value FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id LIMIT $3',
     "page": 'SELECT id, key, value FROM "{0}" WHERE key >= $1 AND key < $2 ORDER BY key LIMIT $3',
-    "beyond": 'SELECT 1 FROM "{0}" WHERE id >= $1 AND id < $2 LIMIT 1 OFFSET $3',
+    "beyond": 'SELECT id FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id LIMIT 1 OFFSET $3',
     "delete_range": 'DELETE FROM "{0}" WHERE id >= $1 AND id < $2',
     "create_positions": 'CREATE INDEX IF NOT EXISTS "key${1}" ON "{0}" (key)',
 }
@@ -78,6 +79,14 @@ class Database(Protocol):
 def statement(database: Database, kind: str, table: str, *values: str | list[str]) -> Statement:
     """Return a statement in a database's dialect."""
     return database.sql[kind].format(table), values
+
+
+def pages(database: Database, table: str, size: int) -> Iterator[Result]:
+    """Yield the ids, keys and values of all rows of a table, in an open transaction."""
+    start = ""
+    while rows := database.run([statement(database, "some", table, start, "~", str(size))])[0]:
+        yield rows
+        start = f"{rows[-1][0]} "  # no id has a character below the space
 
 
 class Read(NamedTuple):

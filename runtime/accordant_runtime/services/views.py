@@ -24,11 +24,13 @@ from accordant_runtime.services.view_queries import view_query
 _PATIENCE: Final = 1.0
 
 
-def view_name(declaration: Declaration, identity: Identity, variable: str) -> str:
+def view_name(
+    declaration: Declaration, identity: Identity, variable: str, *, prefixed: bool
+) -> str:
     """Return the name of a variable's view, which is that of no table."""
     name = f"{variable}__view"
     is_taken = name in (*identity.variables, *identity.removed)
-    return table_name(declaration, f"{variable}$view" if is_taken else name)
+    return table_name(declaration, f"{variable}$view" if is_taken else name, prefixed=prefixed)
 
 
 def refresh_views(
@@ -108,7 +110,7 @@ class _Views:
     def _queries(self, identity: Identity) -> dict[str, str]:
         declaration = self._declaration
         return {
-            view_name(declaration, identity, variable): view_query(
+            view_name(declaration, identity, variable, prefixed=identity.is_prefixed): view_query(
                 declaration, table, identity.records_of(variable), self._dialect
             )
             for variable, table in tables_of(declaration, identity).items()

@@ -96,10 +96,7 @@ def _advice(data: Verification, upgrade: Upgrade) -> Iterator[str]:
         yield f"After a change, or with a larger --timeout: accordant verify {upgrade.arguments}"
     if upgrade.services:
         names = ", ".join(upgrade.services)
-        yield f"A database, bucket or Raft cluster with the data of {names} needs a proved upgrade."
-        yield "If the data may violate a claim, weaken that claim or remove it from the new spec."
-        yield ""
-        return
+        yield f"If the data of {names} violates a claim, weaken it or remove it from the new spec."
     yield "To deploy without a proof, which checks the stored state and is logged:"
     yield f"  accordant build {upgrade.arguments} --unproved"
     yield "  accordant cluster upgrade MODULE --unproved-upgrade"
