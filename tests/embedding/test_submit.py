@@ -236,6 +236,36 @@ def test_tasks_that_never_end_do_not_hold_up_others(sqlite, monkeypatch):
     asyncio.run(main())
 
 
+def test_requests_that_wait_take_no_places_of_another_class(database, monkeypatch):
+    monkeypatch.setattr(submissions, "_AT_ONCE", 2)
+    monkeypatch.setattr(submissions, "_SLOW", 10 * PATIENCE)
+
+    async def main():
+        store = Store()
+        async with database.front(store) as node:
+            database.submit(node, *(tally().Insist(f"stuck {n}") for n in range(20)))
+            stuck = [await store.next() for _ in range(2)]
+            database.submit(node, tally().Add("next"))
+            assert (await store.next()).key == "next"
+            assert len([claim for (claim,) in database.rows("claim") if claim]) == len(stuck) + 1
+
+    asyncio.run(main())
+
+
+def test_requests_that_wait_for_a_failing_service_leave_their_places(sqlite, monkeypatch):
+    monkeypatch.setattr(submissions, "_AT_ONCE", 1)
+    monkeypatch.setattr(submissions, "_SLOW", 10 * PATIENCE)
+
+    async def main():
+        store = Store()
+        async with sqlite.front(store) as node:
+            sqlite.submit(node, *(tally().Insist(key) for key in "abc"))
+            (await store.next()).answer.set_exception(ConnectionError())
+            assert {(await store.next()).key for _ in range(3)} == set("abc")
+
+    asyncio.run(main())
+
+
 def test_other_programs_insert_rows_and_bad_ones_hold_up_nothing(database, capsys):
     bad = {
         "'Nothing', '{}'": "no request is called 'Nothing'",
