@@ -72,7 +72,7 @@ def test_a_client_that_pauses_in_the_middle_of_a_commit_loses_its_locks():
                 armed.set()
                 added = asyncio.ensure_future(one.call("add", ()))
                 await paused.wait()
-                with pytest.raises(Unknown, match="idle-in-transaction|closed"):
+                with pytest.raises(Unknown, match=r"idle-in-transaction|closed"):
                     await added
                 assert await other.call("add", ()) == 2
 

@@ -33,7 +33,7 @@ CONFLICTS: Final = ("40001", "40P01", "55P03")
 """The codes of a serialization failure, a deadlock, and a lock that did not come in time."""
 
 _WRITES: Final = ("INSERT", "UPDATE", "DELETE", "WITH")
-_PREPARABLE: Final = ("SELECT", *_WRITES)
+_PREPARABLE: Final = ("SELECT", "(SELECT", *_WRITES)
 _SCHEMA: Final = re.compile(r"\$schema\b|\$literal\b")
 _PARAMETER: Final = re.compile(r"""'[^']*'|"[^"]*"|\$(\d+)""")
 _array: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
