@@ -16,6 +16,7 @@ from accordant_runtime.services import (
     index_check,
     index_rows,
     index_upkeep,
+    marks,
     migration,
     progress_log,
 )
@@ -194,6 +195,18 @@ def test_tables_that_a_dump_has_left_out_are_made_again(url):
     assert call(of_text(SHOP), url, "late") == 1
 
 
+def test_each_restore_of_the_variables_into_an_sqlite_file_is_noticed(tmp_path):
+    url = f"sqlite:///{tmp_path}/s.db"
+    call(of_text(SHOP), url, "put", 9)
+    dump = sql(url, "SELECT sql FROM sqlite_master WHERE tbl_name = 'shop__store__open'")
+    for _ in range(3):
+        drop(url, "shop__store__open")
+        for (text,) in dump:
+            sql(url, text or "")
+        assert call(of_text(SHOP), url, "late") == 0
+        call(of_text(SHOP), url, "put", 9)
+
+
 # --- the command ---
 
 
@@ -279,6 +292,24 @@ def test_an_old_version_builds_its_indexes_only_for_a_search(url, steps, monkeyp
     asyncio.run(main())
 
 
+def test_the_rows_of_dropped_indexes_are_deleted_after_calls(url, monkeypatch):
+    monkeypatch.setattr(index_upkeep, "_SWEPT_AT_ONCE", "2")
+    new = upgraded(SHOP, OTHER_INDEX, proved="stop")
+    for number in range(10, 13):
+        call(of_text(SHOP), url, "put", number)
+
+    def names():
+        return {at[:12] for (at,) in sql(url, f"SELECT id FROM {index_table(url)} WHERE id >= '0'")}
+
+    async def main():
+        async with opened(new, url) as connection:
+            assert names() == {stored_name(of_text(SHOP)), stored_name(new)}
+            assert [await connection.call("late", ()) for _ in range(5)] == [3] * 5
+
+    asyncio.run(main())
+    assert names() == {stored_name(new)}
+
+
 def test_calls_that_do_not_search_go_on_during_a_build(url, steps, monkeypatch):
     monkeypatch.setattr(index_rows, "WORK_AT_ONCE", 2)
     rows = ", ".join(f"('{n} ', '{n}', 'true')" for n in range(100, 140))
@@ -299,9 +330,12 @@ def test_calls_that_do_not_search_go_on_during_a_build(url, steps, monkeypatch):
 
 
 @pytest.mark.ci
-def test_a_start_that_changes_nothing_runs_beside_maintenance():
+def test_a_start_that_changes_nothing_runs_beside_maintenance(monkeypatch):
     url = shared().database()
-    call(of_text(SHOP), url, "put", 9)
+    for _ in range(3):
+        call(of_text(SHOP), url, "put", 9)
+    monkeypatch.setattr(marks, "KEPT", 1)  # so the marks of those three are due to be pruned
+    monkeypatch.setattr(marks, "SILENCE", 0)
 
     async def main():
         async with opened(of_text(SHOP), url) as connection:

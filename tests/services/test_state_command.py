@@ -130,8 +130,8 @@ def test_a_write_between_two_tables_is_not_seen(kind, tmp_path, monkeypatch):
     of_tables = Reading.of_tables
 
     def interrupted(self, select, **options):
-        def select_and_write(table, condition):
-            rows = select(table, condition)
+        def select_and_write(*query):
+            rows = select(*query)
             sql(url, "UPDATE orders__shop__total SET value = '99'")
             return rows
 

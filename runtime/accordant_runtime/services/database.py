@@ -324,8 +324,21 @@ class DatabaseConnection:
             return Draft((self._upkeep.abandoned(), self._marks.seen))
 
         with suppress(Exception):  # the next call meets the same problem, and reports it
-            if self._commit(find):
+            if self._commit(find) and not self._is_maintained():
                 self._commit(lambda _: self._change_identity(self._upkeep.without_abandoned))
+
+    def _is_maintained(self) -> bool:
+        """Whether locking the service would wait for maintenance, and so hold up all calls."""
+        return bool(self._database.run([self._sql("maintained")])[0])
+
+    def _sweep_indexes(self) -> None:
+        def sweep(_: bool) -> _Draft[None]:
+            self._database.run([self._sql("setup"), self._sql("shared")])
+            self._admit(self._stored_identity())  # which cannot change under that lock
+            return Draft((None, self._marks.seen), self._upkeep.sweep(shares=self._compares))
+
+        with suppress(Exception):  # as above
+            self._commit(sweep)
 
     def _serve(self) -> None:
         limit = _BATCH
@@ -339,6 +352,8 @@ class DatabaseConnection:
                 self._answer(self._run_calls(calls))
                 if self._upkeep.is_check_due():
                     self._drop_abandoned_indexes()
+                if self._upkeep.has_leftovers:
+                    self._sweep_indexes()
             # Many long scans in one transaction would look like a paused client.
             slow = time.thread_time() - began > 1
             limit = max(len(jobs) // 2, 1) if slow else min(limit + 1, _BATCH)
@@ -422,6 +437,7 @@ class DatabaseConnection:
             if identity != before or afresh:
                 self._change_tables(before, identity, afresh=afresh)
             self._check_tables(identity)
+            self._upkeep.look_for_leftovers(identity)
             return Draft(((identity, self._upkeep.are_behind()), seen))
         finally:
             if before is not None:  # the transaction may yet fail
@@ -507,6 +523,7 @@ class DatabaseConnection:
             return Draft((None, self._marks.seen))
         run([sql("changing"), sql("exclusive")])
         self._upkeep.change(old, new)
+        self._upkeep.look_for_leftovers(new)
         return Draft((None, self._marks.seen), [sql("put", "", ["identity"], ["null"], [new.text])])
 
     def _admit(self, stored: str | None) -> Identity:
@@ -535,6 +552,8 @@ class DatabaseConnection:
         """
         marks = self._marks
         sql = self._sql
+        if marks.crowded and self._is_maintained():
+            marks.postpone_pruning()
         exclusive = way is Way.ALONE or self._takes_turns or marks.crowded
         # Writers that overlap would conflict if each read the others' marks in its transaction.
         all_inside = not changes or marks.crowded or (exclusive and not marks.own_suffices)

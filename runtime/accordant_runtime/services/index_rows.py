@@ -75,7 +75,7 @@ class Layout:
     @property
     def stamp_id(self) -> str:
         """The id of the stamp."""
-        return f"{self.indexes.name}="
+        return stamp_of(self.indexes.name)
 
     def entry_id(self, index: Index, row: Keys) -> str:
         """Return the id of a row's entry."""
@@ -108,6 +108,11 @@ class Layout:
 def work_of(name: str) -> Range:
     """Return the ids of the work that remains for the indexes of a name."""
     return positions.beginning_with(f"{name}?")
+
+
+def stamp_of(name: str) -> str:
+    """Return the id of the stamp of the indexes of a name."""
+    return f"{name}="
 
 
 def written_row(name: str, table: Table, keys: Keys) -> tuple[str, str, str]:

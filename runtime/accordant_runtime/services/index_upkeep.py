@@ -10,7 +10,7 @@ work leads to it.
 A runtime that knows nothing of this is kept out by the identity's format. For rows that are written
 by hand, triggers leave the work; a row `!TABLE NAME` tells them which indexes read a table. Indexes
 whose work piles up are dropped, since their module seems to be gone. If it is not, its next search
-builds them again.
+builds them again. The rows of dropped indexes mean nothing, and are deleted bit by bit after calls.
 
 Restoring some of the tables goes past the triggers: it creates them again after the rows, or
 disables them meanwhile. Either changes their entries in the database's catalog. So indexes have a
@@ -21,7 +21,7 @@ differs, all indexes are dropped and built again.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
@@ -33,7 +33,7 @@ from accordant_runtime.services import index_rows
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import INDEXED_FORMAT
 from accordant_runtime.services.index_names import stored_name
-from accordant_runtime.services.index_positions import END, beginning_with
+from accordant_runtime.services.index_positions import DIGITS, END, Range, beginning_with
 from accordant_runtime.services.index_rows import Behind, IndexRows, Layout, columns
 from accordant_runtime.services.indexes import Change, Indexes, Searcher
 from accordant_runtime.services.lazy import Loader
@@ -56,6 +56,7 @@ _PAUSE: Final = 10.0
 """For so many seconds a connection scans after it could not bring its indexes up to date."""
 
 _DELETED_AT_ONCE: Final = "50000"
+_SWEPT_AT_ONCE: Final = "1000"
 _MANY_STEPS: Final = 5
 
 
@@ -65,6 +66,14 @@ class IndexChanges(NamedTuple):
     entries: list[Statement]
     counters: list[Statement]
     footprint: Footprint
+
+
+def _between(names: Iterable[str]) -> list[Range]:
+    """Return the ids that the rows of other indexes than these can have."""
+    own = sorted(map(beginning_with, names))
+    starts = [DIGITS[0], *(one.stop for one in own)]
+    stops = [*(one.start for one in own), END]
+    return list(map(Range, starts, stops))
 
 
 class _Unlisted(Searcher):
@@ -84,6 +93,7 @@ class IndexUpkeep:
         read = {self.indexes.stored(r.variable) for one in self.indexes for r in one.reads}
         self._read = tuple(sorted(read))
         self._steps = 0
+        self.has_leftovers = False
         self._listed: Mapping[str, StoredIndexes] = {}
         self._scans_until = 0.0
         self._work_until_check = 1
@@ -161,10 +171,11 @@ class IndexUpkeep:
         is_new = name in after.listed_indexes and name not in kept
         if not is_new and had == kept:
             return
-        # A restored dump can have left rows that its identity does not list.
-        dropped = {*had, name, "!"} - kept if kept else {""}
-        for prefix in sorted(dropped):
-            self._delete(prefix)
+        # Without a stamp, leftovers cannot pass for indexes, even if an old identity is restored.
+        layout.database.run([layout.sql("delete", sorted(map(index_rows.stamp_of, had - kept)))])
+        self._delete("!")
+        if is_new:  # earlier indexes of that name, or a restored dump, can have left rows
+            self._delete(name)
         prefixed = after.is_prefixed
         rows = [
             (f"!{variable_table(self._declaration, one, prefixed=prefixed)} {reader}", "", reader)
@@ -173,7 +184,8 @@ class IndexUpkeep:
         ]
         if is_new:
             self._create_triggers()
-            layout.database.run([layout.sql("stamp", layout.stamp_id, layout.watched)])
+            first = [layout.sql(k) for k in layout.database.sql if k.startswith("before_stamp")]
+            layout.database.run([*first, layout.sql("stamp", layout.stamp_id, layout.watched)])
             sources = sorted({one.source for one in self.indexes})
             rows += [index_rows.building_row(name, source, "") for source in sources]
         if rows:
@@ -201,6 +213,25 @@ class IndexUpkeep:
         ]
         if triggers:
             database.run([layout.sql("create_noting"), *triggers])
+
+    def look_for_leftovers(self, identity: Identity) -> None:
+        """Note whether the table has rows of indexes that an identity does not list."""
+        layout = self.layout
+        queries = [layout.sql("some", *one, "1") for one in _between(identity.listed_indexes)]
+        self.has_leftovers = identity.is_indexed and any(layout.database.run(queries))
+
+    def sweep(self, *, shares: bool) -> list[Statement]:
+        """Return the statement that deletes some leftovers, under the service's shared lock.
+
+        A transaction that `shares` this skips what others are deleting.
+        """
+        layout = self.layout
+        self.has_leftovers = False  # also if this fails
+        kind = "unclaimed" if shares else "some"
+        queries = [layout.sql(kind, *one, _SWEPT_AT_ONCE) for one in _between(self._listed)]
+        ids = [row[0] for rows in layout.database.run(queries) for row in rows]
+        self.has_leftovers = bool(ids)
+        return [layout.sql("delete", ids)] if ids else []
 
     def without_abandoned(self, identity: Identity) -> Identity:
         """Return an identity without the indexes that have too much work."""

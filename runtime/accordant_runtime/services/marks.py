@@ -16,6 +16,7 @@ highest of them, and a missing mark counts as that high.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -36,6 +37,7 @@ KEPT = 32
 SILENCE = 60_000_000
 """Nor is a mark that is at most so many microseconds older than the latest one."""
 
+_POSTPONED: Final = 10.0
 _PREFIX: Final = "writer "
 _FORGOTTEN: Final = f"{_PREFIX}forgotten"
 
@@ -57,6 +59,7 @@ class Marks:
             self.seen = msgspec.json.decode(caller.seen or "{}", type=dict[str, int])
         self._durable: dict[str, int] = {}
         self.crowded = False
+        self._prunes_from = 0.0
         self.rename()
 
     @property
@@ -107,14 +110,14 @@ class Marks:
         ]
         if lost:
             self._report(max(lost))
-        self.crowded = len(_silent(found)) >= KEPT
+        self.crowded = len(_silent(found)) >= KEPT and time.monotonic() >= self._prunes_from
         return found
 
     def _report(self, mark: int) -> None:
-        time = datetime.fromtimestamp(mark // 1_000_000, UTC)
+        moment = datetime.fromtimestamp(mark // 1_000_000, UTC)
         self.rename()
         try:
-            self._went_back(f"it lacks a commit of {time:%F %T} UTC that this node has seen")
+            self._went_back(f"it lacks a commit of {moment:%F %T} UTC that this node has seen")
         except ServiceError as error:
             self._refusal = error
             raise
@@ -125,6 +128,11 @@ class Marks:
         # The clock may have stepped back since this writer's mark was stored or deleted.
         mark = max(clock, self.seen.get(self.row, self.seen.get(_FORGOTTEN, 0)) + 1)
         return {self.row: mark}, _row(self.row, mark)
+
+    def postpone_pruning(self) -> None:
+        """Let the marks not be `crowded` for some seconds."""
+        self.crowded = False
+        self._prunes_from = time.monotonic() + _POSTPONED
 
     def prune(self, found: Seen) -> dict[str, tuple[str, str] | None]:
         """Return the rows to store or delete, in the exclusive transaction that has `found` all."""

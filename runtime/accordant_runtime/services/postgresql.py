@@ -175,6 +175,10 @@ _VARIABLES: Final = {
     "changing": "SELECT set_config(name, value, true) FROM pg_catalog.pg_settings JOIN (VALUES "
     "('lock_timeout', '2s'), ('transaction_timeout', '0'), ('statement_timeout', '0')"
     ") AS given (name, value) USING (name)",
+    "maintained": "SELECT 1 FROM pg_catalog.pg_locks "
+    "WHERE mode IN ('ShareUpdateExclusiveLock', 'ShareLock') "
+    "AND relation = to_regclass(format('%I.%I', $literal::text, '{0}')) "
+    "AND database = (SELECT oid FROM pg_catalog.pg_database WHERE datname = current_database())",
     "exists": "SELECT 1 FROM pg_catalog.pg_tables WHERE tablename = $1 AND schemaname = $literal",
     "create": 'CREATE TABLE "{0}" (id text COLLATE "C" CONSTRAINT "id${1}" PRIMARY KEY, '
     "key text NOT NULL, value text NOT NULL)",

@@ -56,7 +56,7 @@ _STAMP: Final = (
 _SQL: Final = {kind: re.sub(r"\$\d", "?", text) for kind, text in SQL.items()} | {
     # Readers lock too: one that overtook a paused writer would make that writer's `now` stale.
     **dict.fromkeys(("begin", "setup"), _BEGIN),
-    **dict.fromkeys(("shared", "exclusive", "alone", "changing"), ""),
+    **dict.fromkeys(("shared", "exclusive", "alone", "changing", "maintained"), ""),
     "exists": "SELECT 1 FROM sqlite_master WHERE name = ?",
     "create": 'CREATE TABLE "{0}" (id TEXT PRIMARY KEY, key TEXT NOT NULL, value TEXT NOT NULL)',
     "rows": 'SELECT id, value, microseconds() FROM "{0}" '
@@ -75,6 +75,10 @@ _SQL: Final = {kind: re.sub(r"\$\d", "?", text) for kind, text in SQL.items()} |
     "note_update": _trigger("UPDATE", "OLD", "NEW"),
     "note_delete": _trigger("DELETE", "OLD"),
     **dict.fromkeys(("create_noting", "vacuum"), ""),
+    # SQLite uses the last positions of the schema again. So this trigger, which does nothing, stays
+    # behind those in the stamp, and a table that is restored gets other positions.
+    "before_stamp_1": 'DROP TRIGGER IF EXISTS "stamp${0}"',
+    "before_stamp_2": 'CREATE TRIGGER "stamp${0}" AFTER UPDATE OF id ON "{0}" BEGIN SELECT 1; END',
     "stamp": f"""REPLACE INTO "{{0}}" VALUES (?1, '', {_STAMP.format(tables="?2")})""",
     "is_stamped": f'SELECT 1 FROM "{{0}}" WHERE id = ?1 AND value = {_STAMP.format(tables="?2")}',
     "work": f"SELECT * FROM ({SQL['some'].replace('$', '?')}) UNION ALL SELECT '?build ', '', '' "
