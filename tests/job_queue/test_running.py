@@ -8,11 +8,11 @@ from collections import Counter
 from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
-from accordant_runtime import start
+from accordant_runtime import HostOptions, start
 from accordant_runtime.load import load
 
 from generated import job_queue
-from tests.job_queue.versions import FIRST_QUEUE
+from tests.job_queue.versions import FIRST_QUEUE, SECOND_QUEUE
 from tests.manual import block
 from tests.servers.postgresql import shared
 from tests.services.test_databases import sql
@@ -54,8 +54,9 @@ class Queue:
         self.payments = Payments(module)
         self.services = {"Database": url, "Payments": self.payments}
 
-    async def node(self, role, name, **settings):
+    async def node(self, role, name, stop_timeout=None, **settings):
         options = {"services": self.services, "settings": settings, "log_level": "error"}
+        options["options"] = HostOptions(stop_timeout=stop_timeout)
         node = start(self.module, name, role=role, data=self.folder / name, **options)
         return await self.stack.enter_async_context(node)
 
@@ -138,7 +139,7 @@ def test_a_job_that_outlasts_all_its_leases_ends(url, tmp_path):
     async def main():
         async with opened(url, tmp_path) as queue:
             queue.payments.held["slow"] = asyncio.Event()
-            for name in ("w1", "w2"):
+            for name in ("w1", "w2", "w3"):  # one for each attempt, and one that gives up
                 await queue.node("Worker", name, lease=100, max_attempts=2)
             await queue.enqueue("slow")
             await queue.buried("slow")
@@ -194,24 +195,93 @@ def test_a_finished_job_is_deleted_only_after_its_retention(url, tmp_path):
     asyncio.run(main())
 
 
+def test_the_suspects_of_a_crash_run_alone_and_get_another_attempt(url, tmp_path):
+    async def main():
+        async with opened(url, tmp_path) as queue:
+            payments = queue.payments
+            payments.held = {job: asyncio.Event() for job in range(3)}
+            await queue.enqueue(0, 1, 2)
+            crashing = await queue.node("Worker", "w1", lease=600_000)
+            await queue.charged(3)
+            await crashing.stop()  # it does not wait for its tasks
+            sql(url, "UPDATE job_queue__database__leased SET value = '1'")
+            await queue.node("Worker", "w2", lease=600_000, max_attempts=1)
+            await queue.enqueue("new")
+            for count in (4, 5, 6):
+                await queue.charged(count)
+                await asyncio.sleep(0.15)
+                assert len(payments.calls) == count
+                payments.held[payments.calls[-1]].set()
+            await queue.finished(0, 1, 2, "new")
+
+    asyncio.run(main())
+
+
+def test_a_worker_that_stops_finishes_its_jobs_and_takes_no_more(url, tmp_path):
+    async def main():
+        async with opened(url, tmp_path) as queue:
+            queue.payments.held = {job: asyncio.Event() for job in range(5)}
+            await queue.enqueue(*range(5))
+            worker = await queue.node("Worker", "w", PATIENCE, concurrency=2, lease=600_000)
+            await queue.charged(2)
+            stopping = asyncio.ensure_future(worker.stop())
+            await asyncio.sleep(0.01)
+            for event in queue.payments.held.values():
+                event.set()
+            await stopping
+            assert set(rows(url, "result")) == set(rows(url, "attempts")) == {0, 1}
+
+    asyncio.run(main())
+
+
 @pytest.mark.ci
-def test_the_released_version_runs_beside_it_and_its_data_goes_on(url, tmp_path):
-    first = load(FIRST_QUEUE)
+def test_pages_have_each_dead_letter_once_also_those_of_the_released_version(url, tmp_path):
+    numbers = "WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 130)"
+    letters = "SELECT n || ' ', '' || n, 'true' FROM s"
 
     async def main():
-        async with opened(url, tmp_path, first) as old:
+        async with opened(url, tmp_path, load(SECOND_QUEUE)):
+            sql(url, f"{numbers} INSERT INTO job_queue__database__dead {letters}")
+        async with opened(url, tmp_path) as queue:
+            queue.payments.failing.add(0)
+            await queue.node("Worker", "w", lease=100, max_attempts=1)
+            await queue.enqueue(0)
+            await queue.buried(0)
+            pages = []
+            after = 0
+            while after is not None:
+                request = job_queue.ListDeadPage(after)
+                page = await queue.front.call(request, job_queue.DeadPage, timeout=PATIENCE)
+                pages.append(page.jobs)
+                after = page.next
+            assert [*map(len, pages)] == [100, 31, 0]
+            assert pages[0] | pages[1] == set(range(131))
+            await queue.front.call(job_queue.Retry(7), job_queue.Retried)
+            assert 7 not in rows(url, "page_of")
+
+    asyncio.run(main())
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("released", [FIRST_QUEUE, SECOND_QUEUE], ids=["first", "second"])
+def test_the_data_of_a_released_version_goes_on(url, tmp_path, released):
+    earlier = load(released)
+
+    async def main():
+        async with opened(url, tmp_path, earlier) as old:
             old.payments.failing.add("stuck")
             await old.enqueue("done")
-            await old.node("Worker", "w")
+            await old.node("Worker", "w", **({} if released is FIRST_QUEUE else {"lease": 100}))
             await old.finished("done")
             await old.enqueue("stuck")
             await old.charged(2)
-        async with opened(url, tmp_path, first, "f") as old:
+        async with opened(url, tmp_path, earlier, "f") as old:
             await old.enqueue("waiting")
             async with opened(url, tmp_path, name="f2") as new:
                 await new.node("Worker", "w")
-                await old.enqueue("later")
-                await old.finished("stuck", "waiting", "later")
+                beside = new if released is FIRST_QUEUE else old  # that one needs a full stop
+                await beside.enqueue("later")
+                await beside.finished("stuck", "waiting", "later")
                 assert "done" not in new.payments.calls
         async with opened(url, tmp_path) as new:
             assert await new.outcome("done") is PAID

@@ -18,8 +18,8 @@ SPEC = ROOT / "specs/job_queue.accord"
 ALONE = re.sub(r"upgrades from .*", "", SPEC.read_text())
 
 
-def test_only_the_list_of_dead_letters_reads_a_whole_collection():
-    assert [name for _, name, _, _ in scans(compile_spec(SPEC).protocol)] == ["dead"]
+def test_only_the_lists_of_dead_letters_read_a_whole_collection():
+    assert [name for _, name, _, _ in scans(compile_spec(SPEC).protocol)] == ["dead", "pages"]
 
 
 def test_a_worker_claims_again_at_once_until_nothing_is_due():
@@ -36,11 +36,36 @@ def test_a_worker_claims_again_at_once_until_nothing_is_due():
     assert worker.timeout(queue.WorkTimer(0), {"lease": 500, "max_attempts": 3}, now=0) == [claim]
     assert claimed(queue.GaveUp()) == [claim]
     claimed(queue.Claimed("a"))
-    assert after(queue.WorkerPaymentsChargeUnknown(0, "a")) == [claim]
+    after(queue.WorkerPaymentsChargeUnknown(0, "a"))
+    assert after(queue.WorkerDatabaseReportFailureAnswered(0, "a")) == [claim]
     claimed(queue.Claimed("b"))
     after(queue.WorkerPaymentsChargeAnswered(0, "b", queue.Outcome.PAID))
     assert after(queue.WorkerDatabaseRecordAnswered(0, "b", queue.Outcome.PAID)) == [claim]
     assert claimed(queue.NothingDue()) == []
+
+
+def test_only_the_last_slot_at_work_claims_a_suspect_and_no_other_starts_meanwhile():
+    cluster = make_cluster(queue)
+    worker = queue.Worker(cluster.worker[0], cluster)
+
+    def begin(slot):
+        return worker.timeout(queue.WorkTimer(slot), {"lease": 500, "max_attempts": 3}, now=0)
+
+    def claimed(slot, result):
+        return worker.request(queue.WorkerDatabaseClaimAnswered(slot, 500, 3, result), now=0)
+
+    assert begin(0)
+    assert begin(1)
+    assert claimed(0, queue.SuspectIsNext()) == []
+    assert begin(0) is None
+    alone = queue.Tell(queue.WorkerDatabaseClaimAloneCall(1, 500, 3))
+    assert claimed(1, queue.SuspectIsNext()) == [alone]
+    worker.request(queue.WorkerDatabaseClaimAloneAnswered(1, 500, 3, "a"), now=0)
+    assert begin(0) is None
+    worker.request(queue.WorkerPaymentsChargeAnswered(1, "a", queue.Outcome.PAID), now=0)
+    worker.request(queue.WorkerDatabaseRecordAnswered(1, "a", queue.Outcome.PAID), now=0)
+    claimed(1, queue.Claimed("b"))
+    assert begin(0)
 
 
 @pytest.mark.slow
@@ -53,7 +78,7 @@ def test_a_queue_that_reports_a_dead_letter_as_refused_is_refuted(tmp_path):
 
 STALLING = {
     "new jobs are due at 0": ("leased[job] := now\n", "leased[job] := 0\n", "shrinks k: Job"),
-    "no limit on attempts": ("failures[job] += 1", "pass", "shrinks Database.now"),
+    "no limit on attempts": ("zero: failures[job] += 1", "zero: pass", "shrinks Database.now"),
 }
 
 

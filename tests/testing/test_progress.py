@@ -41,7 +41,8 @@ def test_the_job_queue_recovers_if_its_leases_are_short(tmp_path):
         edited(
             (ROOT / "specs/job_queue.accord").read_text("utf-8"),
             ("100 to 3600000 default 5000", "100 to 1000 default 500"),
-            ('upgrades from "previous/job_queue_1.accord" by rolling', ""),
+            ('upgrades from "previous/job_queue_1.accord" by stop', ""),
+            ('upgrades from "previous/job_queue_2.accord" by rolling', ""),
         )
     )
     result = simulate(tmp_path, spec, seeds=12)

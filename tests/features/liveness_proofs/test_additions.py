@@ -238,4 +238,4 @@ def test_only_a_loop_of_calls_speaks_of_an_answer_under_way():
     paths = (*STARTERS.glob("*.accord"), *(ROOT / "specs").rglob("*.accord"))
     words = re.compile(r"\.\w+\.(answered|delayed|\w+_answer)\b")
     found = [path.stem for path in paths if words.search(path.read_text("utf-8"))]
-    assert found == ["job_queue"]
+    assert sorted(found) == ["job_queue", "job_queue_2"]
