@@ -234,6 +234,16 @@ def test_the_command_finds_wrong_indexes_and_rebuilds_them(url, tmp_path):
     assert "only a database" in run(*command[:-1], f"file:{tmp_path}").err
 
 
+def test_the_indexes_of_a_bucket_are_checked(tmp_path):
+    text = "protocol Log\ncounter Seq\nrequest Go(seq: Seq)\nservice Store: Bucket of Seq to int\n"
+    text += "role Client:\n    async on request Go(seq):\n        await Store.put(seq, 1)\n"
+    service = of_text(f"{text}        await Store.next_key(none)\n")
+    url = f"sqlite:///{tmp_path}/s.db"
+    call(service, url, "put", 3, 1)
+    checked = asyncio.run(index_check.check(service.module, "Store", url))
+    assert (checked.wrong, checked.entries > 0) == (0, True)
+
+
 @pytest.mark.slow
 def test_the_command_accepts_every_kind_of_index(tmp_path):
     url = f"sqlite:///{tmp_path}/s.db"

@@ -204,7 +204,8 @@ def _override(
 
     Migrate the data, and return the settings with which the node upgrades the services.
     """
-    id, data = options.id, options.data or NO_DIRECTORY
+    id = options.id
+    data = options.data or NO_DIRECTORY
     if id not in config.nodes:  # its start will explain that
         return settings
     logger = node_logger(id)  # an override is logged at every level

@@ -308,7 +308,7 @@ class DatabaseConnection:
 
         What others leave meanwhile is done by calls, since there may always be some.
         """
-        way = Way.ALONE if again else way
+        way = Way.ALONE if again and not self._is_maintained() else way
         begun = self._begin(iter(()), (), way, changes=False, compared=self._compares)
         shares = way is Way.SHARING_WORK and self._compares
         step = self._upkeep.next_work(begun.rows, shares=shares)
@@ -412,7 +412,8 @@ class DatabaseConnection:
 
     def _start(self, *, searching: bool, afresh: bool) -> _Draft[tuple[Identity, bool]]:
         """Return the identity, and whether the indexes are behind. Only a change holds up calls."""
-        run, sql = self._database.run, self._sql
+        run = self._database.run
+        sql = self._sql
         declaration = self._declaration
         run([sql("setup")])
         try:
@@ -467,7 +468,8 @@ class DatabaseConnection:
 
     def _change_tables(self, before: Identity | None, after: Identity, *, afresh: bool) -> None:
         """Lock the service, and take its tables from one identity to the next."""
-        run, sql = self._database.run, self._sql
+        run = self._database.run
+        sql = self._sql
         declaration = self._declaration
         names = table_names(declaration, prefixed=after.is_prefixed)
         added = names.basic
@@ -495,7 +497,8 @@ class DatabaseConnection:
 
     def _check_tables(self, identity: Identity) -> None:
         """Run statements that change nothing, but fail if a table or a right is missing."""
-        run, sql = self._database.run, self._sql
+        run = self._database.run
+        sql = self._sql
         names = table_names(self._declaration, prefixed=identity.is_prefixed).basic
         if identity.is_indexed:
             names.append(self._upkeep.layout.table)
@@ -516,7 +519,8 @@ class DatabaseConnection:
 
     def _change_identity(self, change: Callable[[Identity], Identity]) -> _Draft[None]:
         # Whoever changes the identity holds `alone` from before reading it.
-        run, sql = self._database.run, self._sql
+        run = self._database.run
+        sql = self._sql
         run([sql("setup"), sql("alone")])
         old = self._admit(self._stored_identity())
         if (new := change(old)) == old:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass
-from typing import Any, cast
+from typing import cast
 
 from accordant_runtime.contract import Module, Role
 from accordant_runtime.services import index_rows, places
@@ -109,7 +109,7 @@ def _compared(declaration: Declaration, code: Role, layout: Layout, stored: Resu
     indexes = layout.indexes
     rows = [(one.variable, one.keys) for one in rows_of(declaration.module, code)]
     if declaration.is_bucket and "keys" in declaration.variables:  # see `stored_variables`
-        cast(Any, code).keys = {keys[0] for _, keys in rows}
+        setattr(code, code.VARIABLES["keys"], {keys[0] for _, keys in rows})
     memory = MemoryIndexes(declaration, code, rows, name=indexes.name)
     wrong = 0
     try:

@@ -60,7 +60,9 @@ def migrate(
     logger: Any,
 ) -> None:
     """Run the migration between two identities, which must have one. Raises `ServiceError`."""
-    name, module, last = declaration.name, declaration.module, before.versions[-1]
+    name = declaration.name
+    module = declaration.module
+    last = before.versions[-1]
     upgrade = upgrade_from(module, last)
     assert upgrade is not None
     log = ProgressLog(logger, name, "migrating")
@@ -111,7 +113,8 @@ def _changes(
 ) -> Changes:
     """Return the rows that differ after the migration, given those `found` before it."""
     name = declaration.name
-    tables, writes = tables_of(declaration, after), []
+    tables = tables_of(declaration, after)
+    writes = []
     stored: dict[str, dict[str, tuple[str, ...]]] = {variable: {} for variable in tables}
     try:
         for table, rows in found.items():
@@ -124,7 +127,8 @@ def _changes(
         changes: Changes = {one.name: dict.fromkeys(stored[v]) for v, one in tables.items()}
         for write in migrated:
             table = tables[write.variable]
-            at, columns = table.id(write.keys), table.encode(write.keys, write.value)
+            at = table.id(write.keys)
+            columns = table.encode(write.keys, write.value)
             if stored[write.variable].get(at) == columns:
                 del changes[table.name][at]
             else:
