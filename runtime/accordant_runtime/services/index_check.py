@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass
-from typing import cast
+from typing import Any, cast
 
 from accordant_runtime.contract import Module, Role
 from accordant_runtime.services import index_rows, places
