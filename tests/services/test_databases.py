@@ -460,7 +460,7 @@ def test_a_lost_commit_is_unknown_and_not_repeated():
     async def main(proxy):
         async with opened(of_text(), server.url(name, port=proxy.port)) as connection:
             assert await connection.call("add", ()) == 1
-            proxy.rules.append(Rule("drop", b"COMMIT", times=1))
+            proxy.rules.append(Rule("drop", rb"COMMIT\b", times=1))
             with pytest.raises(Unknown):
                 await connection.call("add", ())
             proxy.rules.append(Rule("drop", b"BEGIN", times=1))  # that has no effect

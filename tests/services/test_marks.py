@@ -201,7 +201,7 @@ def test_a_writer_does_not_hide_the_loss_of_its_unknown_commit():
         ):
             await writer.call("add", ("kept",))
             restore = back_up(direct)
-            proxy.rules.append(Rule("drop", b"COMMIT", times=1))
+            proxy.rules.append(Rule("drop", rb"COMMIT\b", times=1))
             with pytest.raises(Unknown):
                 await writer.call("add", ("lost",))
             assert await reader.call("has", ("lost",))

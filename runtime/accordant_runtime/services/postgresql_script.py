@@ -16,6 +16,7 @@ import json
 import re
 from collections.abc import Sequence, Set
 from dataclasses import dataclass
+from functools import lru_cache
 from random import randrange
 from typing import Final
 
@@ -121,7 +122,7 @@ class Script:
         given = [_quoted(v if isinstance(v, str) else f"{{{_array(v)[1:-1]}}}") for v in values]
         if self._prepared is None or not text.lstrip().startswith(_PREPARABLE):
             return _with_values(self._with_schema(text), given)
-        name = f"accordant_{digest(f'{self._schema} {text}'):.32}"
+        name = _name(text)
         if text not in self._prepared and text not in self._new:
             self._new.add(text)
             prepare = f"PREPARE {name} AS {self._with_schema(text)}"
@@ -131,6 +132,12 @@ class Script:
     def _with_schema(self, text: str) -> str:
         forms = {"$schema": identifier, "$literal": literal}
         return _SCHEMA.sub(lambda found: forms[found[0]](self._schema), text)
+
+
+@lru_cache(maxsize=1024)
+def _name(text: str) -> str:
+    """Return the name of a prepared statement, which shows its kind in the server's views."""
+    return f"accordant_{text.split()[0].strip('(')}_{digest(text):.32}"
 
 
 def _checks(text: str) -> bool:
