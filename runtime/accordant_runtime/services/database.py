@@ -308,7 +308,7 @@ class DatabaseConnection:
 
         What others leave meanwhile is done by calls, since there may always be some.
         """
-        way = Way.ALONE if again else way
+        way = Way.ALONE if again and not self._is_maintained() else way
         begun = self._begin(iter(()), (), way, changes=False, compared=self._compares)
         shares = way is Way.SHARING_WORK and self._compares
         step = self._upkeep.next_work(begun.rows, shares=shares)
@@ -324,8 +324,21 @@ class DatabaseConnection:
             return Draft((self._upkeep.abandoned(), self._marks.seen))
 
         with suppress(Exception):  # the next call meets the same problem, and reports it
-            if self._commit(find):
+            if self._commit(find) and not self._is_maintained():
                 self._commit(lambda _: self._change_identity(self._upkeep.without_abandoned))
+
+    def _is_maintained(self) -> bool:
+        """Whether locking the service would wait for maintenance, and so hold up all calls."""
+        return bool(self._database.run([self._sql("maintained")])[0])
+
+    def _sweep_indexes(self) -> None:
+        def sweep(_: bool) -> _Draft[None]:
+            self._database.run([self._sql("setup"), self._sql("shared")])
+            self._admit(self._stored_identity())  # which cannot change under that lock
+            return Draft((None, self._marks.seen), self._upkeep.sweep(shares=self._compares))
+
+        with suppress(Exception):  # as above
+            self._commit(sweep)
 
     def _serve(self) -> None:
         limit = _BATCH
@@ -339,6 +352,8 @@ class DatabaseConnection:
                 self._answer(self._run_calls(calls))
                 if self._upkeep.is_check_due():
                     self._drop_abandoned_indexes()
+                if self._upkeep.has_leftovers:
+                    self._sweep_indexes()
             # Many long scans in one transaction would look like a paused client.
             slow = time.thread_time() - began > 1
             limit = max(len(jobs) // 2, 1) if slow else min(limit + 1, _BATCH)
@@ -397,7 +412,8 @@ class DatabaseConnection:
 
     def _start(self, *, searching: bool, afresh: bool) -> _Draft[tuple[Identity, bool]]:
         """Return the identity, and whether the indexes are behind. Only a change holds up calls."""
-        run, sql = self._database.run, self._sql
+        run = self._database.run
+        sql = self._sql
         declaration = self._declaration
         run([sql("setup")])
         try:
@@ -422,6 +438,7 @@ class DatabaseConnection:
             if identity != before or afresh:
                 self._change_tables(before, identity, afresh=afresh)
             self._check_tables(identity)
+            self._upkeep.look_for_leftovers(identity)
             return Draft(((identity, self._upkeep.are_behind()), seen))
         finally:
             if before is not None:  # the transaction may yet fail
@@ -451,7 +468,8 @@ class DatabaseConnection:
 
     def _change_tables(self, before: Identity | None, after: Identity, *, afresh: bool) -> None:
         """Lock the service, and take its tables from one identity to the next."""
-        run, sql = self._database.run, self._sql
+        run = self._database.run
+        sql = self._sql
         declaration = self._declaration
         names = table_names(declaration, prefixed=after.is_prefixed)
         added = names.basic
@@ -479,7 +497,8 @@ class DatabaseConnection:
 
     def _check_tables(self, identity: Identity) -> None:
         """Run statements that change nothing, but fail if a table or a right is missing."""
-        run, sql = self._database.run, self._sql
+        run = self._database.run
+        sql = self._sql
         names = table_names(self._declaration, prefixed=identity.is_prefixed).basic
         if identity.is_indexed:
             names.append(self._upkeep.layout.table)
@@ -500,13 +519,15 @@ class DatabaseConnection:
 
     def _change_identity(self, change: Callable[[Identity], Identity]) -> _Draft[None]:
         # Whoever changes the identity holds `alone` from before reading it.
-        run, sql = self._database.run, self._sql
+        run = self._database.run
+        sql = self._sql
         run([sql("setup"), sql("alone")])
         old = self._admit(self._stored_identity())
         if (new := change(old)) == old:
             return Draft((None, self._marks.seen))
         run([sql("changing"), sql("exclusive")])
         self._upkeep.change(old, new)
+        self._upkeep.look_for_leftovers(new)
         return Draft((None, self._marks.seen), [sql("put", "", ["identity"], ["null"], [new.text])])
 
     def _admit(self, stored: str | None) -> Identity:
@@ -535,6 +556,8 @@ class DatabaseConnection:
         """
         marks = self._marks
         sql = self._sql
+        if marks.crowded and self._is_maintained():
+            marks.postpone_pruning()
         exclusive = way is Way.ALONE or self._takes_turns or marks.crowded
         # Writers that overlap would conflict if each read the others' marks in its transaction.
         all_inside = not changes or marks.crowded or (exclusive and not marks.own_suffices)
