@@ -55,7 +55,6 @@ class Node:
     def __init__(self, module: Path, url: str, rate: float, log: Path) -> None:
         self.module = module
         self.log = log
-        self.has_stopped = False  # gracefully
         command = [sys.executable, "-m", "benchmarks.job_queue.endurance_node"]
         with log.open("w") as events, log.with_suffix(".messages").open("w") as messages:
             self.process = subprocess.Popen(
@@ -149,7 +148,7 @@ class Run:
 
     def _stop(self, node: Node) -> None:
         node.process.terminate()
-        node.has_stopped = node.process.wait() == 0
+        node.process.wait()
 
     def _dump(self, _: Node) -> None:
         subprocess.run(["pg_dump", self.url], stdout=subprocess.DEVNULL, check=True)
@@ -215,8 +214,7 @@ def report(run: Run) -> bool:
     charged = {job for node in run.all for job in node.jobs("charged")}
     attempts = Counter(job for node in run.all for job in node.jobs("began") if job != POISON)
     lost = (queued - finished - dead - jobs_in(run.url, "open")) | (finished - charged)
-    stopped = [node for node in run.all if node.has_stopped]
-    cut_short = sum(len(node.jobs("began")) - len(node.jobs("charged")) for node in stopped)
+    cut_short = sum(len(node.jobs("abandoned")) for node in run.all)
     print("  faults:", ", ".join(f"{name}: {count}" for name, count in sorted(run.faults.items())))
     print(f"  finished jobs: {len(finished)}")
     print(f"  longest time in which none ended: {run.stalls.longest:.1f} s ({run.stalls.during})")

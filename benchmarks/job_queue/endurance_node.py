@@ -1,6 +1,7 @@
 """A front and a worker for the endurance benchmark. They run until the process gets a signal.
 
-Each line of the output is an event and a job: `queued`, `began` or `charged`.
+Each line of the output is an event and a job: `queued`, `began`, `charged`, or `abandoned` for a
+charge that a stop has cut short.
 """
 
 from __future__ import annotations
@@ -35,7 +36,12 @@ async def main(module: str, url: str, rate: str) -> None:
     class Payments:
         async def charge(self, job: str) -> object:
             report("began", job)
-            await asyncio.sleep(random.uniform(0.02, 0.3))
+            try:
+                await asyncio.sleep(random.uniform(0.02, 0.3))
+            except asyncio.CancelledError:
+                if stopping.is_set():
+                    report("abandoned", job)
+                raise
             if job == POISON:
                 os._exit(1)
             report("charged", job)

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import time
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager, closing, suppress
 
 import pytest
-from accordant_runtime.services import overlaps
+from accordant_runtime.services import overlaps, postgresql
 from accordant_runtime.services.connection import ServiceError, Unknown
+from accordant_runtime.services.postgresql_script import CHECK
+from accordant_runtime.services.transaction import Conflict
 
 from tests.servers.postgresql import PgBouncer, shared
 from tests.services.test_databases import call, of_text, opened, sql
@@ -117,6 +119,20 @@ def test_nor_does_a_write_to_a_row_that_has_changed_log_an_error():
 
     assert asyncio.run(main()) == (2, 1, True)
     assert errors_in_log() == before
+
+
+@pytest.mark.parametrize("earlier", ["SELECT n FROM t FOR UPDATE", "INSERT INTO t VALUES (2)"])
+def test_a_conflict_leaves_no_write_of_any_round_trip(earlier):
+    url = shared().database()
+    sql(url, "CREATE TABLE t AS SELECT 1 AS n")
+    before = errors_in_log()
+    with closing(postgresql.open_database(url, ["t"])) as database:
+        database.run([("BEGIN", ()), (earlier, ())])
+        with pytest.raises(Conflict, match="overlapped"):
+            database.run([("INSERT INTO t VALUES (3)", ()), (f"{CHECK} true", ()), ("COMMIT", ())])
+        database.rollback()
+    assert sql(url, "SELECT n FROM t") == [(1,)]
+    assert (errors_in_log() == before) == earlier.startswith("SELECT")
 
 
 def test_a_message_does_not_show_where_the_password_occurs_in_it():

@@ -38,7 +38,7 @@ from accordant_runtime.contract import Role
 from accordant_runtime.services import database, postgresql_session
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.postgresql_script import CHECK, CONFLICTS, UNLOCK, Script
+from accordant_runtime.services.postgresql_script import CHECK, CONFLICTS, TURN, UNLOCK, Script
 from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.services.table_names import table_names
 from accordant_runtime.services.tables import table_name
@@ -128,7 +128,7 @@ _OVERLAPS: Final = {
     "share_work": f"SELECT pg_advisory_xact_lock_shared({_LOCKS}, hashtext('work'))",
     "finish_work": f"SELECT pg_advisory_xact_lock({_LOCKS}, hashtext('work'))",
     "unclaimed": f"{SQL['some']} FOR UPDATE SKIP LOCKED",
-    "turn": f"""DO $turn$ DECLARE usual text := current_setting('lock_timeout'); BEGIN
+    "turn": f"""{TURN} DECLARE usual text := current_setting('lock_timeout'); BEGIN
             PERFORM set_config('lock_timeout', '250ms', true);
             PERFORM pg_advisory_xact_lock({_LOCKS}, hashtext('turn'));
             PERFORM set_config('lock_timeout', usual, true);
@@ -318,6 +318,7 @@ class _PostgreSQL:
         self._prepared: set[str] = set()
         self._listens = False
         self._was_notified = False
+        self._has_written = False  # in the open transaction
         self._pooled = False
         self._settings: list[Statement] = []
         self._wait_was_cancelled = False
@@ -408,7 +409,10 @@ class _PostgreSQL:
         """
         if not statements:
             return []
-        script = Script(statements, self._schema or "", self._prepared if prepare else None)
+        has_written = self._has_written and server.transaction_status != TransactionStatus.IDLE
+        prepared = self._prepared if prepare else None
+        script = Script(statements, self._schema or "", prepared, has_written=has_written)
+        self._has_written = has_written or script.may_write
         self._wait_was_cancelled = False
         server.send_query(script.message)
         while server.flush():

@@ -30,11 +30,16 @@ UNLOCK: Final = "SET LOCAL synchronous_commit = off"
 CHECK: Final = "SELECT /* whether it conflicts */"
 """The beginning of a query whose one value says that the transaction must be repeated."""
 
+TURN: Final = "DO $turn$"
+"""The beginning of the statement `turn`, which only takes a lock."""
+
 CONFLICTS: Final = ("40001", "40P01", "55P03")
 """The codes of a serialization failure, a deadlock, and a lock that did not come in time."""
 
 _WRITES: Final = ("INSERT", "UPDATE", "DELETE", "WITH")
-_PREPARABLE: Final = ("SELECT", "(SELECT", *_WRITES)
+_QUERIES: Final = ("SELECT", "(SELECT")
+_PREPARABLE: Final = (*_QUERIES, *_WRITES)
+_WITHOUT_WRITES: Final = (*_QUERIES, "BEGIN", "COMMIT", "LOCK", "SET", TURN)
 _SCHEMA: Final = re.compile(r"\$schema\b|\$literal\b")
 _PARAMETER: Final = re.compile(r"""'[^']*'|"[^"]*"|\$(\d+)""")
 _array: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
@@ -45,14 +50,11 @@ _RAISE: Final = (
     "IF conflicts THEN RAISE serialization_failure "
     "USING MESSAGE = 'the transaction has overlapped another one'; END IF;"
 )
-_BEFORE: Final = (
-    "DECLARE had_written bool := txid_current_if_assigned() IS NOT NULL; conflicts bool; BEGIN "
-)
-_AFTER: Final = (
-    f" PERFORM set_config('{_OUTCOME}', '', true); EXCEPTION WHEN "
+_BEGIN: Final = f"DECLARE conflicts bool; BEGIN PERFORM set_config('{_OUTCOME}', '', true); "
+_CATCH: Final = (
+    " EXCEPTION WHEN "
     + " OR ".join(f"SQLSTATE '{code}'" for code in CONFLICTS)
-    + " THEN IF had_written THEN RAISE; END IF; "
-    f"PERFORM set_config('{_OUTCOME}', SQLERRM || ' (' || SQLSTATE || ')', true); END"
+    + f" THEN PERFORM set_config('{_OUTCOME}', SQLERRM || ' (' || SQLSTATE || ')', true);"
 )
 
 
@@ -73,16 +75,26 @@ class Script:
     """The `commands` for some statements on the tables of a `schema`.
 
     `prepared` are the statements that the session has; None if it must be left without any.
+    `has_written` is whether an earlier script of the open transaction `may_write`.
     """
 
     def __init__(
-        self, statements: Sequence[Statement], schema: str, prepared: Set[str] | None
+        self,
+        statements: Sequence[Statement],
+        schema: str,
+        prepared: Set[str] | None,
+        *,
+        has_written: bool,
     ) -> None:
         self.commands: list[Command] = []
         self._schema = schema
         self._prepared = prepared
         self._new: set[str] = set()
         self._count = len(statements)
+        self._catch = "" if has_written else _CATCH
+        self.may_write = not all(
+            text.lstrip().startswith(_WITHOUT_WRITES) for text, _ in statements
+        )
         guarded = _guarded(statements)
         if guarded:
             self._add_block(statements[:guarded])
@@ -113,7 +125,8 @@ class Script:
         for text, values in statements:
             line = f"EXECUTE {_quoted(self._running(text, values))}"
             lines.append(f"{line} INTO STRICT conflicts; {_RAISE}" if _checks(text) else f"{line};")
-        self.commands.append(Command(f"DO {_quoted(_BEFORE + ' '.join(lines) + _AFTER)}"))
+        block = f"{_BEGIN}{' '.join(lines)}{self._catch} END"
+        self.commands.append(Command(f"DO {_quoted(block)}"))
         self.commands.append(Command(_REPORT, reports=True))
 
     def _running(self, text: str, values: Sequence[str | list[str]]) -> str:
