@@ -58,7 +58,8 @@ class Origin:
     the functions in `at_end` are called. Their keys serve to remove them. `problem` says why one
     of its calls could not be made. `ended_by_unknown` is the label of the call whose unknown
     outcome no `except` has caught. A module of an earlier compiler does not say which are caught,
-    so there it is any call whose unknown outcome was the run's last step.
+    so there it is any call whose unknown outcome was the run's last step. It has `met_outage` once
+    it has waited for a service whose latest outcome was unknown.
     """
 
     request: Message | None
@@ -67,6 +68,7 @@ class Origin:
     ended: bool = False
     problem: str | None = None
     ended_by_unknown: str | None = None
+    met_outage: bool = False
     at_end: dict[object, Callable[[], object]] = field(default_factory=dict)
 
 
@@ -186,6 +188,10 @@ class Tasks:
     def waiting_for(self, call: Call) -> Origin | None:
         """Return the run that has made a call, unless no request has started it."""
         return self._running.get(self.caller_of(call))
+
+    def has_caller(self, run: tuple[Task, Values]) -> bool:
+        """Whether a request has started a run."""
+        return run in self._running
 
     def started(self, effects: Effects, origin: Origin) -> None:
         """Learn that a handler has taken a request; set `origin.task` if that has started a run."""
