@@ -137,6 +137,19 @@ def test_the_name_of_indexes_has_all_that_their_entries_depend_on(edit):
     assert stored_name(of_text(edited(SHOP, edit))) != stored_name(of_text(SHOP))
 
 
+def test_indexes_follow_the_fields_of_a_record_that_no_variable_has(tmp_path):
+    url = f"sqlite:///{tmp_path}/s.db"
+    text = edited(
+        SHOP,
+        ("enum Kind", "record Span(start: int, end: int)\nenum Kind"),
+        ("due[id] > LATE", "Span(0, due[id]).end > LATE"),
+    )
+    swapped = edited(text, ("start: int, end: int", "end: int, start: int"))
+    call(of_text(text), url, "put", 9)
+    assert call(of_text(text), url, "late") == 1
+    assert call(upgraded(text, swapped), url, "late") == 0
+
+
 def test_the_name_of_indexes_has_the_value_of_a_parameter():
     module = of_text(edited(SHOP, ("const LATE = 5", "parameter LATE: LATE > 0")), LATE=1).module
     assert stored_name(declared(module, LATE=1)) != stored_name(declared(module, LATE=2))

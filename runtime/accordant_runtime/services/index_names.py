@@ -4,15 +4,16 @@ Versions of a spec whose indexes have one name share them, so the name covers al
 depends on besides the rows. The module's `digest` has the description and the code of the indexes,
 with named constants, functions and the defaults of maps written out. That code also depends on the
 types and initial values of the variables that it reads, and on the values that it mentions by name.
+It builds records by position and reads them by name, so their fields count too.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import is_dataclass
 from types import CodeType
-from typing import Any
+from typing import Any, Final
 
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.tables import digest
@@ -21,9 +22,13 @@ from accordant_runtime.types import (
     EnumShape,
     Shape,
     TupleShape,
+    Types,
     UnionShape,
     inside,
 )
+
+_RECORDS: Final = (("record",), ("case",))
+"""How the entries of `TYPES` begin for classes whose fields the spec names."""
 
 
 def stored_name(declaration: Declaration) -> str:
@@ -35,6 +40,8 @@ def stored_name(declaration: Declaration) -> str:
     mentioned = {name for method in methods for name in _names(method.__code__)}
     encode = declaration.codec.encode
     code = declaration.code()
+    named = {name: one for name, one in vars(declaration.module).items() if name in mentioned}
+    others = _other_types(declaration, named.values(), of_constants="cluster" in mentioned)
     definition = {
         "code": table["digest"],
         "types": {name: [*map(_outline, inside(declaration.variables[name]))] for name in read},
@@ -43,12 +50,26 @@ def stored_name(declaration: Declaration) -> str:
         "initial lists": _initial(declaration, getattr(code, "_lists", None), read),
         "values": {
             name: encode(value)
-            for name, value in vars(declaration.module).items()
-            if name in mentioned and is_dataclass(value) and not isinstance(value, type)
+            for name, value in named.items()
+            if is_dataclass(value) and not isinstance(value, type)
         },
+        "other types": sorted({repr(_outline(part)) for shape in others for part in inside(shape)}),
         "constants": declaration.settings if "cluster" in mentioned else None,
     }
     return digest(json.dumps(definition, sort_keys=True))[:12]
+
+
+def _other_types(
+    declaration: Declaration, named: Iterable[object], *, of_constants: bool
+) -> Iterator[Shape]:
+    """Yield the records among some classes and values, and perhaps the types of the constants."""
+    types = Types(declaration.module)
+    for one in named:
+        class_ = one if isinstance(one, type) else type(one)
+        if is_dataclass(class_) and types.table.get(class_.__name__, ())[:1] in _RECORDS:
+            yield types.of_class(class_)
+    for _, result in types.shared().values() if of_constants else ():
+        yield result
 
 
 def _initial(declaration: Declaration, collections: Any, read: set[str]) -> dict[str, object]:
