@@ -13,6 +13,7 @@ from accordant.pipeline.upgrade_plan import Plan
 from accordant.typecheck import checked
 from accordant.typecheck.types import Type
 from accordant.upgrade import migrations
+from accordant.upgrade.handlers import canonical
 
 
 def previous(
@@ -74,10 +75,14 @@ def _only_adds(versions: Sequence[Compiled]) -> bool:
 
     It covers an execution in which each version between them starts, and ends before any of its
     calls has run. That leaves no trace if nodes keep nothing and send nothing, and if no upgrade
-    does more to a service than to add variables.
+    does more to a service than to add variables. The proof also has the assumptions of all
+    versions, and only those of the first and the last are checked when a node starts.
     """
     protocols = [one.protocol for one in versions]
     if any(one.messages for one in protocols):
+        return False
+    checked_at_start = [*_assumed(protocols[0]), *_assumed(protocols[-1])]
+    if any(part not in checked_at_start for one in protocols[1:-1] for part in _assumed(one)):
         return False
     for old, new in pairwise(versions):
         found = migrations(old, new)
@@ -96,6 +101,16 @@ def _only_adds(versions: Sequence[Compiled]) -> bool:
             elif before or after or _keeps_more(role) or _keeps_more(successor):
                 return False
     return True
+
+
+def _assumed(protocol: checked.Protocol) -> list[object]:
+    """Return what a version assumes of parameters, constants and the sizes of roles."""
+    parts = (
+        *(one.assumption for one in protocol.parameters if one.assumption is not None),
+        *protocol.assumptions,
+        *((one.type, one.threshold) for one in protocol.quorums),
+    )
+    return [canonical(part) for part in parts]
 
 
 def _stored(role: checked.Role) -> dict[str, Type]:
