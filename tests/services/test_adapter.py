@@ -130,6 +130,7 @@ def test_a_result_is_packed_and_may_name_any_node() -> None:
 def test_an_adapter_sees_the_classes_of_its_own_copy_of_the_module() -> None:
     class Database:
         enqueue = any_due = claim = lookup = dead_letters = retry = purge_one = print
+        claim_alone = report_failure = page_one = dead_page = print
 
         def record(self, job, outcome):
             assert outcome is job_queue.Outcome.PAID
