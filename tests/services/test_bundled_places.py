@@ -19,7 +19,8 @@ MODULES = {"Table": table_commit, "Database": job_queue, "Payments": job_queue, 
 @pytest.mark.parametrize("database", ["sqlite", "postgresql"])
 def test_a_database(database, service, accordant_adapter, tmp_path) -> None:
     url = f"sqlite:///{tmp_path}/s.db" if database == "sqlite" else postgresql.shared().database()
-    result = accordant_adapter(MODULES[service], service, url, rounds=4)
+    rounds = 8 if service == "Database" else 4  # one for each operation with an effect
+    result = accordant_adapter(MODULES[service], service, url, rounds=rounds)
     assert result.outputs_compared
     assert result.data["start_read"]
     with pytest.raises(accordant.UsageError, match="has been used before"):
