@@ -94,5 +94,8 @@ def test_the_proof_of_progress_fails_for_a_queue_that_can_stall(name):
         line = text.count("\n", 0, text.index(step)) + 1
         return bool(failures(model, claim, sum(one.span.line <= line for one in claim.proof)))
 
-    assert fails(edited(ALONE, (old, new)))
-    assert not fails(ALONE)
+    # `verify` derives this lemma, but a single step is checked without derived ones.
+    call = "        return await Database.claim_alone("
+    right = edited(ALONE, (call, f"        invariant length > 0 and limit <= 100\n{call}"))
+    assert fails(edited(right, (old, new)))
+    assert not fails(right)
