@@ -69,10 +69,11 @@ def test_only_the_last_slot_at_work_claims_a_suspect_and_no_other_starts_meanwhi
 
 
 @pytest.mark.slow
-def test_a_queue_that_reports_a_dead_letter_as_refused_is_refuted(tmp_path):
-    spec, change = tmp_path / "wrong.accord", ("dead += job", "result[job] := some Refused")
-    without_suspects = "attempts[job] > reported[job]", "false"  # they lengthen the execution
-    spec.write_text(edited(ALONE.partition("eventually ends")[0], change, without_suspects))
+def test_a_queue_that_reports_a_dead_letter_as_paid_is_refuted(tmp_path):
+    spec, change = tmp_path / "wrong.accord", ("dead += job", "result[job] := some Paid")
+    # The search does not reach the end of a lease in this model, so the first claim gives up.
+    at_once = "attempts[job] != zero and failures[job] + 1 >= limit", "limit > 0"
+    spec.write_text(edited(ALONE.partition("eventually ends")[0], change, at_once))
     result = accordant.verify(spec, only=["books_agree"], jobs=1, timeout=900)
     assert result.claim("books_agree").status == "refuted"
 
@@ -94,5 +95,8 @@ def test_the_proof_of_progress_fails_for_a_queue_that_can_stall(name):
         line = text.count("\n", 0, text.index(step)) + 1
         return bool(failures(model, claim, sum(one.span.line <= line for one in claim.proof)))
 
-    assert fails(edited(ALONE, (old, new)))
-    assert not fails(ALONE)
+    # `verify` derives this lemma, but a single step is checked without derived ones.
+    call = "        return await Database.claim_alone("
+    right = edited(ALONE, (call, f"        invariant length > 0 and limit <= 100\n{call}"))
+    assert fails(edited(right, (old, new)))
+    assert not fails(right)
