@@ -52,8 +52,8 @@ def _titles(report: Report, profile: Profile) -> dict[str, str]:
     """Return words for the steps of tasks, and for the formulas that nobody wrote."""
     model = report.model
     titles = {action.name: words for action in model.actions if (words := title(model, action))}
-    claims = (*model.properties, *assertions_of(model), *model.facts)
-    known = {"", *(claim.name for claim in claims)}
+    known = {"", *(claim.name for claim in (*model.properties, *assertions_of(model)))}
+    known.update(fact.name for fact in model.facts)
     known.update(axiom.name for axiom in model.axioms if axiom.origin == "assumption")
     names = [result.obligation.name for result in report.obligations]
     for one in profile.slowest:

@@ -628,6 +628,9 @@ def _varies(type_: Type) -> bool:
 
 def _needs_annotation(value: checked.Expression) -> bool:
     """Whether a value is made of literals that do not tell a type checker its type."""
+    parts = value.parts if isinstance(value, checked.TupleValue) else ()
+    if any(isinstance(part, checked.SomeValue | checked.NoneValue) for part in parts):
+        return True
     literals = checked.ListValue | checked.EmptyMap | checked.UnionValue | checked.MapOf
     return _varies(value.type) and any(isinstance(part, literals) for part in walk(value))
 

@@ -37,12 +37,10 @@ from accordant.modelcheck.enumeration import (
     induction_scopes,
     resized_scopes,
     uneven_scopes,
-    uniform_scopes,
-    with_parameters,
 )
 from accordant.modelcheck.needs import claim_needs
 from accordant.modelcheck.replay import ReplayError, is_initial, take
-from accordant.modelcheck.scope import Scope, is_single
+from accordant.modelcheck.scope import Scope, is_single, uniform_scopes, with_parameters
 from accordant.prove.columns import Columns
 from accordant.prove.obligations import uses_sums
 from accordant.verdict import Counterexample, Obligation, Step

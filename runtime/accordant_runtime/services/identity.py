@@ -109,8 +109,8 @@ def admit(
     if gap := _gap_in_proof(upgrade, old):
         if declaration.override is None:
             raise ServiceError(
-                f"{head}. {gap}. To deploy it anyway, make a backup, stop all nodes, and start one "
-                "with --unproved-upgrade"
+                f"{head}. {gap}. To deploy it anyway, make a backup, stop all nodes, and start "
+                "each once with --unproved-upgrade"
             )
         record = f"from {last[:12]} to {own[:12]}; checked {declaration.override}"
         founding[f"{_UNPROVED}{len(old.versions)}"] = record

@@ -144,9 +144,9 @@ class SymbolicSearch:
         return self._describe_depths(self._clear.get(name, {}))
 
     def _describe_depths(self, depths: Mapping[Scope, int]) -> str:
-        unit = "layers" if self._in_rounds else "steps"
+        unit = "layer" if self._in_rounds else "step"
         parts = [
-            f"up to {depth} {unit} with {scope.describe(self._model)}"
+            f"up to {depth} {unit if depth == 1 else f'{unit}s'} with {scope.describe(self._model)}"
             for scope, depth in depths.items()
             if depth
         ]
