@@ -5,19 +5,22 @@ from dataclasses import replace
 
 import accordant
 import pytest
+from accordant.cache import Cache, RunCache
 from accordant.deadline import budget, meter
 from accordant.document.proofs import Profile
 from accordant.frontend import compile_file
 from accordant.options.stages import Stage
 from accordant.pipeline.stages import budget as budgets
 from accordant.pipeline.stages.of_spec import STAGES, first_state
+from accordant.pipeline.stages.selection import select
 from accordant.prove import on_demand
+from accordant.prove.light import Light
 from accordant.prove.options import VerifyOptions
 from accordant.report.text.obligations import profile_lines
 from accordant.stopwatch import cpu_seconds
 from msgspec import convert
 
-from tests.compiling import ROOT
+from tests.compiling import ROOT, compile_text
 
 ELECTION = ROOT / "benchmarks/edits/election.accord"
 WIDE = ROOT / "tests/specs/wide"
@@ -168,3 +171,25 @@ def test_no_stage_overruns_its_budget(monkeypatch, name):
         assert work <= 2 * most.get(stage, 10.0) + 0.5, stage
         assert seconds <= OVERRUN * (seconds_per_unit() * (work + 0.2) + compiling), stage
     assert state.report.status in ("proved", "not inductive", "unknown")
+
+
+def test_a_selection_repeats_no_failure_until_an_edit_affects_it(tmp_path, monkeypatch):
+    tried = []
+    prove = Light.prove
+
+    def noting(light, goal, usable, deadline):
+        tried.append(goal.obligation.key)
+        return prove(light, goal, usable, deadline)
+
+    def selected(text):
+        tried.clear()
+        options = VerifyOptions(cache=RunCache(Cache(tmp_path)))
+        return select(compile_text(text), options, lambda *_: None).suffice
+
+    monkeypatch.setattr(Light, "prove", noting)
+    wrong = POSITIVE.replace("n > 0", "n > -2")
+    assert not selected(wrong)
+    assert tried
+    assert not selected(f"{wrong}# An edit.\n")
+    assert not tried
+    assert selected(POSITIVE)

@@ -132,6 +132,16 @@ class Light:
         """Store that the other engines have proved a goal."""
         cache.store(f"hard {self._query(goal).label}", (_HARD,))
 
+    def has_failed(self, goal: Goal, usable: Set[str], cache: Cache, way: str) -> bool:
+        """Whether a goal was tried in vain in some `way`, with these properties or more."""
+        tried = cache.get(f"in vain {way} {self._query(goal).label}", frozenset[str])
+        return tried is not None and all(h.digest in tried for h in self._hypotheses(goal, usable))
+
+    def note_failure(self, goal: Goal, usable: Set[str], cache: Cache, way: str) -> None:
+        """Store what `has_failed` asks."""
+        tried = sorted(one.digest for one in self._hypotheses(goal, usable))
+        cache.put(f"in vain {way} {self._query(goal).label}", tried)
+
     # --- attempts -----------------------------------------------------------------------------
 
     @property

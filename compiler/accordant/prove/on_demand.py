@@ -213,7 +213,17 @@ class OnDemand:
             result = self._by_prover(goal, given, due, end)
         if isinstance(result, frozenset):
             return (result & self._properties).union(goal.given)
+        if result == "fails" and end.remaining > 0:
+            usable = self._properties - self.dropped
+            self._light.note_failure(goal, usable, self._cache, self._way(goal))
         return result
+
+    def _way(self, goal: Goal) -> str:
+        """Return what decides how hard a goal is tried. A later run that agrees repeats no failure.
+
+        A failure is only a hint: the verification still tries each goal of a claim itself.
+        """
+        return f"{self._seed} {self._is_quick} {goal.obligation.name in self._candidates}"
 
     def _lightly(self, goal: Goal, given: Set[str], end: Deadline) -> _Result:
         light, cache = self._light, self._cache
@@ -223,6 +233,8 @@ class OnDemand:
             return core
         if light.was_hard(goal, cache) and (core := self._stored(goal, given)) is not None:
             return core
+        if light.has_failed(goal, usable, cache, self._way(goal)):
+            return "fails"
 
         def attempt(candidates: Set[str]) -> frozenset[str] | None:
             return light.attempt(goal, written | candidates, end)
