@@ -83,6 +83,7 @@ class _Instance:
     distinct: int = 0
     gap: str | None = "out of time"
     finished: bool = False
+    paused_at: int = 0  # the start at which the present pass continues
     unsure: set[str] = field(default_factory=set)
 
     @property
@@ -101,6 +102,7 @@ class _Instance:
         for visit in self.visits:
             visit.close()
         self.visits, self.work = [], 0.0
+        self.paused_at = 0
 
 
 class Sweep:
@@ -286,7 +288,15 @@ class Sweep:
         own, starts, visits = instance.searched, instance.searched.starts, instance.visits
         work = min(most - instance.work, self._deadline.work_left) / max(1, len(starts))
         limits, stops = replace(self.limits, width=width), set[Stop]()
-        for i, start in enumerate(starts):
+        first = instance.paused_at
+        instance.paused_at = 0
+        if first:
+            stops.add(Stop.TIME)  # nothing is known here of how the earlier visits have stopped
+        for i, start in enumerate(starts[first:], first):
+            # Each start may need a program of its own, which takes more than a short turn.
+            if i > first and i == len(visits) and self._deadline.work_left <= 0:
+                instance.paused_at = i
+                return None
             stop = Stop.LIMIT
             if i == len(visits):
                 visits.append(self._ready(TrialVisit(own.model, start, self._claims)))
