@@ -140,18 +140,14 @@ class QuickUpgrade(_Proof):
     """The proof of an upgrade from the versions' own invariants."""
 
     def __init__(self, composed: Composed) -> None:
-        super().__init__(
-            composed, replace(OPTIONS, skipped=frozenset({Stage.DERIVED})), lambda *_: None
-        )
+        skipped = frozenset({Stage.FIRST_SEARCH, Stage.DERIVED})
+        super().__init__(composed, replace(OPTIONS, skipped=skipped), lambda *_: None)
 
     def _safety(self, seconds: float) -> Attempt:
         try:
             return super()._safety(seconds)
         except _Enough:
             return self.unknown("the versions' invariants do not prove it")
-
-    def first_search(self) -> None:
-        pass
 
     def _short_search(self, model: Model) -> None:
         raise _Enough
