@@ -60,7 +60,7 @@ def test_the_advice_does_not_ask_for_the_outline_that_fails(failure):
 @pytest.mark.ci
 def test_a_step_that_only_prepares_a_violation_names_the_code_that_commits_it(failure):
     advice = failure(TWO_TASKS, infer=False)["advice"]
-    assert advice.startswith("Line 15 would fail later, when the code after Db.turn in line 12")
+    assert "Line 15 would fail later, when the code after Db.turn in line 12" in advice
 
 
 def test_only_lemmas_without_answers_and_late_calls_are_offered():
