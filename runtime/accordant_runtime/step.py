@@ -173,25 +173,29 @@ class FailedAssertion:
     """An `assert` of a node's code that failed: the handler, and the line of the module.
 
     `extremum` is `min` or `max` if it is their implicit assertion that a set is not empty.
-    `index` is true if it is the implicit assertion that an index is in range.
+    `index` is true if it is the implicit assertion that an index is in range, and `divisor` if it
+    is that a divisor is not 0.
     """
 
     handler: str
     line: int
     extremum: str | None = None
     index: bool = False
+    divisor: bool = False
 
     @property
     def detail(self) -> str:
         """What happened, for a person."""
         if self.index:
             return f"an index is out of range in line {self.line} of the generated module"
+        if self.divisor:
+            return f"a divisor is 0 in line {self.line} of the generated module"
         if self.extremum is not None:
             return f"`{self.extremum}` of an empty set in line {self.line} of the generated module"
         return f"`assert` fails in line {self.line} of the generated module"
 
 
-ASSERTION_ERRORS: Final = (AssertionError, ValueError, IndexError)
+ASSERTION_ERRORS: Final = (AssertionError, ValueError, IndexError, ZeroDivisionError)
 """What a step may raise where an assertion of the spec fails, written or implicit."""
 
 
@@ -199,13 +203,14 @@ def failed_assertion(code: Role, error: Exception) -> FailedAssertion:
     """Return which assertion of `code` has raised `error`; raise it again if none has."""
     if (inner := getattr(code, "_inner", None)) is not None:  # a node of mixed versions
         code = inner.code
-    if isinstance(error, IndexError):
+    if isinstance(error, IndexError | ZeroDivisionError):
         frames = traceback.extract_tb(error.__traceback__)
         module = type(code).deliver.__code__.co_filename
         own = [f for f in frames if f.filename == module and not f.name.startswith(("_", "<"))]
         if not own or frames[-1].filename != module:
             raise error
-        return FailedAssertion(f"{code.ROLE}.{own[-1].name}", own[-1].lineno or 0, index=True)
+        handler, index = f"{code.ROLE}.{own[-1].name}", isinstance(error, IndexError)
+        return FailedAssertion(handler, own[-1].lineno or 0, index=index, divisor=not index)
     empty = re.match(r"(min|max)\(\) .*empty", str(error))  # the words depend on Python's version
     if empty is None and not isinstance(error, AssertionError):
         raise error

@@ -211,7 +211,7 @@ class Upgrade:
                 for name, whole in values.items()
                 for keys, value in _rows(target, name, shapes[target.VARIABLES[name]], whole, ())
             ]
-        except (AssertionError, IndexError, TypeError, ValueError) as error:
+        except (AssertionError, IndexError, TypeError, ValueError, ZeroDivisionError) as error:
             reason = str(error) or "an assertion fails"
             raise MigrationError(f"the {direction} of {node} fails: {reason}") from error
 

@@ -131,7 +131,12 @@ class IntegerTerms(RandomTerms):
             case 6:
                 operator = rng.choice(("*", "//", "%"))
                 factor = rng.randint(-3 if operator == "*" else 1, 4)
-                return t.Arithmetic(operator, self.term(INT, inner, scope), Number(factor))
+                left = self.term(INT, inner, scope)
+                if operator != "*" and factor == 4:  # a variable divisor, as lowering guards it
+                    divisor = t.Arithmetic("+", left, Number(2))
+                    divided = t.Arithmetic(operator, Number(-7), divisor)
+                    return t.Ite(t.AtMost(Number(1), divisor), divided, Number(0))
+                return t.Arithmetic(operator, left, Number(factor))
             case 7:
                 branches = (self.term(INT, inner, scope) for _ in range(2))
                 return t.Ite(self.formula(0, scope), *branches)

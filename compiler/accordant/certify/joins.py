@@ -66,6 +66,8 @@ class Joins:
             return f"({parts[1]} if {parts[0]} else {parts[2]})"
         if name == "=>":
             return f"(not {parts[0]} or {parts[1]})"
+        if name in ("div", "mod"):  # a clause may be tested before its divisor is
+            return f"({parts[0]} {_INFIX[name]} max({parts[1]}, 1))"
         if len(parts) == 1:
             return f"({name} {parts[0]})"
         return f"({f' {_INFIX.get(name, name)} '.join(parts)})"

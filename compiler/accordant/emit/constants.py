@@ -18,7 +18,7 @@ from accordant.emit.precedence import Strength
 from accordant.emit.scopes import Names
 from accordant.emit.text import comment, docstring, literal, source_line
 from accordant.emit.wrap import wrap
-from accordant.typecheck import checked
+from accordant.typecheck import checked, undefined
 from accordant.typecheck.types import BoolType, RecordType, RoleType, Type
 from accordant.typecheck.walk import everything, expanded, parts, rewritten
 
@@ -170,7 +170,7 @@ class _Writer(Expressions):
         return f"{self.nodes[role.name]}[{self.code(node.node).text}].{attribute}"
 
     def negation(self, node: checked.Expression) -> Code:
-        """Return the negation; that of a condition with an index out of range is true."""
+        """Return the negation; that of a condition with an undefined operand is true."""
         if _is_partial(node):
             return Code(f"not {self.code(node).text}", Strength.NOT)
         return Expressions.negation(self, node)
@@ -181,7 +181,7 @@ class _Writer(Expressions):
         return Code(f"_defined(lambda: {code.text})") if _is_partial(node) else code
 
     def unguarded(self, node: checked.Expression) -> Code:
-        """Return an expression that raises `IndexError` for an index out of range."""
+        """Return an expression that raises for an index out of range or a divisor of 0."""
         match node:
             case checked.SingleNode(type=role):
                 return Code(f"next(iter({self.nodes[role.name]}))")
@@ -235,7 +235,7 @@ class _Writer(Expressions):
 
 
 def _indexes_in(nodes: tuple[checked.Expression, ...]) -> bool:
-    return any(isinstance(part, checked.Element) for part in checked.walk(nodes))
+    return any(map(undefined.is_partial, checked.walk(nodes)))
 
 
 def _with_conditions(formula: checked.Expression) -> checked.Expression:
@@ -264,12 +264,12 @@ def _is_condition(node: checked.Expression) -> bool:
 
 def _may_raise(node: checked.Expression) -> bool:
     """Whether a value may be undefined. A condition is false instead."""
-    own = isinstance(node, checked.Element)
+    own = undefined.is_partial(node)
     return own or (not _is_condition(node) and any(map(_may_raise, parts(node))))
 
 
 def _is_partial(node: checked.Expression) -> bool:
-    """Whether `node` is the smallest condition around an element of a list."""
+    """Whether `node` is the smallest condition around a value that may be undefined."""
     return _is_condition(node) and any(map(_may_raise, parts(node)))
 
 

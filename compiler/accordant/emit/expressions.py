@@ -19,7 +19,7 @@ from accordant.emit.sets import in_order
 from accordant.emit.text import literal
 from accordant.emit.traits import is_constant, is_simple, is_total, needs_cluster, needs_now
 from accordant.emit.values import frozen
-from accordant.typecheck import checked
+from accordant.typecheck import checked, undefined
 from accordant.typecheck.types import (
     EnumType,
     ListType,
@@ -71,7 +71,7 @@ _FIXED = (
 )
 """Expressions whose value, if it is a set, is a `frozenset`."""
 
-_MAY_RAISE = checked.Element, checked.Updated, checked.Best
+_MAY_RAISE = checked.Updated, checked.Best
 
 
 @dataclass(slots=True)
@@ -439,7 +439,10 @@ class Expressions:
     def map_of(self, node: checked.MapOf) -> Code:
         """Return a map comprehension; linters ask for `fromkeys` if all values are the same."""
         each, absent = node.each, self.absent(node.type)
-        raises = any(isinstance(part, _MAY_RAISE) for part in checked.walk(node.element))
+        raises = any(
+            isinstance(part, _MAY_RAISE) or undefined.is_partial(part)
+            for part in checked.walk(node.element)
+        )
         own = {
             binding.number for binding in checked.walk(each) if isinstance(binding, checked.Binding)
         }

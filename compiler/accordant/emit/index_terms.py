@@ -13,7 +13,7 @@ from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 from msgspec.structs import replace
 
-from accordant.typecheck import checked, terms, walk
+from accordant.typecheck import checked, terms, undefined, walk
 from accordant.typecheck.checked import Expression
 from accordant.typecheck.types import IntType, MapType, OptionType, SetType, TupleType
 
@@ -192,6 +192,8 @@ class Terms:
                 return None if isinstance(node.type, MapType) else []
             case checked.IntName():
                 return [] if node.kind == "parameter" else None
+            case _ if undefined.is_partial(node):  # an index has every row, so it must not raise
+                return None
             case _:
                 return self.entries(walk.parts(node)) if isinstance(node, _PURE) else None
 

@@ -29,7 +29,7 @@ BUILTINS = _words(
 """What the generated code uses or would be misread without; listed, since `dir(builtins)`
 differs between versions of Python."""
 
-RARE_BUILTINS = _words("bytes hash iter locals next range sum IndexError")
+RARE_BUILTINS = _words("bytes hash iter locals next range sum IndexError ZeroDivisionError")
 """What only some modules use. In the others, a function of the spec can keep such a name."""
 
 IMPORTED = _words(

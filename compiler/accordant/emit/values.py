@@ -58,10 +58,10 @@ def _some(option: _V | None) -> _V:
 ''',
     "_defined": '''\
 def _defined(condition: _Callable[[], bool]) -> bool:
-    """Evaluate a condition of a formula: it is false if an index is out of range."""
+    """Evaluate a condition of a formula: it is false if an operand is undefined."""
     try:
         return condition()
-    except IndexError:
+    except (IndexError, ZeroDivisionError):
         return False
 ''',
     "_list": '''\

@@ -80,7 +80,7 @@ def contributes(body: Term) -> Term:
             return disjunction(map(conjunction, cases))
         case Arithmetic(operator="+" | "-") | Operation(operator="+"):
             return disjunction(map(contributes, children(body)))
-        case Arithmetic(left=left, right=right) if is_nonlinear(body):
+        case Arithmetic(operator="*", left=left, right=right) if is_nonlinear(body):
             return conjunction((contributes(left), contributes(right)))
         case Arithmetic(left=left) | Operation(operator="length" | "slice", arguments=(left, *_)):
             return contributes(left)

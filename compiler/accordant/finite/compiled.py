@@ -60,6 +60,7 @@ from accordant.model.term import (
     Truth,
     Var,
     free_variables,
+    python_operation,
     symbols_of,
 )
 
@@ -312,8 +313,8 @@ class Program:
                 return self._exists(variables, (body,))
             case Number(value=number):
                 return f"({number:#x})"
-            case Arithmetic(operator=operator, left=left, right=right):
-                return f"({self.expression(left)} {operator} {self.expression(right)})"
+            case Arithmetic(left=left, right=right):
+                return python_operation(term, self.expression(left), self.expression(right))
             case AtMost(left=left, right=right):
                 return f"({self.expression(left)} <= {self.expression(right)})"
             case Sum():

@@ -344,8 +344,7 @@ def _binary(node: tree.BinaryExpression, scope: Scope, expected: Type) -> Code:
         return combined(INT, operator.mul, *scope.alike([node.left, node.right], INT))
     scope = replace(scope, clocks=None) if scope.clocks is not None else scope
     if word in ("//", "%"):
-        divide = operator.floordiv if word == "//" else operator.mod
-        return combined(INT, divide, scope.value(node.left), scope.value(node.right))
+        return _division(node, scope)
     if word in ("and", "or", "implies"):
         return _connective(node, scope)
     if word == "iff":
@@ -370,6 +369,17 @@ def _product(node: tree.BinaryExpression, scope: Scope) -> Code:
         return left * right
 
     return combined(INT, multiply, scope.value(node.left, INT), scope.value(node.right, INT))
+
+
+def _division(node: tree.BinaryExpression, scope: Scope) -> Code:
+    """Return a quotient or remainder, which is undefined if the divisor is 0."""
+
+    def divide(left: Value, right: Value) -> Value:
+        if right == 0:
+            raise Undefined(node.span)
+        return left // right if node.operator == "//" else left % right
+
+    return combined(INT, divide, scope.value(node.left, INT), scope.value(node.right, INT))
 
 
 def sum_of(word: str, left: Code, node: tree.Expression, scope: Scope) -> Code:

@@ -29,7 +29,7 @@ class Undecided(Exception):
 
 
 class Undefined(Exception):
-    """An index is out of range, or an empty collection has no minimum or maximum."""
+    """An index is out of range, a divisor is 0, or an empty collection has no extremum."""
 
     def __init__(self, span: Span) -> None:
         self.span = span

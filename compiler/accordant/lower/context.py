@@ -46,9 +46,11 @@ from accordant.model.term import (
     implication,
     subterms,
 )
-from accordant.typecheck import checked, types, walk
+from accordant.typecheck import checked, types, undefined, walk
 
 INDEX: Final = "index in range"
+DIVISOR: Final = "non-zero divisor"
+_DEFINED: Final = (INDEX, DIVISOR)
 
 
 @dataclass(frozen=True, slots=True)
@@ -227,16 +229,16 @@ class Context(ABC):
         self.needs[start:] = [need.under(condition, variables) for need in self.needs[start:]]
 
     def _atom(self, start: int, atom: Term) -> Term:
-        """In a formula, make a condition false if an index in it, from `start` on, is invalid."""
+        """In a formula, make a condition false if a part of it, from `start` on, is undefined."""
         own = self.needs[start:]
         if self.executes or not own:
             return atom
-        self.needs[start:] = [need for need in own if need.what != INDEX]
-        return conjunction((*(need.formula for need in own if need.what == INDEX), atom))
+        self.needs[start:] = [need for need in own if need.what not in _DEFINED]
+        return conjunction((*(need.formula for need in own if need.what in _DEFINED), atom))
 
     def evaluate(self, arguments: Sequence[checked.Expression]) -> None:
         """Collect the needs of arguments, which count even if a function does not use them."""
-        for argument in filter(has_index, arguments):
+        for argument in filter(may_raise, arguments):
             self.value(argument)
 
     def visit(
@@ -247,7 +249,7 @@ class Context(ABC):
     ) -> None:
         """Collect the needs of a generator whose value is lowered later, or not at all."""
         parts = (*(one.domain for one in ranges), condition, element)
-        if any(part is not None and has_index(part) for part in parts):
+        if any(part is not None and may_raise(part) for part in parts):
             with self.ranging(ranges, condition):
                 self.value(element)
 
@@ -400,8 +402,7 @@ class Context(ABC):
         return row, inside
 
 
-def has_index(expression: checked.Expression) -> bool:
-    """Whether an expression may index a list."""
-    return any(
-        isinstance(x, checked.Element | checked.Updated) for x in walk.everything(expression)
-    )
+def may_raise(expression: checked.Expression) -> bool:
+    """Whether an expression may index a list or divide by 0."""
+    parts = walk.everything(expression)
+    return any(undefined.is_partial(x) or isinstance(x, checked.Updated) for x in parts)

@@ -17,6 +17,7 @@ from accordant.lower.clock_terms import compare_clocks, lower_deadline, lower_no
 from accordant.lower.context import Context
 from accordant.lower.counters import Distances
 from accordant.lower.data import Data, is_case, lower_data
+from accordant.lower.division import lower_division
 from accordant.lower.histories import Recorded as Recorded
 from accordant.lower.histories import recorded as recorded
 from accordant.lower.membership import without_sizes
@@ -181,6 +182,8 @@ class Scope(Context):
                 if counted is None:
                     return Scalar(Apply(parameter_symbol(name), ()))
                 return Scalar(summation(self.names.for_shape(self.shapes.of(counted)), ONE))
+            case checked.Arithmetic(operator="//" | "%"):
+                return self.shared(Scalar(lower_division(self, expression)), "number")
             case checked.Arithmetic():
                 left, right = self.term(expression.left), self.term(expression.right)
                 return self.shared(Scalar(arithmetic(expression.operator, left, right)), "number")

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.lower.context import has_index
+from accordant.lower.context import may_raise
 from accordant.lower.expressions import Scope
 from accordant.lower.values import SymbolicValue, all_equal
 from accordant.model.sorts import OrderedSort
@@ -61,7 +61,7 @@ def extreme(scope: Scope, node: checked.Best) -> Extreme:
     start = len(scope.needs)
     beaten = scope.precedes(key(low), key(high))
     del scope.needs[start:]  # code computes the key of each element, and of nothing else
-    if node.key is not None and has_index(node.key):
+    if node.key is not None and may_raise(node.key):
         scope.visit((replace(node.each, domain=node.set),), None, node.key)
     unbeaten = forall(other, implication(set_.contains(other), negation(beaten)))
     inhabited = exists(any_, set_.contains(any_))

@@ -230,9 +230,11 @@ Operator: TypeAlias = Literal["+", "-", "*", "//", "%"]
 
 @final
 class Arithmetic(_Node, frozen=True):
-    """Integer arithmetic. The right operand of `//` and `%` is a `Number`, as is a literal factor.
+    """Integer arithmetic. A literal factor is the right operand.
 
-    A divisor is positive, so Python's floor division and SMT-LIB's `div` and `mod` agree.
+    A divisor is a positive `Number`, or the term stands in a branch that is taken only if it is
+    positive. So Python's floor division and SMT-LIB's `div` and `mod` agree. An evaluator may get
+    to the term before its condition, and then divides by 1 instead of a smaller number.
     """
 
     operator: Operator
@@ -508,15 +510,17 @@ def calculate(operator: Operator, left: int, right: int) -> int:
         case "*":
             return left * right
         case "//":
-            return left // right
+            return left // max(right, 1)
         case "%":
-            return left % right
+            return left % max(right, 1)
 
 
 def arithmetic(operator: Operator, left: Term, right: Term) -> Term:
     """Return `left operator right`. The literal factor of a product may be on either side."""
     if type(left) is Number and type(right) is Number:
         return Number(calculate(operator, left.value, right.value))
+    if operator in ("//", "%") and type(right) is Number and right.value < 1:
+        right = ONE
     if type(left) is Number and (operator == "*" or (operator == "+" and left == ZERO)):
         left, right = right, left
     if (operator, right) in (("+", ZERO), ("-", ZERO), ("*", ONE), ("//", ONE)):
@@ -525,8 +529,17 @@ def arithmetic(operator: Operator, left: Term, right: Term) -> Term:
 
 
 def is_nonlinear(term: Term) -> bool:
-    """Whether a term is a product without a literal factor."""
-    return type(term) is Arithmetic and term.operator == "*" and type(term.right) is not Number
+    """Whether a term is a product without a literal factor, or has a divisor that is none."""
+    if type(term) is not Arithmetic or term.operator in ("+", "-"):
+        return False
+    return type(term.right) is not Number
+
+
+def python_operation(term: Arithmetic, left: str, right: str) -> str:
+    """Return Python's expression for what `calculate` returns, given those for the operands."""
+    if term.operator != "*" and is_nonlinear(term):
+        right = f"max({right}, 1)"
+    return f"({left} {term.operator} {right})"
 
 
 def at_most(left: Term, right: Term) -> Term:

@@ -271,9 +271,7 @@ class _Validator:
                 yield from self._known_sort(INT, where)
             case terms.Arithmetic(operator=operator, left=left, right=right):
                 yield from self._integers((left, right), where)
-                needs_literal = operator in ("//", "%") or (
-                    operator == "*" and isinstance(left, terms.Number)
-                )
+                needs_literal = operator == "*" and isinstance(left, terms.Number)
                 if needs_literal and not isinstance(right, terms.Number):
                     yield f"{where}: the right operand of `{operator}` is not a literal"
                 elif (

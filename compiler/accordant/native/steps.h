@@ -142,10 +142,10 @@ INLINE u64 bits(const u64 *s, u32 i, int n) {
     return n == 64 ? x : x & ((1ull << n) - 1);
 }
 
-/* Integers, see integers.py. Division rounds down, and divisors are positive. */
+/* Integers, see integers.py. Division rounds down, and a divisor below 1 counts as 1. */
 #define OTHER (1ll << 62)
-INLINE Int quotient(Int a, Int b) { return a / b - (a % b < 0); }
-INLINE Int modulo(Int a, Int b) { return a % b + (a % b < 0 ? b : 0); }
+INLINE Int quotient(Int a, Int b) { return b < 1 ? a : a / b - (a % b < 0); }
+INLINE Int modulo(Int a, Int b) { return b < 1 ? 0 : a % b + (a % b < 0 ? b : 0); }
 
 INLINE u64 scrambled(u64 x) {
     x = (x ^ x >> 32) * 0xD6E8FEB86659FD93ull;

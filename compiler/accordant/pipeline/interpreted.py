@@ -200,9 +200,9 @@ def _replay(reader: Reader, name: str | None, truncated: bool) -> Replayed:
                 if not (after := [o for o in outcomes if isinstance(o, State)]):
                     return contradicted(f"step {len(steps)} is impossible: {outcomes[0]}")
                 states = after
-        if asserts and str(name).startswith("index in range"):
+        if asserts and str(name).startswith(("index in range", "non-zero divisor")):
             # The compiler also asks that of a handler's formulas; here they are merely false.
-            raise Undecided("no index in the handler's code is out of range")
+            raise Undecided("no index in the handler's code is out of range, and no divisor is 0")
         if asserts:
             return contradicted("no assertion fails in its last step")
         if claim is not None:

@@ -7,7 +7,7 @@ longer than solving it, so this one leaves all the work to Z3. It is trusted lik
 - An update such as `balance(c) := if c = customer then 0 else balance(c)` is a macro. A goal that
   uses the macro in place of the symbol is its own weakest precondition.
 - A role with a single node is one constant, and nothing is quantified over it.
-- Lists, maps as values, sums, comprehensions and products of variables are uninterpreted functions.
+- Lists, maps as values, sums, comprehensions and nonlinear terms are uninterpreted functions.
 
 Options are expected as `columns` writes them, though any model is encoded soundly.
 
@@ -64,7 +64,7 @@ from accordant.model.term import (
 )
 
 _OPERATORS: Final = {"+": "+", "-": "-", "*": "*", "//": "div", "%": "mod"}
-"""A divisor is a positive literal, so `div` and `mod` round down as Python does."""
+"""A divisor is positive, so `div` and `mod` round down as Python does."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -196,7 +196,8 @@ class LightEncoding:
                 return call(_OPERATORS[term.operator], term.left, term.right)
             case Arithmetic():  # Z3 does not count its steps on products of variables
                 uses.is_exact = False
-                return call(self._function("product", (INT, INT), INT), term.left, term.right)
+                head = self._function(f"nonlinear {_OPERATORS[term.operator]}", (INT, INT), INT)
+                return call(head, term.left, term.right)
             case Operation():
                 uses.is_exact = False
                 sorts = [argument.sort for argument in term.arguments]

@@ -45,7 +45,8 @@ _WHY: Final = dict.fromkeys(("canceled", "max. resource limit exceeded"), "too m
 
 _PRODUCTS: Final = (
     "it does not follow from what the solver knows of a product of two variables: its sign, the "
-    "factors 0 and 1, and that equal factors give equal products"
+    "factors 0 and 1, and that equal factors give equal products. A division by a variable "
+    "involves such a product"
 )
 
 

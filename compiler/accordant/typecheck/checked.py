@@ -836,10 +836,10 @@ class IntName(Placed, frozen=True):
 
 
 class Arithmetic(Placed, frozen=True):
-    """Integer arithmetic; a divisor is a positive literal.
+    """Integer arithmetic, which rounds as Python does.
 
-    A product is `nonlinear` if neither factor is written as a constant. That stays so when a call
-    puts a constant in the place of a parameter.
+    A product is `nonlinear` if neither factor is written as a constant, and a division if its
+    divisor is not. That stays so when a call puts a constant in the place of a parameter.
     """
 
     operator: Literal["+", "-", "*", "//", "%"]

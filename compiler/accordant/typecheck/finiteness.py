@@ -99,7 +99,7 @@ def check_finiteness(protocol: checked.Protocol, diagnostics: Diagnostics) -> No
 
 
 def _check_initial(variable: checked.Variable, diagnostics: Diagnostics) -> None:
-    """Report an index that may raise, and a relation with a row for every integer."""
+    """Report what may raise, and a relation with a row for every integer."""
     for part in () if variable.initial is None else walk.everything(variable.initial):
         if isinstance(part, checked.Element) and not _is_in_range(part):
             diagnostics.error(
@@ -107,6 +107,14 @@ def _check_initial(variable: checked.Variable, diagnostics: Diagnostics) -> None
                 "an index in an initial value must be a constant within a list literal",
                 variable.span,
                 "write the element itself, or assign the variable in `on start`",
+            )
+            break
+        if isinstance(part, checked.Arithmetic) and _may_divide_by_zero(part):
+            diagnostics.error(
+                Code.BAD_INITIAL_VALUE,
+                "a divisor in an initial value must be a constant other than 0",
+                variable.span,
+                "assign the variable in `on start`",
             )
             break
     if variable.initial is not None and _has_infinite_keys(variable.type):
@@ -118,6 +126,10 @@ def _check_initial(variable: checked.Variable, diagnostics: Diagnostics) -> None
                 part.span,
                 "store the opposite, so that entries begin as `false`, `none` or `{}`",
             )
+
+
+def _may_divide_by_zero(node: checked.Arithmetic) -> bool:
+    return undefined.divides_by_variable(node) and constant(node.right) in (None, 0)
 
 
 def _is_in_range(node: checked.Element) -> bool:

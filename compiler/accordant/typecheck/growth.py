@@ -187,8 +187,8 @@ def _is_bounded(value: checked.Expression, conditions: _Conditions) -> bool:
     if _is_constant(value) or not any(isinstance(t, infinite) for t in components(value.type)):
         return True
     match value:
-        case checked.Arithmetic(operator="%"):
-            return True
+        case checked.Arithmetic(operator="%", right=divisor):
+            return _is_bounded(divisor, conditions)
         case checked.Call(value=inner) | checked.SomeValue(content=inner):
             return _is_bounded(inner, conditions)
         case checked.TupleValue(parts=parts) | checked.RecordValue(parts=parts):

@@ -1,21 +1,21 @@
-"""The condition under which code can evaluate an expression: all its indexes are in range.
+"""The condition under which code can evaluate an expression: indexes in range, divisors not 0.
 
 For `ready and xs[i] = 0` it is `ready implies 0 <= i and i < len(xs)`. The condition itself can
 always be evaluated, since it tests each index before it uses the element. It is false exactly where
-lowering makes the obligation "index in range" fail.
+lowering makes the obligation "index in range" or "non-zero divisor" fail.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from accordant.typecheck import checked, terms, walk
+from accordant.typecheck import checked, terms, undefined, walk
 from accordant.typecheck.checked import Expression
 from accordant.typecheck.types import ListType, SetType
 
 
 def indexes_in_range(node: Expression) -> Expression:
-    """Return the condition for an expression of code; the literal `true` if it has no index."""
+    """Return the condition for an expression of code; the literal `true` if it cannot raise."""
     return terms.all_of(_conditions(node), node.span)
 
 
@@ -45,6 +45,9 @@ def _conditions(node: Expression) -> Iterator[Expression]:
             yield from map(indexes_in_range, (node.subject, node.key))
             yield _is_index(node.key, node.subject)
             yield indexes_in_range(node.value)
+        case checked.Arithmetic() if undefined.divides_by_variable(node):
+            yield from map(indexes_in_range, walk.parts(node))
+            yield checked.Compare("!=", node.right, checked.IntValue(0, node.span), node.span)
         case checked.Best():  # its key is no part of the code around it
             yield indexes_in_range(node.set)
         case _:

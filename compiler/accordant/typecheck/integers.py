@@ -1,4 +1,4 @@
-"""Integer expressions. They are linear, and so decidable, apart from products of two variables."""
+"""Integer expressions. They are linear, and so decidable, unless they say `nonlinear`."""
 
 from __future__ import annotations
 
@@ -25,6 +25,8 @@ def constant(number: checked.Expression) -> int | None:
     if left is None or right is None:
         return None
     if number.operator in ("//", "%"):
+        if right == 0:
+            return None
         return left // right if number.operator == "//" else left % right
     return {"+": left + right, "-": left - right, "*": left * right}[number.operator]
 
@@ -47,14 +49,12 @@ def product(place: Context, node: tree.BinaryExpression) -> checked.Expression:
     known = constant(right)
     if node.operator == "*" and known is None and constant(left) is None:
         return checked.Arithmetic("*", left, right, node.span, nonlinear=True)
-    if node.operator != "*" and (known is None or known <= 0):
-        return place.error(
-            Code.NOT_LINEAR,
-            "the divisor must be a positive constant",
-            node.span,
-            "divide by a literal; to wrap around at a variable bound, compare with it in an `if`",
-        )
-    return checked.Arithmetic(cast("_Operator", node.operator), left, right, node.span)
+    if node.operator != "*" and known == 0:
+        help_ = "divide by a variable, or by a constant other than 0"
+        return place.error(Code.NOT_LINEAR, "the divisor is 0", node.span, help_)
+    nonlinear = known is None and node.operator != "*"
+    operator = cast("_Operator", node.operator)
+    return checked.Arithmetic(operator, left, right, node.span, nonlinear=nonlinear)
 
 
 def added(

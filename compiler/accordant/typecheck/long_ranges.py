@@ -104,6 +104,10 @@ def _causes(node: checked.Expression, up: bool, open_: _Open) -> _Open:
             return open_ & {(binding.number, up)}
         case checked.Arithmetic(operator="-", left=left, right=right):
             return _causes(left, up, open_) | _causes(right, not up, open_)
+        case checked.Arithmetic(operator="//", left=left):
+            return _causes(left, up, open_)
+        case checked.Arithmetic(operator="%", right=right, nonlinear=True):
+            return _causes(right, up, open_)
         case checked.Extremum(kind=kind, left=left, right=right):
             one, other = _causes(left, up, open_), _causes(right, up, open_)
             return one | other if (one and other) or up == (kind == "max") else frozenset()
@@ -114,7 +118,7 @@ def _causes(node: checked.Expression, up: bool, open_: _Open) -> _Open:
             return _causes(inner, up, open_)
         case checked.Interval(start=start, stop=stop):
             return _causes(stop if up else start, up, open_)
-        case checked.Arithmetic(operator="%") | checked.Length() | checked.Size():
+        case checked.Arithmetic(operator="%", nonlinear=False) | checked.Length() | checked.Size():
             return frozenset()
         case _:
             return frozenset().union(*(_causes(part, up, open_) for part in walk.parts(node)))

@@ -261,8 +261,8 @@ def _generator(path: _Path) -> tuple[tuple[checked.Range, ...], list[checked.Exp
             continue
         domain = step.domain
         assert domain is not None
-        partial = checked.Element | checked.Content
-        if conditions and any(isinstance(part, partial) for part in walk.everything(domain)):
+        has_content = any(isinstance(part, checked.Content) for part in walk.everything(domain))
+        if conditions and (has_content or undefined.is_possible(domain)):
             type_, span = domain.type, domain.span
             empty: checked.Expression
             if isinstance(type_, ListType):

@@ -46,7 +46,8 @@ class Term:
 
     - `var`, `literal`, `apply`: `data` is the name, the value or the `Symbol`.
     - `not`, `and`, `or`, `ite`, `=`, `<=`.
-    - `linear`: `data` is a factor for each argument, and a constant. `div`, `mod`: the divisor.
+    - `linear`: `data` is a factor for each argument, and a constant.
+    - `div`, `mod`: these mean something only where the second argument is positive.
     - `*`: the product of two terms that are no literals.
     - `exists`(body) and `sum`(condition, summand).
     - `choice`(condition, extra): one column of a row that satisfies both, if any row satisfies
@@ -332,11 +333,12 @@ def times(left: Term, right: Term) -> Term:
     return _term("*", INT, tuple(sorted((left, right), key=_age)))
 
 
-def divide(op: str, term: Term, divisor: int) -> Term:
-    """Return `div` or `mod` by a positive number, where Python and SMT-LIB agree."""
-    if term.op == "literal":
-        return literal(term.data // divisor if op == "div" else term.data % divisor)
-    return _term(op, INT, (term,), divisor)
+def divide(op: str, term: Term, divisor: Term) -> Term:
+    """Return `div` or `mod`, for use where the divisor is positive: Python and SMT-LIB agree."""
+    if term.op == "literal" and divisor.op == "literal":
+        positive = max(divisor.data, 1)
+        return literal(term.data // positive if op == "div" else term.data % positive)
+    return _term(op, INT, (term, divisor))
 
 
 def greater_of(left: Term, right: Term) -> Term:
@@ -604,5 +606,5 @@ def rebuild(term: Term, args: Row) -> Term:
         case "*":
             return times(*args)
         case "div" | "mod":
-            return divide(term.op, args[0], term.data)
+            return divide(term.op, *args)
     return _term(term.op, term.sort, args, term.data)

@@ -112,7 +112,7 @@ def binary(machine: Machine, operator: ast.operator, left: Value, right: Value) 
         case Set(), Set() if type(operator) in _SET_OPERATORS:
             return held(machine, functions.combined(left, right, _SET_OPERATORS[type(operator)]))
         case Atom(), Atom():
-            return Atom(_arithmetic(operator, integer(left), integer(right)))
+            return Atom(_arithmetic(machine, operator, integer(left), integer(right)))
     if not isinstance(operator, ast.Add) or _list_kind(left) != _list_kind(right):
         raise Unsupported("an operator is applied to values that it is not modelled for")
     if isinstance(left, Stream) or isinstance(right, Stream):
@@ -133,7 +133,7 @@ def _list_kind(value: Value) -> bool:
     raise Unsupported("an operator is applied to values that it is not modelled for")
 
 
-def _arithmetic(operator: ast.operator, left: Term, right: Term) -> Term:
+def _arithmetic(machine: Machine, operator: ast.operator, left: Term, right: Term) -> Term:
     match operator:
         case ast.Add():
             return logic.plus(left, right)
@@ -141,9 +141,19 @@ def _arithmetic(operator: ast.operator, left: Term, right: Term) -> Term:
             return logic.minus(left, right)
         case ast.Mult():
             return logic.times(left, right)
-        case ast.FloorDiv() | ast.Mod() if right.op == "literal" and right.data > 0:
-            return logic.divide("mod" if isinstance(operator, ast.Mod) else "div", left, right.data)
-    raise Unsupported("arithmetic other than `+`, `-`, `*` and division by a positive number")
+        case ast.FloorDiv() | ast.Mod():
+            machine.need(negate(logic.equal(right, ZERO)), "ZeroDivisionError")
+            return _floored("mod" if isinstance(operator, ast.Mod) else "div", left, right)
+    raise Unsupported("arithmetic other than `+`, `-`, `*`, `//` and `%`")
+
+
+def _floored(op: str, left: Term, right: Term) -> Term:
+    """Return Python's `//` or `%`. Negating both operands negates only the remainder."""
+    mirrored = logic.divide(op, logic.minus(ZERO, left), logic.minus(ZERO, right))
+    if op == "mod":
+        mirrored = logic.minus(ZERO, mirrored)
+    otherwise = logic.ite(logic.less(right, ZERO), mirrored, ZERO)
+    return logic.ite(logic.less(ZERO, right), logic.divide(op, left, right), otherwise)
 
 
 def compare(machine: Machine, operator: ast.cmpop, left: Value, right: Value) -> Term:

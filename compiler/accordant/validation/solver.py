@@ -35,7 +35,6 @@ _GENERATIONS: Final = 2
 """Axioms mention further sums. Those of later generations are not compared with each other."""
 _PAIRS: Final = 400
 """How many pairs of sums or handles are compared at most."""
-_OPERATORS: Final = ("not", "and", "or", "ite", "=", "<=", "*")
 
 
 @dataclass(frozen=True, slots=True)
@@ -186,7 +185,7 @@ class Query:
             return _applied("+", [*products, _number(term.data[1])])
         if op == "=":
             self._compare_handles(term.args)
-        return _applied(op, texts if op in _OPERATORS else [*texts, _number(term.data)])
+        return _applied(op, texts)
 
     # --- axioms --------------------------------------------------------------------------------
 

@@ -154,7 +154,7 @@ def calculate(operator: str, left: Term, right: Term) -> Term:
         return logic.plus(left, right) if operator == "+" else logic.minus(left, right)
     if operator == "*":
         return logic.times(left, right)
-    return logic.divide("div" if operator == "//" else "mod", left, right.data)
+    return logic.divide("div" if operator == "//" else "mod", left, right)
 
 
 def depth_of(type_: Type) -> int:

@@ -312,7 +312,7 @@ class MixedNode:
                 (old.cluster(self.cluster), old.constants(self.ROLE, self._constants)),
             )
         except MigrationError as error:
-            if isinstance(error.__cause__, AssertionError | IndexError):
+            if isinstance(error.__cause__, AssertionError | IndexError | ZeroDivisionError):
                 raise AssertionError(str(error)) from None
             raise
         encode = Codec(mixture.versions[index + forward].module).encode

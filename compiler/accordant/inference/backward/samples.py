@@ -51,6 +51,7 @@ from accordant.model.term import (
     exists,
     free_among,
     free_variables,
+    python_operation,
     subterms,
 )
 from accordant.prove.ematching import present
@@ -213,8 +214,10 @@ class Samples:
                 return repr(value)
             case Not(operand=operand):
                 return f"(not {self._text(operand)})"
-            case And() | Or() | Equal() | Iff() | AtMost() | Arithmetic():
-                sign = term.operator if isinstance(term, Arithmetic) else _INFIX[type(term)]
+            case Arithmetic(left=left, right=right):
+                return python_operation(term, self._text(left), self._text(right))
+            case And() | Or() | Equal() | Iff() | AtMost():
+                sign = _INFIX[type(term)]
                 return f"({f' {sign} '.join(map(self._text, children(term)))})"
             case Apply(symbol=Symbol(kind="less"), arguments=(low, high)):
                 return f"(rank[{self._text(low)}] < rank[{self._text(high)}])"

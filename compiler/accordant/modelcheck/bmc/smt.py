@@ -129,7 +129,7 @@ class IntegerCircuit(SolvedCircuit):
         return node
 
     def operation(self, operator: Operator, left: Node, right: Node) -> Node:
-        """Return `left operator right`; for `//` and `%`, `right` is a number."""
+        """Return `left operator right`; `//` and `%` mean something only if `right` is positive."""
         if left in self._numbers and right in self._numbers:
             return self.number(calculate(operator, self._numbers[left], self._numbers[right]))
         if operator in ("+", "-") and self._numbers.get(right) == 0:

@@ -415,7 +415,8 @@ def _errors_first(
         return 0 if execution is None else len(execution.steps)
 
     def is_early_error(group: list[Property | ModelChecked]) -> bool:
-        raises = any(one.name.startswith(("index in range", "non-empty set for")) for one in group)
+        errors = ("index in range", "non-zero divisor", "non-empty set for")
+        raises = any(one.name.startswith(errors) for one in group)
         return raises and length(group) <= length(groups[0])
 
     return sorted(groups, key=lambda group: not is_early_error(group))

@@ -14,7 +14,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 from msgspec import structs
 
 from accordant.diagnostics import Code, Span
-from accordant.typecheck import checked, terms, walk
+from accordant.typecheck import checked, terms, undefined, walk
 from accordant.typecheck.extremes import chooses
 from accordant.typecheck.outlines import is_outline
 from accordant.typecheck.suggestions import snake_case
@@ -298,7 +298,8 @@ class Segments:
             scope = [self._written[number] for number in path.locals if number >= 0]
             arguments = [*node.arguments]
             for index, argument in enumerate(arguments):
-                if not all(isinstance(part, _OF_LOCALS) for part in walk.everything(argument)):
+                of_locals = all(isinstance(part, _OF_LOCALS) for part in walk.everything(argument))
+                if not of_locals or undefined.is_possible(argument):
                     assert isinstance(node, control.Call)
                     name = f"{node.operation.name}_{node.operation.fields[index].name}"
                     number = next(self.symbols.numbers)
