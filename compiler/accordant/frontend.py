@@ -34,6 +34,15 @@ class Compiled:
     model: Model
     warnings: tuple[Diagnostic, ...]
 
+    def scan_notes(self) -> str:
+        """Return a line for each whole collection that an operation of a service reads."""
+        if not self.protocol.calls:
+            return ""
+        from accordant.emit.scans import scans
+
+        notes = scans(self.protocol)
+        return "".join(f"{self.source.path}:{n.span.line}: note: {n.message}\n" for n in notes)
+
 
 def compile_file(path: Path) -> Compiled:
     """Read a spec and compile it. Raises `SpecError` if it has errors.

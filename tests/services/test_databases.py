@@ -324,6 +324,7 @@ def test_only_the_operations_that_build_names_scan(tmp_path, monkeypatch):
 
     async def main():
         async with opened(service, url) as connection:
+            await asyncio.gather(*(connection.call("push", (k, n)) for k in "ab" for n in range(3)))
             for name, one in list(service.operations.items()) * 3:
                 await connection.call("add", ("a",))
                 await connection.call("append", ("a",))

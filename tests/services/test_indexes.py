@@ -538,12 +538,12 @@ role Client:
         ("any(due[k] < n and rank[k] < n for k in open)", "can bound one value"),
         ("(first k in open by due[k] * n) is some", r"store `due\[k\] \* n` for each element"),
         ("size({due[k] for k in open}) > 1", "no values made of them"),
-        ("sum(due[k] for k in open) > 1", "keep a total in a variable"),
+        ("sum(due[k] for k in open) > 1", "keep the total in a variable"),
     ],
 )
 def test_build_names_a_scan_and_the_form_that_avoids_it(body, advice):
-    [(_, variable, line, note)] = scans(compile_text(with_operation(body)).protocol)
-    assert (variable, line) == ("open", 12)
+    [(_, variable, span, note)] = scans(compile_text(with_operation(body)).protocol)
+    assert (variable, span.line) == ("open", 12)
     assert re.search(advice, note)
 
 

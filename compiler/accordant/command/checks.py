@@ -53,12 +53,13 @@ def check(options: Namespace) -> int:
     code = 0
     for path in options.files:
         try:
-            warnings = compile_file(path).warnings
+            compiled = compile_file(path)
         except SpecError as error:
             code = report_errors(error)
             continue
-        if warnings:
-            sys.stderr.write(render(warnings, color=color(sys.stderr)))
+        if compiled.warnings:
+            sys.stderr.write(render(compiled.warnings, color=color(sys.stderr)))
+        sys.stderr.write(compiled.scan_notes())
         print(f"{path}: no errors; its claims were not checked", flush=True)
     return code
 

@@ -14,6 +14,7 @@ from pathlib import Path
 from accordant.diagnostics import Diagnostic, Diagnostics, Label, Span
 from accordant.editor.entities import Entity, entities, imported_entities
 from accordant.editor.text import Text
+from accordant.emit.scans import Note, scans
 from accordant.syntax.format import laid_out
 from accordant.syntax.parser import read
 from accordant.typecheck import checked
@@ -28,7 +29,7 @@ class Analysis:
 
     `protocol` is there only if the spec has no mistake. `layout` makes its text in the one layout,
     and is None if it has mistakes of form. `mentions` has all places of each entity's name, by the
-    place where it is declared, in the order of the text.
+    place where it is declared, in the order of the text. `notes` are about scans.
     """
 
     text: Text
@@ -39,6 +40,7 @@ class Analysis:
     entities: dict[Place, Entity] = field(default_factory=dict)
     mentions: dict[Place, list[Place]] = field(default_factory=dict)
     imported: dict[Span, Entity] = field(default_factory=dict)
+    notes: tuple[Note, ...] = ()
 
     def use_at(self, place: Place) -> Use | None:
         """Return the name that a place is in, or right behind."""
@@ -100,7 +102,9 @@ def analyse(
     layout = None if diagnostics.has_errors else partial(laid_out, text.source, tokens)
     shown = tuple(_in_this_file(d, text, declarations) for d in told.sorted())
     others = imported_entities(declarations)
-    return Analysis(text, shown, protocol, declarations, layout, found, mentions, others)
+    notes = scans(protocol) if protocol else ()
+    own = tuple(note for note in notes if note.span.source.path == text.source.path)
+    return Analysis(text, shown, protocol, declarations, layout, found, mentions, others, own)
 
 
 def _in_this_file(diagnostic: Diagnostic, text: Text, declarations: Declarations) -> Diagnostic:

@@ -24,6 +24,7 @@ from accordant.diagnostics import Diagnostic, Span
 from accordant.editor.analysis import Analysis, analyse
 from accordant.editor.incremental import glance
 from accordant.editor.text import Shift, Text
+from accordant.emit.scans import Note
 from accordant.typecheck.uses import Place
 
 T = TypeVar("T")
@@ -157,7 +158,7 @@ class Document:
         text: Text,
         version: int | None,
         analyst: Analyst,
-        tell: Callable[[Document, Sequence[Diagnostic]], None],
+        tell: Callable[[Document, Sequence[Diagnostic], Sequence[Note]], None],
         failed: Callable[[str], None],
     ) -> None:
         self.uri = uri
@@ -214,7 +215,7 @@ class Document:
             if found is not None:
                 self.analysis = found
                 if text is self.text:
-                    self._tell(self, found.diagnostics)
+                    self._tell(self, found.diagnostics, found.notes)
 
     async def _analysed(self, text: Text) -> Analysis | None:
         """Return the analysis of a text, or None if it was given up since there is a new one."""
@@ -222,7 +223,7 @@ class Document:
 
         def tell(diagnostics: Sequence[Diagnostic]) -> None:
             if text is self.text:
-                self._tell(self, diagnostics)
+                self._tell(self, diagnostics, ())
 
         def work() -> Analysis:
             if not _is_large(text):

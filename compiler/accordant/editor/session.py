@@ -27,6 +27,7 @@ from accordant.editor.outline import outline
 from accordant.editor.text import UTF_16, Shift, Text
 from accordant.editor.verdicts import Data, Verdict, claims, latest_verdicts, whole
 from accordant.editor.verification import VerificationError, verify
+from accordant.emit.scans import Note
 from accordant.typecheck.imports import imported
 
 _MOST: Final = 500
@@ -91,9 +92,12 @@ class Session:
         for task in self.running.values():
             task.cancel()
 
-    def tell(self, document: Document, diagnostics: Sequence[Diagnostic]) -> None:
-        """Tell the mistakes of a document's text."""
+    def tell(
+        self, document: Document, diagnostics: Sequence[Diagnostic], notes: Sequence[Note]
+    ) -> None:
+        """Publish the diagnostics of a document's text, and the notes on its scans."""
         told = [_diagnostic(d, document.uri, document.text) for d in diagnostics[:_MOST]]
+        told += (_note(note, document.text) for note in notes[:_MOST])
         self.server.text_document_publish_diagnostics(
             types.PublishDiagnosticsParams(document.uri, told, document.version)
         )
@@ -418,6 +422,11 @@ def _bytes(text: Text) -> bytes:
 def _refusal(message: str) -> JsonRpcException:
     """Return the answer that something can't be done, which the editor shows."""
     return JsonRpcException(message, types.LSPErrorCodes.RequestFailed.value)
+
+
+def _note(note: Note, text: Text) -> types.Diagnostic:
+    severity = types.DiagnosticSeverity.Information
+    return types.Diagnostic(text.span(note.span), note.message, severity, source="accordant")
 
 
 def _diagnostic(diagnostic: Diagnostic, uri: str, text: Text) -> types.Diagnostic:

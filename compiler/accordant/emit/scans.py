@@ -1,20 +1,31 @@
 """Finds where a service's code searches an index, and where it reads a whole collection.
 
-The scans are for the notes of `build`. They follow what accordant_runtime/services/lazy.py does
-with the code, and no verdict depends on them.
+The scans are for notes to the user. They follow what accordant_runtime/services/lazy.py does with
+the code, and no verdict depends on them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
+
+from msgspec.structs import replace
 
 from accordant.diagnostics import Span
+from accordant.emit import scan_advice
 from accordant.emit.copies import is_used_after_write, without_copies
 from accordant.emit.index_terms import NoIndex, stored_entry, written
 from accordant.emit.scopes import Names, build_names
 from accordant.emit.searches import Node, Search, search_of
-from accordant.emit.simplify import Statements, asks, called, executable, variables_read
+from accordant.emit.simplify import (
+    Statements,
+    asks,
+    called,
+    executable,
+    expressions_in,
+    variables_read,
+    walk,
+)
 from accordant.typecheck import checked
 from accordant.typecheck.types import ListType, MapType, SetType
 from accordant.typecheck.walk import inner_blocks, lookups, parts, rewritten, substituted
@@ -22,15 +33,6 @@ from accordant.typecheck.walk import inner_blocks, lookups, parts, rewritten, su
 _T = TypeVar("_T")
 
 _COLLECTIONS = SetType | MapType | ListType
-
-_ONE_ELEMENT: Final = (
-    "take one element per call with `first` or `pick`, test it with `any` or `size`, or keep a "
-    "total in a variable"
-)
-_ONE_ENTRY: Final = "change single elements or entries, which `first` or `pick` can find"
-_BY_POSITION: Final = (
-    "use a map, or a list that starts empty and is only appended to, measured and indexed"
-)
 
 
 class Scan(NamedTuple):
@@ -42,21 +44,31 @@ class Scan(NamedTuple):
     advice: str
 
 
-def scans(protocol: checked.Protocol) -> Iterator[tuple[str, str, int, str]]:
-    """Yield the service, variable, line and note, once per operation and variable."""
+class Note(NamedTuple):
+    """The `message` about a scan of a variable, at a place in the spec's own file."""
+
+    service: str
+    variable: str
+    span: Span
+    message: str
+
+
+def scans(protocol: checked.Protocol) -> Iterator[Note]:
+    """Yield one note per operation and variable."""
     for role in (role for role in protocol.roles if role.service):
         service, names = role.type.name, build_names(protocol)
         operations = {site.operation for site in protocol.calls if site.service == service}
         for one in (one for one in called(role)[1] if one.name in operations):
             found: dict[tuple[str, bool], Scan] = {}
-            for read in _reads(names, *service_code(names, executable(one.body))):
+            body = _with_lists_at_their_uses(names, executable(one.body))
+            for read in _reads(names, *service_code(names, body)):
                 if isinstance(read, Scan):
                     found.setdefault((read.variable.name, read.entry), read)
             for (name, entry), (_, _, span, advice) in found.items():
-                line = span.line if span.source == role.span.source else role.span.line
+                place = span if span.source == role.span.source else role.span
                 part = f"an entry of `{name}`" if entry else f"`{name}`"
                 what = f"`{service}.{one.name}` scans {part}"
-                yield service, name, line, f"{what}, so its cost grows with that; {advice}"
+                yield Note(service, name, place, f"{what}, so its cost grows with that; {advice}")
 
 
 def searches_in(role: checked.Role, names: Names) -> Iterator[Search]:
@@ -102,17 +114,66 @@ def _inlined(names: Names, let: object, rest: Statements) -> Statements | None:
     return inlined if scanned(*inlined) < scanned(let, *rest) else None
 
 
-def _reads(names: Names, *nodes: Node, advice: str | None = None) -> Iterator[Scan | Search]:
-    """Yield the searches and scans in some code. `advice` is that of a search around it."""
+def _with_lists_at_their_uses(names: Names, code: _T) -> _T:
+    """Return code in which a stored list replaces each name for it, since naming it reads nothing.
+
+    The result is only for finding scans: the list may have changed before a use.
+    """
+
+    def is_unread(node: checked.Expression) -> bool:
+        return _is_read_by_position(node) and not _is_buffer(names, node)
+
+    def passing(callee: Any, body: Any, arguments: Sequence[checked.Expression]) -> Any:
+        pairs = zip(callee.parameters, arguments, strict=True)
+        lists = {parameter.number: one for parameter, one in pairs if is_unread(one)}
+        return replace(callee, body=_with_lists_at_their_uses(names, substituted(body, lists)))
+
+    def rule(node: Any) -> Any:
+        match node:
+            case checked.Call(function=checked.Function() as function):
+                callee = passing(function, function.body, node.arguments)
+                others = tuple(one for one in node.arguments if not is_unread(one))
+                return replace(node, function=callee, arguments=others)
+            case checked.Perform(procedure=procedure):
+                callee = passing(procedure, executable(procedure.body), node.arguments)
+                others = tuple(one for one in node.arguments if not is_unread(one))
+                return replace(node, procedure=callee, arguments=others)
+            case _:
+                return node
+
+    def inline(block: Any) -> Any:
+        for at, let in enumerate(block) if isinstance(block, tuple) else ():
+            match let:
+                case checked.Let(checked.BindPattern(binding), value) if is_unread(value):
+                    rest = block[at + 1 :]
+                    if not _is_extended(binding, rest):
+                        inlined = substituted(rest, {binding.number: value})
+                        return block[:at] + rewritten(inlined, inline)
+        return block
+
+    return rewritten(rewritten(code, inline), rule)
+
+
+def _is_extended(binding: checked.Binding, code: Statements) -> bool:
+    """Whether code has `name + …`. It compares that with the stored list, unlike an append."""
+    lefts = (node.left for node in expressions_in(code) if isinstance(node, checked.Concat))
+    return any(isinstance(one, checked.Local) and one.binding == binding for one in lefts)
+
+
+def _reads(
+    names: Names, *nodes: Node, use: Node | NoIndex | None = None
+) -> Iterator[Scan | Search]:
+    """Yield the searches and scans in some code. `use` takes the collections among the nodes."""
     for node in nodes:
-        own = advice
         try:
             search = search_of(node)
         except NoIndex as error:
-            search = None
-            own = str(error)
+            yield from _unindexed(names, node, use, error)
+            continue
         if search is None:
-            yield from _unindexed(names, node, own)
+            passes_on = isinstance(getattr(node, "type", None), _COLLECTIONS)
+            own = use if passes_on and not isinstance(node, checked.Call) else node
+            yield from _unindexed(names, node, use, own)
             continue
         yield search
         for query in search.queries:
@@ -125,34 +186,47 @@ def _reads(names: Names, *nodes: Node, advice: str | None = None) -> Iterator[Sc
         yield from _reads(names, search.rebuilt(checked.Local(found, node.span)))
 
 
-def _unindexed(names: Names, node: Node, advice: str | None) -> Iterator[Scan | Search]:
+def _unindexed(
+    names: Names, node: Node, use: Node | NoIndex | None, use_of_parts: Node | NoIndex | None
+) -> Iterator[Scan | Search]:
     inner: list[Node] = list(parts(node))
     searched: checked.Expression | None = None  # only some of its elements are read
     match node:
         case checked.Read() | checked.Lookup() if entry := stored_entry(node):
             if isinstance(node.type, _COLLECTIONS):
-                usual = _BY_POSITION if isinstance(node.type, ListType) else _ONE_ELEMENT
-                yield Scan(entry.variable, bool(entry.keys), node.span, advice or usual)
+                advice = (
+                    str(use)
+                    if isinstance(use, NoIndex)
+                    else scan_advice.for_read(entry.variable, node, use)
+                )
+                yield Scan(entry.variable, bool(entry.keys), node.span, advice)
             inner = list(entry.keys)
         case checked.Clear():
-            yield Scan(node.variable, False, node.span, _ONE_ENTRY)
-        case checked.Assign(value=checked.Concat(left=checked.Read() as left)) if (
-            _is_buffer(names, left) and left.variable == node.variable
-        ):
-            inner = [*parts(node.value)[1:]]
+            yield Scan(node.variable, False, node.span, scan_advice.for_write(node))
+        case checked.Assign(value=checked.Concat(left=left, right=right)) if _is_read_by_position(
+            left
+        ) and stored_entry(left) == (node.variable, node.keys):
+            inner = [*node.keys, right]
         case checked.Assign(operator="set") if isinstance(node.value.type, _COLLECTIONS):
-            usual = _BY_POSITION if isinstance(node.value.type, ListType) else _ONE_ENTRY
-            yield Scan(node.variable, bool(node.keys), node.span, usual)
+            yield Scan(node.variable, bool(node.keys), node.span, scan_advice.for_write(node))
+        case checked.Assign() if field := _extended_field(node):
+            yield Scan(node.variable, bool(node.keys), node.span, scan_advice.for_field(field))
         case checked.Member(set=set_) | checked.Changed(operator="difference", value=set_):
             searched = set_ if isinstance(set_.type, SetType) else None
         case checked.Length() | checked.Element() | checked.Slice():
-            searched = node.list if _is_buffer(names, node.list) else None
+            searched = node.list if _is_read_by_position(node.list) else None
+        case (
+            checked.Compare(left=checked.ListValue(), right=list_)
+            | checked.Compare(left=list_, right=checked.ListValue())
+        ) if _is_read_by_position(list_) and not _is_buffer(names, list_):
+            searched = list_  # lengths are compared first
         case checked.Call(function=checked.Function(body=body)):
-            help_ = "let a function of the service read the variable, instead of passing it"
-            yield from _reads(names, *node.arguments, advice=advice or help_)
+            yield from _reads(names, *node.arguments, use=node)
             inner = [without_copies(body)]
+            use_of_parts = use
         case checked.Call():
             inner = [node.value]
+            use_of_parts = use
         case checked.Perform():
             inner += service_code(names, executable(node.procedure.body))
         case checked.If() | checked.For():
@@ -162,12 +236,27 @@ def _unindexed(names: Names, node: Node, advice: str | None) -> Iterator[Scan | 
     if searched is not None and stored_entry(searched):
         inner.remove(searched)
         inner += lookups(searched)[1]
-    yield from _reads(names, *inner, advice=advice)
+    yield from _reads(names, *inner, use=use_of_parts)
+
+
+def _extended_field(assign: checked.Assign) -> str | None:
+    """Return the name of a list inside the assigned value that the assignment appends to."""
+    for node in walk(assign.value):
+        if isinstance(node, checked.Concat) and isinstance(node.left, checked.FieldOf):
+            whole = node.left.subject
+            while isinstance(whole, checked.FieldOf | checked.Content):
+                whole = whole.subject
+            if stored_entry(whole) == (assign.variable, assign.keys):
+                return written(node.left)
+    return None
+
+
+def _is_read_by_position(node: checked.Expression) -> bool:
+    """Whether this is a stored list that is empty at first."""
+    entry = stored_entry(node) if isinstance(node.type, ListType) else None
+    return entry is not None and scan_advice.starts_empty(entry.variable)
 
 
 def _is_buffer(names: Names, node: checked.Expression) -> bool:
-    """Whether this is a list that is read by position: empty at first, and appended to."""
-    if not isinstance(node, checked.Read) or names.buffer(node.variable) is None:
-        return False
-    initial = node.variable.initial
-    return initial is None or (isinstance(initial, checked.ListValue) and not initial.elements)
+    """Whether this is a whole variable that is appended to. Code copies it for any other use."""
+    return isinstance(node, checked.Read) and names.buffer(node.variable) is not None

@@ -145,7 +145,7 @@ def _answer(job: tools.Job, jobs: int | None, progress: Callback) -> Answer:
             header = common.spec_header(one, "compiles")
             document = Compilation(**header, claims=common.claims(one.model))
             report = render(one.warnings, color=False) if one.warnings else ""
-            report += f"{spec}: no errors\n"
+            report += f"{one.scan_notes()}{spec}: no errors\n"
             return Answer(document.status, reach(document), report, schema.encode(document))
     data = dict(result.data)
     if isinstance(job, tools.Verify) and not job.details:  # they would fill an agent's context

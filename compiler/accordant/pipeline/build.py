@@ -128,7 +128,10 @@ def _report(
             Growth("growth", g.role.type.name, g.variable.name, g.span.line, g.message)
             for g in growing(one.protocol)
         ]
-        + [Growth("scan", *found) for found in scans(one.protocol)],
+        + [
+            Growth("scan", n.service, n.variable, n.span.line, n.message)
+            for n in scans(one.protocol)
+        ],
         open=list(undecided),
         next=[shlex.join((*verify, "--only", name, *more)) for name in undecided],
         validation=None if proof is None else described(checks, late),

@@ -73,7 +73,8 @@ def verify(
     documents, models = [], [one.model for one in compiled]
     with worker_pool(settings.workers) as pool:
         for one, plan, account, times in zip(compiled, plans, accounts, stopwatches, strict=True):
-            call.begin(one.model.name, Warnings.of(() if settings.previous else one.warnings))
+            warnings = Warnings.of(() if settings.previous else one.warnings)
+            call.begin(one.model.name, warnings.with_notes(one.scan_notes()))
             if not settings.only or selected(one.model, settings.only):
                 own = sized_for(one.model, settings, models)
                 stream = Stream(one, own, call)
@@ -124,7 +125,7 @@ def _verify(
 
         document = replace(document, profile=with_stages(document.profile, times))
 
-    extras = Extras(one.source, Warnings.of(warnings), stream.details)
+    extras = Extras(one.source, Warnings.of(warnings).with_notes(one.scan_notes()), stream.details)
     stream.ended = True
     call.report(document, extras)
     if _is_settled(report) and (upgrade is None or upgrade.is_settled) and not document.not_tried:

@@ -36,6 +36,7 @@ from accordant_runtime.replicated.errors import ReplicaError, described
 from accordant_runtime.services import stored_values
 from accordant_runtime.services.declaration import Declaration, declared_with
 from accordant_runtime.services.identity import Identity
+from accordant_runtime.services.list_values import share_appends
 from accordant_runtime.services.memory_indexes import MemoryIndexes, pick_rank
 from accordant_runtime.versions import MigrationError, upgrade_from
 
@@ -266,6 +267,7 @@ class Machine:
             return commands.Failed(f"it raised {described(error)}")
         if code is not None:
             self._store(ran.writes)
+            share_appends(code, ran.writes)
             self._indexes.finish(ran.writes)
         elif ran.writes:
             stored = view.store(ran.writes)

@@ -89,8 +89,12 @@ class View:
                 self._variables[name] = _Variable(place, unchanged, unchanged)
 
     def code(self) -> Role:
-        """Return the version's code for one call."""
-        return Loader(self.declaration, by_variable(self.declaration, self._tables), self).code
+        """Return the version's code for one call.
+
+        It reads whole lists, as in all releases, since servers must agree on each `NewerValue`.
+        """
+        tables = by_variable(self.declaration, self._tables)
+        return Loader(self.declaration, tables, self, whole_lists=True).code
 
     def store(self, writes: Iterable[Write]) -> list[Write]:
         """Apply the writes of a call; return them with the keys that the rows have."""
@@ -125,11 +129,16 @@ class View:
             if name == table.variable and keys[: len(start)] == start
         }
 
-    def span(self, table: Table) -> range:
-        """Return the positions in the table of a single list."""
-        rows = self._variables[table.variable].rows
-        positions: list[Any] = [keys[0] for name, keys in rows if name == table.variable]
+    def span(self, table: Table, keys: Keys) -> range:
+        """Return the positions of the list at some keys."""
+        rows, up, _ = self._variables[table.variable]
+        own = table.variable, up.keys(keys)
+        positions: list[Any] = [row[-1] for name, row in rows if (name, row[:-1]) == own]
         return range(min(positions), max(positions) + 1) if positions else range(0)
+
+    def elements(self, table: Table, keys: Keys, positions: range) -> list[Any]:
+        """Return the value of the row at each of some positions in that span, or `ABSENT`."""
+        return [self.entry(table, (*keys, position)) for position in positions]
 
 
 def _converter(conversion: Conversion, source: Table, target: Table) -> _Converter:

@@ -610,9 +610,9 @@ class DatabaseConnection:
         for call in calls:
             by_operation[call.operation].append(call.arguments)
         reads = (
-            Read(table, tuple(arguments[at] for at in positions), along)
+            Read(table, tuple(arguments[at] for at in positions), along, ends)
             for name, several in by_operation.items()
-            for table, positions, along in self._habits.get(name, ())
+            for table, positions, along, ends in self._habits.get(name, ())
             for arguments in several
         )
         operations = self._declaration.operations

@@ -300,7 +300,7 @@ class IndexRows:
         for number, rows in self._found.items():
             found = rows | {row[-1:] for row in rows}
             asked = self._rows.asked()
-            self._layout.usual[number] = {table for table, keys, _ in asked if keys in found}
+            self._layout.usual[number] = {one.table for one in asked if one.keys in found}
 
     # --- reading ---
 

@@ -5,17 +5,30 @@ They are no subclasses of those, whose C code would bypass them. They never leav
 since the code copies a collection wherever it keeps one. It also makes no difference between an
 entry that is missing and one with the initial value, so every key of a map can have a collection.
 
+A list that is empty at first has rows at consecutive positions, so its ends give its length. It is
+a `ListValue`, which the code may keep in other values until the transaction ends.
+
 compiler/accordant/emit/scans.py predicts which operations call `scan`; change both together.
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping, MutableMapping, MutableSet, Set
+from collections.abc import (
+    Hashable,
+    Iterable,
+    Iterator,
+    Mapping,
+    MutableMapping,
+    MutableSet,
+    Sequence,
+    Set,
+)
 from functools import cache
 from typing import Any, Final, Protocol, cast
 
 from accordant_runtime.contract import Role
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.list_values import ListValue
 from accordant_runtime.services.tables import Keys, Table
 from accordant_runtime.types import SetShape
 
@@ -34,8 +47,11 @@ class Rows(Protocol):
     def scan(self, table: Table, prefix: Keys) -> Mapping[Keys, Any]:
         """Return all rows whose keys begin so."""
 
-    def span(self, table: Table) -> range:
-        """Return the positions in the table of a single list."""
+    def span(self, table: Table, keys: Keys) -> range:
+        """Return the positions of the list at some keys."""
+
+    def elements(self, table: Table, keys: Keys, positions: range) -> list[Any]:
+        """Return the value of the row at each of some positions in that span, or `ABSENT`."""
 
 
 class _Variables:
@@ -55,10 +71,21 @@ def _lazy(role: Any) -> type:
 
 
 class Loader:
-    """Makes the variables of `code` from `rows`. `tables` has the table of each variable."""
+    """Makes the variables of `code` from `rows`. `tables` has the table of each variable.
 
-    def __init__(self, declaration: Declaration, tables: Mapping[str, Table], rows: Rows) -> None:
+    With `whole_lists`, a list that the code could keep is read at once, and is a real tuple.
+    """
+
+    def __init__(
+        self,
+        declaration: Declaration,
+        tables: Mapping[str, Table],
+        rows: Rows,
+        *,
+        whole_lists: bool = False,
+    ) -> None:
         code: Any = declaration.code()
+        self._whole_lists = whole_lists
         self.rows, self._write, self._first = rows, declaration.module.Write, dict[str, Any]()
         self._sets: Any = getattr(code, "_sets", None)
         self._lists: Any = getattr(code, "_lists", None)
@@ -80,9 +107,7 @@ class Loader:
         if name != table.variable:  # the keys of a bucket
             return _Set(self.rows, table, (), frozenset())
         if initial == []:
-            span = self.rows.span(table)
-            self._lists.first[name, ()] = span.start
-            return _List(self.rows, table, span)
+            return self._list(table, ())
         if (value := self.at(table, ())) is ABSENT:
             return initial
         return list(value) if isinstance(initial, list) else value
@@ -93,11 +118,18 @@ class Loader:
             return _Map(self, table, keys)
         if isinstance(table.leaf, SetShape):
             return _Set(self.rows, table, keys, self._sets.initial[table.variable])
+        if table.is_list and not (self._whole_lists or self._lists.initial[table.variable]):
+            return self._list(table, keys) or ABSENT
         if table.is_list:
             rows = self.rows.scan(table, keys).items()
             whole = self._lists.restore(self._write(table.variable, *row) for row in rows)
             return next((write.value for write in whole), ABSENT)
         return self.rows.entry(table, keys)
+
+    def _list(self, table: Table, keys: Keys) -> ListValue:
+        span = self.rows.span(table, keys)
+        self._lists.first[table.variable, keys] = span.start
+        return ListValue(_Elements(self.rows, table, keys, span), [])
 
 
 class _Map(MutableMapping[Any, Any]):
@@ -195,29 +227,36 @@ class _Set(MutableSet[Any]):
         return set(it)
 
 
-class _List:
-    """The buffer of a list that is empty at first. Code measures, indexes and extends it."""
+class _Elements(Sequence[Any]):
+    """The stored elements of a list, which are at the positions `span`."""
 
-    def __init__(self, rows: Rows, table: Table, span: range) -> None:
-        self._rows, self._table, self._span = rows, table, span
-        self._added: list[Any] = []
+    def __init__(self, rows: Rows, table: Table, keys: Keys, span: range) -> None:
+        self._rows = rows
+        self._table = table
+        self._keys = keys
+        self._span = span
+        self._whole: tuple[Any, ...] | None = None
 
     def __len__(self) -> int:
-        return len(self._span) + len(self._added)
+        return len(self._span)
 
     def __getitem__(self, index: Any) -> Any:
-        at = range(len(self))[index]
+        if self._whole is not None:
+            return self._whole[index]
+        at = self._span[index]
         if isinstance(at, range):
-            self._rows.fetch(self._table, ((p,) for p in self._span[at.start : at.stop]))
-            return [self[one] for one in at]
-        if at >= len(self._span):
-            return self._added[at - len(self._span)]
-        return self._rows.entry(self._table, (self._span[at],))[0]
+            return tuple(map(self._element, self._rows.elements(self._table, self._keys, at)))
+        return self._element(self._rows.entry(self._table, (*self._keys, at)))
 
     def __iter__(self) -> Iterator[Any]:
-        self._rows.scan(self._table, ())
-        return iter(list(self[:]))
+        if self._whole is None:
+            rows = self._rows.scan(self._table, self._keys)
+            found = (rows.get((*self._keys, at), ABSENT) for at in self._span)
+            self._whole = tuple(map(self._element, found))
+        return iter(self._whole)
 
-    def __iadd__(self, more: Iterable[Any]) -> _List:
-        self._added += more
-        return self
+    def _element(self, row: Any) -> Any:
+        # In PostgreSQL, a later commit may have removed the row. Then the transaction is repeated.
+        if row is ABSENT or not row:
+            raise ValueError(f"a list in {self._table.name} lacks a position")
+        return row[0]

@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple, Protocol, TypeAlias
 
 from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError
+from accordant_runtime.services.index_positions import beginning_with
 from accordant_runtime.services.lazy import ABSENT
 from accordant_runtime.services.tables import Keys, Table
 from accordant_runtime.types import Shape, components, inside
@@ -31,7 +32,8 @@ SQL: Final = {
     "commit": "COMMIT",
     "heartbeat": "SELECT 1",
     "scan": 'SELECT key, value FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id',
-    "ends": 'SELECT (SELECT min(id) FROM "{0}"), (SELECT max(id) FROM "{0}")',
+    "ends": 'SELECT (SELECT id FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id LIMIT 1), '
+    '(SELECT id FROM "{0}" WHERE id >= $3 AND id < $4 ORDER BY id DESC LIMIT 1)',
     # The table of the indexes.
     "some": 'SELECT id, key, value FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id LIMIT $3',
     "page": 'SELECT id, key, value FROM "{0}" WHERE key >= $1 AND key < $2 ORDER BY key LIMIT $3',
@@ -90,11 +92,15 @@ def pages(database: Database, table: str, size: int) -> Iterator[Result]:
 
 
 class Read(NamedTuple):
-    """A row, or all rows whose keys begin so, or those at the keys of the table `along`."""
+    """A row, or all rows whose keys begin so, or those at the keys of the table `along`.
+
+    With `ends`, it is only the first and the last position of the list at those keys.
+    """
 
     table: Table
     keys: Keys
     along: Table | None = None
+    ends: bool = False
 
 
 class _Cache:
@@ -122,28 +128,40 @@ class Transaction:
         self._database = database
         self._caches: dict[Table, _Cache] = defaultdict(_Cache)
         self._seen: list[tuple[Sequence[Shape], Sequence[Values], dict[Shape, set[Any]]]] = []
-        self._spans: dict[Table, range] = {}
+        self._spans: dict[Table, _Cache] = defaultdict(_Cache)  # whose values are ranges
+        self._sliced: set[Read] = set()  # the lists that were read whole for a slice
         self._used: set[Read] = set()
         self._used_earlier: list[set[Read]] = []
 
     def entry(self, table: Table, keys: Keys) -> Any:
         """Return the value of a row, or `ABSENT`."""
-        return self._need(table, keys).values.get(keys, ABSENT)
+        return self._need(Read(table, keys)).values.get(keys, ABSENT)
 
     def scan(self, table: Table, prefix: Keys) -> Mapping[Keys, Any]:
         """Return all rows whose keys begin so."""
-        return self._need(table, prefix).below[prefix]
+        return self._need(Read(table, prefix)).below[prefix]
 
     def fetch(self, table: Table, keys: Iterable[Keys]) -> None:
         """Read rows that are about to be needed."""
         self.read(Read(table, one) for one in keys)
 
-    def span(self, table: Table) -> range:
-        """Return the positions in the table of a single list."""
-        if table not in self._spans:
-            [[(low, high)]] = self._database.run([statement(self._database, "ends", table.name)])
-            self._spans[table] = range(int(low), int(high) + 1) if low else range(0)
-        return self._spans[table]
+    def span(self, table: Table, keys: Keys) -> range:
+        """Return the positions of the list at some keys."""
+        span: range = self._need(Read(table, keys, ends=True)).values[keys]
+        return span
+
+    def elements(self, table: Table, keys: Keys, positions: range) -> list[Any]:
+        """Return the value of the row at each of some positions in that span, or `ABSENT`."""
+        rows = [(*keys, position) for position in positions]
+        cache = self._caches[table]
+        # A scan is cheaper for most of a list. It must not become a habit: the next may be long.
+        if 2 * len(rows) > len(self.span(table, keys)):
+            self.fetch(table, [keys])
+            if cache.has(keys):
+                self._sliced.add(Read(table, keys))
+                return [cache.values.get(row, ABSENT) for row in rows]
+        self.fetch(table, rows)
+        return [self.entry(table, row) for row in rows]
 
     def known(self, table: Table) -> list[tuple[Keys, Any]]:
         """Return the rows of a table that have been read."""
@@ -157,16 +175,17 @@ class Transaction:
 
     def needed_rows(self) -> Iterator[tuple[Table, str, bool]]:
         """Yield the id of each row that calls depend on, with True, or the beginning of many."""
-        for table, keys, _ in self.asked():
+        for table, keys, _, ends in self.asked() | self._sliced:
+            if ends and (span := self._spans[table].values[keys]):
+                # Positions are consecutive, so an end moves only if one of these rows is written.
+                for position in span.start - 1, span.start, span.stop - 1, span.stop:
+                    yield table, table.id((*keys, position)), True
+                continue
             yield table, table.id(keys), len(keys) == len(table.keys)
             cache = self._caches[table]
             if cache.values.get(keys) is ABSENT:
                 # The row was looked for only if the other table had its key in that statement too.
                 yield from ((other, other.id(keys), True) for other in cache.along)
-        for table, span in self._spans.items():
-            ends = [(span.start - 1,), (span.start,), (span.stop - 1,), (span.stop,)]
-            for keys in ends if span else [()]:
-                yield table, table.id(keys), bool(span)
 
     def habits(self, arguments: Values) -> set[Read]:
         """Return what to read at once for the next such call, and forget what this one has used.
@@ -177,9 +196,9 @@ class Transaction:
         self._used_earlier.append(used)
         scanned = [one.table for one in used if not one.keys and len(one.table.keys) == 1]
         found = set()
-        for table, keys, _ in used:
+        for table, keys, _, ends in used:
             if all(key in arguments for key in keys):
-                found.add(Read(table, tuple(map(arguments.index, keys))))
+                found.add(Read(table, tuple(map(arguments.index, keys)), ends=ends))
             elif not table.is_list:
                 alike = (one for one in scanned if one.keys == table.keys and not one.is_list)
                 found.update(Read(table, (), t) for t in alike if keys in self._caches[t].values)
@@ -194,10 +213,13 @@ class Transaction:
         database, statements = self._database, [*first]
         wide, points = list[Read](), defaultdict[Table, list[Keys]](list)
         for read in dict.fromkeys(reads):
-            table, keys, along = read
-            if self._caches[table].has(keys):
+            table, keys, along, ends = read
+            if self._has(read):
                 continue
-            if along is not None:
+            if ends:
+                bounds = beginning_with(table.id(keys))
+                statements.append(statement(database, "ends", table.name, *bounds, *bounds))
+            elif along is not None:
                 statements.append((database.sql["along"].format(table.name, along.name), ()))
             elif len(keys) < len(table.keys):
                 prefix = table.id(keys)
@@ -211,8 +233,12 @@ class Transaction:
         results = database.run(statements) if statements else []
         rest = iter(results[len(first) :])
         incomplete = set()
-        for table, keys, along in wide:
+        for table, keys, along, ends in wide:
             result = next(rest)
+            if ends:
+                positions = [int(id.removeprefix(table.id(keys))) for id in result[0] if id]
+                self._spans[table].values[keys] = _span_of(positions)
+                continue
             cache, rows = self._caches[table], self._keep(table, result)
             if len(rows) < len(result):
                 incomplete.add(table)
@@ -223,7 +249,7 @@ class Transaction:
         for table, result in zip(points, rest, strict=True):
             if len(self._keep(table, result)) < len(result):
                 incomplete.add(table)
-        for table, _, along in wide:
+        for table, _, along, _ in wide:
             if along is not None:
                 points[table] += self._caches[along].below[()]
                 self._caches[table].along.add(along)
@@ -231,6 +257,17 @@ class Transaction:
             for keys in points[table]:
                 self._caches[table].values.setdefault(keys, ABSENT)
         return results[: len(first)]
+
+    def _has(self, read: Read) -> bool:
+        """Whether something is known. The ends of a list follow from a scan."""
+        table, keys, _, ends = read
+        cache = self._caches[table]
+        if not ends:
+            return cache.has(keys)
+        spans = self._spans[table].values
+        if keys not in spans and cache.has(keys):
+            spans[keys] = _span_of([row[-1] for row in cache.below[keys]])
+        return keys in spans
 
     def _keep(self, table: Table, result: Result) -> list[tuple[Keys, Any]]:
         """Cache and return the rows that can be decoded."""
@@ -247,15 +284,16 @@ class Transaction:
         self.see((*table.keys, table.value), [(*keys, value) for keys, value in rows])
         return rows
 
-    def _need(self, table: Table, keys: Keys) -> _Cache:
-        cache = self._caches[table]
+    def _need(self, read: Read) -> _Cache:
+        table, keys, _, ends = read
+        cache = (self._spans if ends else self._caches)[table]
         cache.asked += 1
-        self._used.add(Read(table, keys))
-        if not cache.has(keys):
+        self._used.add(read)
+        if not self._has(read):
             # Guessing stops while less than half of it has been of use.
-            others = self._likely(table, keys) if cache.guessed <= 2 * cache.asked else []
+            others = self._likely(table, keys, cache) if cache.guessed <= 2 * cache.asked else []
             cache.guessed += len(others)
-            self.fetch(table, (keys, *others))
+            self.read(Read(table, one, ends=ends) for one in (keys, *others))
         if cache.unreadable and not cache.has(keys):
             self.fetch(table, (keys,))
             if not cache.has(keys):
@@ -274,9 +312,8 @@ class Transaction:
                     near = list(found[one])
         return near
 
-    def _likely(self, table: Table, keys: Keys) -> list[Keys]:
+    def _likely(self, table: Table, keys: Keys, cache: _Cache) -> list[Keys]:
         """Guess what a loop will look up next: values seen with a key, or the next integers."""
-        cache = self._caches[table]
         for at in reversed(range(len(keys))):
             key = keys[at]
             near = self.seen_with(key, table.keys[at])
@@ -285,6 +322,10 @@ class Transaction:
             if near:
                 return [(*keys[:at], other, *keys[at + 1 :]) for other in near]
         return []
+
+
+def _span_of(positions: Sequence[int]) -> range:
+    return range(min(positions), max(positions) + 1) if positions else range(0)
 
 
 def _within(parts: Iterable[tuple[Shape, Any]], wanted: Shape) -> Iterator[Any]:
