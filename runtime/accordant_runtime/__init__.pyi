@@ -11,6 +11,7 @@ from accordant_runtime.contract import Module
 from accordant_runtime.embedding.blocking import BlockingClient
 from accordant_runtime.embedding.blocking_node import BlockingNode
 from accordant_runtime.embedding.client import Client, connect, connect_blocking
+from accordant_runtime.embedding.migration_tools import alembic_filter
 from accordant_runtime.embedding.node import EmbeddedNode, start
 from accordant_runtime.history.check import Bounds, Illegal, Linearizable
 from accordant_runtime.history.check import check as check_history
@@ -100,6 +101,7 @@ __all__ = [
     "Unavailable",
     "Unknown",
     "Violation",
+    "alembic_filter",
     "check_history",
     "connect",
     "connect_blocking",

@@ -68,7 +68,7 @@ _MAKERS: Final[Mapping[int, Callable[[Any], Any]]] = {
 }
 _ATOMS: Final = frozenset({str, bytes, bool, type(None)})
 _BINARY: Final = (bytes, bytearray, memoryview)
-_ALWAYS_PLAIN: Final = (str, float, *_BINARY)
+_ALWAYS_PLAIN: Final = (str, *_BINARY)
 REQUIRED: Final = object()
 """In place of the default of a field that has no constant one."""
 _C = TypeVar("_C", bound=type)
@@ -388,6 +388,8 @@ def _is_plain(value: object, room: int) -> bool:
         return int(value) in PACKED
     if isinstance(value, tuple):
         return room > 0 and all(map(_is_plain, value, repeat(room - 1)))
+    if isinstance(value, float):
+        return not math.isinf(value)
     return isinstance(value, _ALWAYS_PLAIN)
 
 

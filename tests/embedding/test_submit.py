@@ -551,15 +551,137 @@ def test_asynchronous_connections(tmp_path):
     asyncio.run(main())
 
 
+@pytest.fixture(scope="module")
+def node_and_databases():
+    """A node's database, an empty one, and one with a table of the same name."""
+    ours, empty, namesake = (Database("postgresql", ROOT) for _ in range(3))
+    with start(tally(), role="Front", services={"Store": namesake.url}):
+        pass
+    with start(tally(), role="Front", services={"Store": ours.url}) as node:
+        yield node, node.outputs(timeout=PATIENCE), ours.url, (empty.url, namesake.url)
+
+
+@asynccontextmanager
+async def transaction_of(library, url):
+    """Yield a connection whose transaction commits unless the block raises."""
+    import asyncpg
+    import psycopg2
+    import sqlalchemy
+    from sqlalchemy import orm
+    from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session, create_async_engine
+
+    match library.split():
+        case ["psycopg2"]:
+            with closing(psycopg2.connect(url)) as connection, connection:
+                yield connection
+        case ["psycopg", "raw"]:
+            with psycopg.connect(url, cursor_factory=psycopg.RawCursor) as connection:
+                yield connection
+        case ["psycopg", "pipeline"]:
+            with psycopg.connect(url) as connection, connection.pipeline():
+                yield connection
+        case ["psycopg", "async", "pipeline"]:
+            connecting = psycopg.AsyncConnection.connect(url, cursor_factory=psycopg.AsyncRawCursor)
+            async with await connecting as connection, connection.pipeline():
+                yield connection
+        case ["asyncpg"]:
+            connection = await asyncpg.connect(url)
+            try:
+                async with connection.transaction():
+                    yield connection
+            finally:
+                await connection.close()
+        case ["asyncpg", "pool"]:
+            pooling = asyncpg.create_pool(url, min_size=1)
+            async with pooling as pool, pool.acquire() as connection, connection.transaction():
+                yield connection
+        case ["session", "asyncpg"]:
+            engine = create_async_engine(
+                url.replace(":", "+asyncpg:", 1), poolclass=sqlalchemy.NullPool
+            )
+            binds = {sqlalchemy.Table("orders", sqlalchemy.MetaData()): engine}
+            scoped = async_scoped_session(lambda: AsyncSession(binds=binds), asyncio.current_task)
+            async with scoped.begin():
+                yield scoped
+        case ["session", driver, *more]:
+            urls = [*("sqlite://" for _ in more), url.replace(":", f"+{driver}:", 1)]
+            engines = [sqlalchemy.create_engine(u, poolclass=sqlalchemy.NullPool) for u in urls]
+            binds = {sqlalchemy.Table("t", sqlalchemy.MetaData()): engine for engine in engines}
+            with orm.Session(binds=binds) as session, session.begin():
+                yield session
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    "library",
+    [
+        *("psycopg2", "psycopg raw", "psycopg pipeline", "psycopg async pipeline"),
+        *("asyncpg", "asyncpg pool"),
+        *("session asyncpg", "session psycopg2", "session pg8000", "session psycopg several"),
+    ],
+)
+def test_each_library_rolls_back_commits_and_notices_another_database(library, node_and_databases):
+    node, outputs, ours, others = node_and_databases
+
+    async def main():
+        with suppress(KeyError):
+            async with transaction_of(library, ours) as connection:
+                await node.asubmit(tally().Add("rolled back"), connection)
+                raise KeyError
+        async with transaction_of(library, ours) as connection:
+            await node.asubmit(tally().Add(f"50% of $1 by :{library}"), connection)
+        for url in others:
+            with pytest.raises(RequestError, match="does not have this node's table"):
+                async with transaction_of(library, url) as connection:
+                    await node.asubmit(tally().Add("lost"), connection)
+
+    asyncio.run(main())
+    assert next(outputs).key == f"50% of $1 by :{library}"
+
+
+def test_a_session_with_several_binds(sqlite, tmp_path):
+    import sqlalchemy
+    from sqlalchemy import orm
+
+    def session(*urls, **options):
+        engines = [sqlalchemy.create_engine(url, poolclass=sqlalchemy.NullPool) for url in urls]
+        binds = {sqlalchemy.Table("t", sqlalchemy.MetaData()): engine for engine in engines}
+        return orm.sessionmaker(binds=binds, **options).begin()
+
+    other = f"sqlite:///{tmp_path}/other.db"
+    default = sqlalchemy.create_engine(other, poolclass=sqlalchemy.NullPool)
+    with start(tally(), role="Front", services={"Store": sqlite.url}) as node:
+        with session(other, sqlite.url, bind=default) as chosen:
+            node.submit(tally().Add("k"), chosen)
+        assert next(node.outputs(timeout=PATIENCE)).key == "k"
+        with session(sqlite.url, sqlite.url) as both, pytest.raises(RequestError, match="several"):
+            node.submit(tally().Add("k"), both)
+
+
 DJANGO = """
-import contextlib, json, sys
+import asyncio, contextlib, json, sys
 from django.conf import settings
 from django.db import connection, connections, transaction
-from accordant_runtime import start
+from accordant_runtime import RequestError, start
 from generated import job_queue as jobs
 
-settings.configure(DATABASES={"default": json.loads(sys.argv[2])})
-with start(jobs, role="Front", services={"Database": sys.argv[1]}) as front:
+other = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
+settings.configure(DATABASES={"default": json.loads(sys.argv[1]), "other": other})
+
+async def view():
+    await front.asubmit(jobs.Enqueue("async"), connection)
+    try:
+        await front.asubmit(jobs.Enqueue("lost"), connections["other"])
+    except RequestError as error:
+        assert "does not have this node's table" in str(error)
+        print("other")
+    try:
+        front.submit(jobs.Enqueue("lost"), connection)
+    except RequestError as error:
+        assert "asubmit" in str(error)
+        print("not awaited")
+
+with start(jobs, role="Front", services={"Database": connection.settings_dict}) as front:
     outputs = front.outputs(timeout=60)
     for given in (connection, connections["default"]):
         with transaction.atomic():
@@ -568,6 +690,8 @@ with start(jobs, role="Front", services={"Database": sys.argv[1]}) as front:
                 raise KeyError
             front.submit(jobs.Enqueue("100%"), given)
         print(next(outputs).job)
+    asyncio.run(view())
+    print(next(outputs).job)
 """
 
 
@@ -580,9 +704,11 @@ def test_django(kind, tmp_path):
         given = psycopg.conninfo.conninfo_to_dict(database.url)
         settings = {name.upper(): value for name, value in given.items()}
         settings |= {"ENGINE": "django.db.backends.postgresql", "NAME": given["dbname"]}
-    command = [sys.executable, "-c", DJANGO, database.url, json.dumps(settings)]
+    command = [sys.executable, "-c", DJANGO, json.dumps(settings)]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=300)
-    assert done.stdout.split("\n") == ["100%", "100%", ""], done.stderr
+    assert done.stdout.splitlines() == ["100%", "100%", "other", "not awaited", "async"], (
+        done.stderr
+    )
 
 
 DJANGO_TESTS = """
@@ -603,6 +729,9 @@ class Orders(TransactionTestCase):
             front().submit(jobs.Enqueue("order"), connection)
         self.assertEqual(next(front().outputs(timeout=60)).job, "order")
     test_second = test_first
+    async def test_the_async_view(self):
+        self.assertEqual((await order(None, "async")).status_code, 202)
+        self.assertEqual(next(front().outputs(timeout=60)).job, "async")
 
 database = {"ENGINE": "django.db.backends.sqlite3", "NAME": "real.db", "TEST": {"NAME": "test.db"}}
 settings.configure(DATABASES={"default": database | {"OPTIONS": {"transaction_mode": "IMMEDIATE"}}})
@@ -614,9 +743,10 @@ raise SystemExit(DiscoverRunner().run_tests(["__main__"]))
 @pytest.mark.ci
 def test_the_manual_on_tests_in_django(tmp_path):
     program = f"import sys\nsys.path.append({str(ROOT)!r})\n"
-    program += block("docs/web-applications.md", "python", "@cache") + DJANGO_TESTS
+    program += block("docs/web-applications.md", "python", "@cache")
+    program += block("docs/web-applications.md", "python", "sync_to_async") + DJANGO_TESTS
     command = [sys.executable, "-c", program]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stderr
-    assert "Ran 2 tests" in done.stderr
+    assert "Ran 3 tests" in done.stderr
     assert not (tmp_path / "real.db").exists()

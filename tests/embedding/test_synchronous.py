@@ -5,13 +5,23 @@ from __future__ import annotations
 import asyncio
 import subprocess
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from accordant.emit.open_roles import anonymous_roles
 from accordant.pipeline.modules import module_of
-from accordant_runtime import ConfigError, HostError, HostOptions, RequestError, ServiceError, start
+from accordant_runtime import (
+    ConfigError,
+    HostError,
+    HostOptions,
+    RequestError,
+    ServiceError,
+    Unavailable,
+    start,
+)
 from accordant_runtime.calls import node_roles
+from accordant_runtime.embedding import blocking_node
 from accordant_runtime.node_command.main import main as node_main
 
 from tests.command.running import run
@@ -56,6 +66,51 @@ def test_failures_reach_the_program():
         front.do(lambda: node.host.fail(ValueError("broken")))
     with pytest.raises(HostError, match="started already"):
         node.open()
+
+
+def test_a_timeout_bounds_the_wait_for_a_start(monkeypatch):
+    monkeypatch.setattr(blocking_node, "_HEALTH_PATIENCE", 0.01)
+    module = tally()
+    is_up = threading.Event()
+    given_up = threading.Event()
+
+    async def factory(node):
+        try:
+            while not is_up.is_set():
+                await asyncio.sleep(0.002)
+        except asyncio.CancelledError:
+            given_up.set()
+            raise
+        return Echo()
+
+    with pytest.raises(Unavailable, match=r"has not started within 0\.5 s"):
+        start(module, role="Front", services={"Store": factory}).open(timeout=0.5)
+    assert given_up.wait(PATIENCE)
+
+    is_up.set()
+    with start(module, role="Front", services={"Store": factory}) as front:
+        is_up.clear()
+        parent = front._thread
+        parent.process = 0  # as in the child of a fork
+        for use in (
+            lambda: front.call(module.Add("lost"), module.Added, timeout=0.01),
+            lambda: front.request(module.Add("lost"), timeout=0.01),
+            lambda: front.outputs(timeout=0.01),
+        ):
+            with pytest.raises(Unavailable, match="has not started"):
+                use()
+        assert front.health().problems == ("the node is still starting",)
+        is_up.set()
+        assert front.call(module.Add("k", 2), module.Added, timeout=PATIENCE).total == 2
+        parent.close()
+        parent.ended.result(PATIENCE)
+
+
+def test_an_infinite_float_is_a_payload():
+    module = tally()
+    with start(module, role="Front", services={"Store": Echo()}) as front:
+        for key in (float("inf"), (1, float("-inf"))):
+            assert front.call(module.Add(key), module.Added, timeout=PATIENCE).key == key
 
 
 def test_a_database_in_memory_is_refused():

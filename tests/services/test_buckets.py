@@ -739,6 +739,15 @@ def test_wrong_urls_are_refused(tmp_path, monkeypatch, request):
     assert os.listdir(tmp_path) == ["file"]
 
 
+def test_an_endpoint_may_have_a_path(monkeypatch):
+    from accordant_runtime.services import s3
+
+    monkeypatch.setattr(s3, "S3", lambda name, prefix, **options: options)
+    endpoint = "https://project.example/storage/v1/s3"
+    opener = s3._opener(SimpleNamespace(name="Log"), f"s3://bucket/a?endpoint={endpoint}")
+    assert opener() == {"endpoint": endpoint}
+
+
 @pytest.mark.ci
 def test_a_place_keeps_to_its_service_and_instance(url, tmp_path):
     assert "no state" in refusal(bucket_log, "Log", url, instance="lost")

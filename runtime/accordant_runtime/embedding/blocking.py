@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures
 import math
 import os
-import threading
 from collections.abc import Awaitable, Callable
-from contextlib import AbstractAsyncContextManager, suppress
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext, suppress
 from time import monotonic
 from typing import Any, Final, Self, TypeVar, cast, overload
 
+from accordant_runtime import threads
 from accordant_runtime.contract import Message
 from accordant_runtime.embedding.endpoint import TIMEOUT, Endpoint, Outputs
 from accordant_runtime.host.application import HostError, RequestError
@@ -28,16 +27,13 @@ class _ClosedDuringCall(RequestError):
     """The event loop has ended before the work did. A request may have run."""
 
 
-def wait(
-    future: concurrent.futures.Future[T], loop: asyncio.AbstractEventLoop, timeout: float | None
-) -> bool:
+def wait(future: threads.Future[T], loop: asyncio.AbstractEventLoop, timeout: float | None) -> bool:
     """Wait for work on another thread's loop, and cancel it if that stops. False if it is late."""
     deadline = math.inf if timeout is None else monotonic() + max(timeout, 0) + GRACE
     while not future.done():
         if (left := deadline - monotonic()) <= 0:
             return False
-        with suppress(TimeoutError, concurrent.futures.CancelledError):
-            future.exception(min(left, 1))
+        future.wait(min(left, 1))
         if not loop.is_running():
             with suppress(RuntimeError):  # the loop is closed
                 future.cancel()
@@ -53,7 +49,8 @@ class Blocking:
 
     def request(self, request: Message, *, timeout: float | None = TIMEOUT) -> bool:
         """Submit a request; see `Endpoint.request`."""
-        return self.run(lambda: self._endpoint.request(request, timeout=timeout), timeout)
+        with self._using(timeout) as left:
+            return self._run(lambda: self._endpoint.request(request, timeout=left), left)
 
     @overload
     def call(
@@ -91,17 +88,18 @@ class Blocking:
     ) -> Any:
         """Submit a request and return its answer; see `Endpoint.call`."""
         try:
-            return self.run(
-                lambda: self._endpoint.call(
-                    request,
-                    answer,
-                    where=where,
-                    timeout=timeout,
-                    wait_if_ignored=wait_if_ignored,
-                    queue=queue,
-                ),
-                timeout,
-            )
+            with self._using(timeout) as left:
+                return self._run(
+                    lambda: self._endpoint.call(
+                        request,
+                        answer,
+                        where=where,
+                        timeout=left,
+                        wait_if_ignored=wait_if_ignored,
+                        queue=queue,
+                    ),
+                    left,
+                )
         except _ClosedDuringCall as error:
             if queue:  # there, `RequestError` promises that the request has not run
                 raise HostError(f"{error}; the request may have run") from None
@@ -132,6 +130,14 @@ class Blocking:
 
         The work has to observe `timeout` itself. This enforces it if the event loop is stalled.
         """
+        with self._using(timeout) as left:
+            return self._run(work, left)
+
+    def _using(self, timeout: float | None) -> AbstractContextManager[float | None]:
+        """Have the endpoint ready during a block, which gets what is left of the timeout."""
+        return nullcontext(timeout)
+
+    def _run(self, work: Callable[[], Awaitable[T]], timeout: float | None) -> T:
         future = self._begin(work)
         try:
             return self._result(future, timeout)
@@ -139,7 +145,7 @@ class Blocking:
             with suppress(RuntimeError):  # the loop is closed
                 future.cancel()  # after a timeout or Ctrl-C
 
-    def _begin(self, work: Callable[[], Awaitable[T]]) -> concurrent.futures.Future[T]:
+    def _begin(self, work: Callable[[], Awaitable[T]]) -> threads.Future[T]:
         loop = self._endpoint.loop
         if loop is None or not self.running:
             raise RequestError(f"{self.id} is not open")
@@ -153,9 +159,9 @@ class Blocking:
         async def awaited() -> T:
             return await work()
 
-        return asyncio.run_coroutine_threadsafe(awaited(), loop)
+        return threads.run_on(loop, awaited())
 
-    def _result(self, future: concurrent.futures.Future[T], timeout: float | None) -> T:
+    def _result(self, future: threads.Future[T], timeout: float | None) -> T:
         assert self._endpoint.loop is not None
         if not wait(future, self._endpoint.loop, timeout):
             raise TimeoutError(
@@ -173,7 +179,7 @@ class BlockingOutputs:
     def __init__(self, owner: Blocking, outputs: Outputs, timeout: float | None) -> None:
         self._owner, self._timeout = owner, timeout
         self._outputs: Any = outputs
-        self._pending: concurrent.futures.Future[Any] | None = None
+        self._pending: threads.Future[Any] | None = None
 
     def __iter__(self) -> Self:
         return self
@@ -182,13 +188,14 @@ class BlockingOutputs:
         if not self._owner.running:
             raise StopIteration
         # A wait that is given up is resumed, or the output that it gets would be lost.
-        future = self._pending = self._pending or self._owner._begin(self._next)
-        try:
-            found = self._owner._result(future, self._timeout)
-        except BaseException as error:
-            if future.cancelled() or (future.done() and future.exception() is error):
-                self._pending = None
-            raise
+        with self._owner._using(self._timeout) as left:
+            future = self._pending = self._pending or self._owner._begin(self._next)
+            try:
+                found = self._owner._result(future, left)
+            except BaseException as error:
+                if future.cancelled() or (future.done() and future.exception() is error):
+                    self._pending = None
+                raise
         self._pending = None
         if found is None:
             raise StopIteration
@@ -222,7 +229,7 @@ class BlockingClient(Blocking):
     def __init__(self, client: Endpoint) -> None:
         super().__init__(client)
         self._closing = asyncio.Event()
-        opened: concurrent.futures.Future[None] = concurrent.futures.Future()
+        opened = threads.Future[None]()
 
         async def serve() -> None:
             try:
@@ -234,10 +241,7 @@ class BlockingClient(Blocking):
             if others := asyncio.all_tasks() - {asyncio.current_task()}:
                 await asyncio.wait(others, timeout=2)  # calls in progress get their errors
 
-        self._thread = threading.Thread(
-            target=lambda: asyncio.run(serve()), name=f"accordant client of {self.id}", daemon=True
-        )
-        self._thread.start()
+        self._ended = threads.start(lambda: asyncio.run(serve()), f"accordant client of {self.id}")
         opened.result()
 
     def close(self) -> None:
@@ -247,7 +251,7 @@ class BlockingClient(Blocking):
         if self._endpoint.loop is not None:
             with suppress(RuntimeError):  # it is closed already
                 self._endpoint.loop.call_soon_threadsafe(self._closing.set)
-        self._thread.join()
+        self._ended.wait()
 
     def __enter__(self) -> Self:
         return self

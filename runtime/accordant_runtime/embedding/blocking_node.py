@@ -8,22 +8,27 @@ import concurrent.futures
 import os
 import threading
 from abc import abstractmethod
-from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from collections.abc import Awaitable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from inspect import iscoroutine
-from typing import Final, Self, TypeVar
+from time import monotonic
+from typing import Final, Self
 
+from accordant_runtime import threads
 from accordant_runtime.contract import Message
-from accordant_runtime.embedding import termination
+from accordant_runtime.embedding import termination, uwsgi_forks
 from accordant_runtime.embedding.blocking import FORKED, Blocking
 from accordant_runtime.embedding.endpoint import Endpoint
 from accordant_runtime.host.application import HostError, RequestError
+from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.health import Health
 from accordant_runtime.host.host import Host
 from accordant_runtime.host.running_tasks import STOP_TIMEOUT
+from accordant_runtime.wire.calls import Unavailable
 
-T = TypeVar("T")
+_HEALTH_PATIENCE: Final = 2.0
+"""Seconds for which `health` waits for a node that is starting."""
 
 
 class LocalNode(Endpoint):
@@ -70,10 +75,10 @@ class _Thread:
         host.is_watched = True  # there is no block that could be cancelled
         self.node = node
         self.process = os.getpid()
-        self.started: concurrent.futures.Future[None] = concurrent.futures.Future()
-        self.ended: concurrent.futures.Future[None] = concurrent.futures.Future()
-        self._closing: concurrent.futures.Future[None] = concurrent.futures.Future()
-        threading.Thread(target=self._run, name=f"accordant {node.id}", daemon=True).start()
+        self.started = threads.Future[None]()
+        self.ended = threads.Future[None]()
+        self._closing = threads.Future[None]()
+        threads.start(self._run, f"accordant {node.id}")
 
     def _run(self) -> None:
         try:
@@ -86,10 +91,21 @@ class _Thread:
             self.ended.set_result(None)
 
     async def _serve(self) -> None:
+        def abandon_start(_: object) -> None:
+            if task is not None and not self.started.done():
+                task.cancel()
+
+        task = asyncio.current_task()
+        closing = asyncio.wrap_future(self._closing)
+        closing.add_done_callback(abandon_start)
         try:
             async with self.node:
                 self.started.set_result(None)
-                await asyncio.wrap_future(self._closing)
+                await closing
+        except asyncio.CancelledError:
+            if self.started.done():
+                raise
+            self.started.set_exception(RequestError(f"{self.node.id} was closed while it started"))
         finally:
             if others := asyncio.all_tasks() - {asyncio.current_task()}:
                 await asyncio.wait(others, timeout=2)  # calls in progress get their errors
@@ -107,32 +123,63 @@ class BlockingNode(Blocking):
     first use. Any other node belongs to the process that has opened it.
     """
 
-    def __init__(self, node: LocalNode) -> None:
+    def __init__(
+        self, node: LocalNode, timeout: float | None = None, *, lasts: bool = True
+    ) -> None:
+        """A node that `lasts` is not closed at the end of a block, so it may meet a fork."""
         super().__init__(node)
         if node.loop is not None:
             raise HostError(f"{node.id} was started already; call `start` again")
+        self._lasts = lasts
+        if self._awaits_fork() and node.successor() is None:
+            raise ConfigError(
+                f"{node.id} has a name, so uWSGI's workers cannot inherit it; open it after the "
+                "fork, as with `--lazy-apps`"
+            )
+        self._other_threads = uwsgi_forks.running_threads()
         self._thread = _Thread(node)
         self._usable = node  # the latest one that has started, perhaps in a parent process
         self._inherited: list[_Thread] = []  # kept, so that nothing closes a parent's connections
         self._is_closed = False
+        self._is_suspended = False
         try:
-            self._thread.started.result()
+            self.open(timeout)
         except BaseException:
             self._thread.close()
             raise
         self.id = node.id  # it is new if `start` was called before a fork
         termination.install()
         atexit.register(self._close_at_exit)
+        if self._awaits_fork():
+            uwsgi_forks.in_each_worker(self._start_in_worker)
+
+    def _awaits_fork(self) -> bool:
+        """If so, the node runs only during each use; see uwsgi_forks.py."""
+        return self._lasts and uwsgi_forks.will_fork()
+
+    def _suspend_before_fork(self) -> None:
+        if self._awaits_fork():
+            self._thread.close()
+            self._thread.ended.wait()
+            uwsgi_forks.wait_for_threads(self._other_threads)
+            self._is_suspended = True
+
+    def _start_in_worker(self) -> None:
+        """A worker that gets no traffic must still run submitted requests."""
+        if not self._is_closed:
+            self._here()
 
     def _here(self) -> _Thread:
         """Return the node of this process, which may still be starting."""
-        if self._thread.process != os.getpid() or self._has_failed_to_start():
-            with _locks.setdefault(os.getpid(), threading.Lock()):
-                if self._thread.process != os.getpid() or self._has_failed_to_start():
+        if self._needs_start():
+            with _locks.setdefault(os.getpid(), threads.Lock()):
+                if self._needs_start():
                     self._start_again()
         return self._thread
 
-    def _has_failed_to_start(self) -> bool:
+    def _needs_start(self) -> bool:
+        if self._thread.process != os.getpid() or self._is_suspended:
+            return True
         started = self._thread.started
         return started.done() and started.exception() is not None
 
@@ -146,28 +193,42 @@ class BlockingNode(Blocking):
             self._inherited.append(self._thread)
         self.id = node.id
         self._endpoint = node
+        self._other_threads = uwsgi_forks.running_threads()
         self._thread = _Thread(node)
+        self._is_suspended = False
         termination.install()
 
-    def _started(self) -> LocalNode:
+    @contextmanager
+    def _using(self, timeout: float | None) -> Iterator[float | None]:
         thread = self._here()
-        thread.started.result()
-        self._usable = thread.node
-        return thread.node
-
-    def _begin(self, work: Callable[[], Awaitable[T]]) -> concurrent.futures.Future[T]:
-        self._started()
-        return super()._begin(work)
+        try:
+            if timeout is not None and not thread.started.done():
+                began = monotonic()
+                if not thread.started.wait(timeout):
+                    raise Unavailable(
+                        f"{self.id} has not started within {timeout:g} s, so nothing has run; it "
+                        "may be waiting for a service"
+                    )
+                timeout = max(0, round(timeout - (monotonic() - began), 2))
+            thread.started.result()
+            self._usable = thread.node
+            yield timeout
+        finally:
+            self._suspend_before_fork()
 
     @property
     def host(self) -> Host:
         """What runs the node. Most of its methods are only for its own thread."""
-        return self._started().host
+        with self._using(None):
+            return self._usable.host
 
-    def open(self) -> Self:
-        """Start the node in the child of a fork now, and not at its first use."""
-        self._started()
-        return self
+    def open(self, timeout: float | None = None) -> Self:
+        """Start the node in the child of a fork now, and not at its first use.
+
+        Raises `Unavailable` after `timeout` seconds, while the start continues.
+        """
+        with self._using(timeout):
+            return self
 
     def submit(self, request: Message, connection: object) -> None:
         """Insert a request in the open transaction of `connection`.
@@ -176,32 +237,46 @@ class BlockingNode(Blocking):
         so **it may run more than once**. Raises `RequestError`, and the errors of the connection's
         library.
         """
-        # In SQLite, a start would wait for the caller's transaction. So this does not wait for it.
-        thread = self._here()
-        if thread.started.done() and thread.started.exception() is None:
-            self._usable = thread.node
-        pending = self._usable.submit(request, connection)
+        pending = self._submit(request, connection)
         if iscoroutine(pending):
             pending.close()
             raise RequestError(
-                "nothing was submitted: an asynchronous connection needs a node that was started "
-                "with `async with`, and `await node.submit(…)`"
+                "nothing was submitted: with an asynchronous connection, or in an async view of "
+                "Django, use `await node.asubmit(…)`"
             )
+
+    async def asubmit(self, request: Message, connection: object) -> None:
+        """Like `submit`, for an asynchronous connection or an async view of Django."""
+        await self._submit(request, connection)
+
+    def _submit(self, request: Message, connection: object) -> Awaitable[None]:
+        # In SQLite, a start would wait for the caller's transaction. So this does not wait for it.
+        if not self._awaits_fork():
+            thread = self._here()
+            if thread.started.done() and thread.started.exception() is None:
+                self._usable = thread.node
+        return self._usable.submit(request, connection)
 
     def health(self, *, keys: bool = False) -> Health:
         """Return whether the node works, and what may be stuck; see `EmbeddedNode.health`."""
         thread = self._here()
-        if (error := thread.started.exception()) is not None:
-            return Health(self.id, False, (f"the node cannot start: {error}",))
-        return thread.node.health(keys=keys)
+        try:
+            if not thread.started.wait(_HEALTH_PATIENCE):
+                return Health(self.id, False, ("the node is still starting",))
+            if (error := thread.started.exception()) is not None:
+                return Health(self.id, False, (f"the node cannot start: {error}",))
+            return thread.node.health(keys=keys)
+        finally:
+            self._suspend_before_fork()
 
     def metrics(self) -> str:
         """Return the node's metrics in the text format of Prometheus."""
-        return self._started().metrics()
+        with self._using(None):
+            return self._usable.metrics()
 
     def wait(self) -> None:
         """Wait until the node has ended; `HostError` if it has failed."""
-        self.run(self._started().wait)
+        self.run(lambda: self._usable.wait())
 
     def close(self) -> None:
         """Stop the node gracefully. Raises `HostError` for a failure that no call has raised."""
@@ -214,6 +289,8 @@ class BlockingNode(Blocking):
                 thread.ended.result()
             finally:
                 termination.remove(thread.node)
+                if uwsgi_forks.will_fork():
+                    uwsgi_forks.wait_for_threads(self._other_threads)
 
     def _close_at_exit(self) -> None:
         with suppress(Exception):  # the node has logged it

@@ -67,7 +67,8 @@ def start(
     `constants` here. If it has no durable state either, you can leave out `node` and `data`. Any
     number of processes can then run it.
 
-    - `services` has the URL or the adapter of each service.
+    - `services` has the URL or the adapter of each service. SQLAlchemy's `URL` and Django's
+      settings of a database count as URLs.
     - `settings` has values for the spec's settings. The others keep their defaults.
     - `answers` has the answer to each question, under its name or class. An answer is a value, or a
       function that takes the question.
@@ -199,12 +200,15 @@ class EmbeddedNode(LocalNode):
         """Return a node like this one under a new name; None if it has a name of its own."""
         return None if self._make is None else EmbeddedNode(*self._make(), self._make)
 
-    def open(self) -> BlockingNode:
-        """Start the node in a thread, until Python exits; return its blocking methods."""
-        return BlockingNode(self)
+    def open(self, timeout: float | None = None) -> BlockingNode:
+        """Start the node in a thread, until Python exits; return its blocking methods.
+
+        After `timeout` seconds, it gives up the start and raises `Unavailable`.
+        """
+        return BlockingNode(self, timeout)
 
     def __enter__(self) -> BlockingNode:
-        self._opened = self.open()
+        self._opened = BlockingNode(self, lasts=False)
         return self._opened
 
     def __exit__(

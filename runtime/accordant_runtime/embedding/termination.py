@@ -6,14 +6,17 @@ which still need their node, and the node stops when its block or the process en
 
 from __future__ import annotations
 
-import asyncio
-import concurrent.futures
+import atexit
 import os
 import signal
 import threading
 from contextlib import suppress
+from time import monotonic
 from types import FrameType
 from typing import Any, Final
+
+from accordant_runtime import threads
+from accordant_runtime.embedding import uwsgi_forks
 
 _TO_CLOSE: Final = 5.0
 """Seconds that a node gets to close everything, after the time for its tasks."""
@@ -29,6 +32,8 @@ def add(node: Any) -> None:
 
 def install() -> None:
     """Handle SIGTERM, unless the program does. Only the main thread can."""
+    if uwsgi_forks.is_in_server():  # Python does not see its handler, and would replace it
+        return
     if _is_main_thread() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
         signal.signal(signal.SIGTERM, _terminate)
 
@@ -60,7 +65,8 @@ def _is_main_thread() -> bool:
 def _terminate(number: int, frame: FrameType | None) -> None:
     """A node's event loop may be in this thread, so another one waits. A second signal is fatal."""
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    threading.Thread(target=_stop_and_exit, name="accordant SIGTERM").start()
+    ended = threads.start(_stop_and_exit, "accordant SIGTERM")
+    atexit.register(ended.wait)  # the program may return once its node has stopped
 
 
 def _stop_and_exit() -> None:
@@ -69,7 +75,9 @@ def _stop_and_exit() -> None:
     for node in _nodes.copy():
         patience = max(patience, node.host.options.stop_timeout + _TO_CLOSE)
         with suppress(RuntimeError):  # the loop is closed
-            stopping.append(asyncio.run_coroutine_threadsafe(node.stop(), node.loop))
-    concurrent.futures.wait(stopping, patience)
+            stopping.append(threads.run_on(node.loop, node.stop()))
+    deadline = monotonic() + patience
+    for stopped in stopping:
+        stopped.wait(deadline - monotonic())
     os.kill(os.getpid(), signal.SIGTERM)
     os._exit(128 + signal.SIGTERM)  # the first process of a container ignores the signal

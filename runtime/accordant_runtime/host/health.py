@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import threading
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
 from accordant_runtime.host.running_tasks import RunningTask
+from accordant_runtime.threads import Future
 
 _PATIENCE: Final = 2.0
 """Seconds within which the node's event loop must respond."""
@@ -70,7 +70,7 @@ def health(host: Any, loop: asyncio.AbstractEventLoop, *, keys: bool) -> Health:
 def _responds(loop: asyncio.AbstractEventLoop) -> bool:
     if asyncio._get_running_loop() is loop:
         return True
-    responded = threading.Event()
+    responded = Future[None]()
     with suppress(RuntimeError):  # the loop is closed
-        loop.call_soon_threadsafe(responded.set)
+        loop.call_soon_threadsafe(responded.set_result, None)
     return responded.wait(_PATIENCE)

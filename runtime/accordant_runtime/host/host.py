@@ -82,6 +82,7 @@ from accordant_runtime.storage.counter_file import CountFile, read_count
 from accordant_runtime.storage.directory import APPLICATION, StorageError, is_full
 from accordant_runtime.storage.memory import NO_DIRECTORY, NoStore
 from accordant_runtime.storage.store import Identity, OtherVersion, SqliteStore, Store, notes_of
+from accordant_runtime.threads import run_on
 from accordant_runtime.wire.fragments import Large
 from accordant_runtime.wire.frames import FrameError
 from accordant_runtime.wire.hello import NEWEST, Hello
@@ -237,7 +238,7 @@ class Host:
         async def reload() -> bool:
             return self._reload()
 
-        future = asyncio.run_coroutine_threadsafe(reload(), self._loop)
+        future = run_on(self._loop, reload())
         while self._loop.is_running():
             with suppress(TimeoutError):
                 return future.result(0.1)

@@ -9,13 +9,14 @@ from __future__ import annotations
 import logging
 import os
 import sys
-import threading
 from contextlib import suppress
 from typing import Any, Final, TextIO
 
 import structlog
 
-_writing: Final = threading.RLock()
+from accordant_runtime.threads import RLock
+
+_writing: Final = RLock()
 """A fork waits for a line that is being written, or its child would inherit a locked stream."""
 os.register_at_fork(
     before=_writing.acquire, after_in_parent=_writing.release, after_in_child=_writing.release

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from accordant_runtime.services.database_urls import as_url
 from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.frames import DEFAULT_LIMIT
 
@@ -64,7 +65,7 @@ class Options:
     """
     show_keys: bool = False
     """Put the keys of tasks into logs and metrics."""
-    submissions: str | bool = field(default=True, repr=False)
+    submissions: object = field(default=True, repr=False)
     """The URL of the database that has the role's submitted requests.
 
     By default it is True, which means the first service in a database that the role calls. False
@@ -76,6 +77,12 @@ class Options:
     """The seconds before a failed request is tried again. This doubles with each failure."""
     submission_attempts: int = 20
     """The number of failures after which a submitted request is set aside."""
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "submissions", as_url(self.submissions))
+        if isinstance(self.services, Mapping):
+            urls = {name: as_url(place) for name, place in self.services.items()}
+            object.__setattr__(self, "services", urls)
 
     def problem(self) -> str | None:
         """Return what is wrong with the limits on tasks and submitted requests, if anything."""

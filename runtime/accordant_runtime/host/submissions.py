@@ -9,21 +9,19 @@ repeats a request, which every proof allows.
 from __future__ import annotations
 
 import asyncio
-import threading
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from math import inf
 from pathlib import Path
-from queue import SimpleQueue
 from time import monotonic
 from typing import Any, Final, TypeVar
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
+from accordant_runtime import threads
 from accordant_runtime.calls import client_requests
 from accordant_runtime.contract import Message
 from accordant_runtime.host.application import HostError
@@ -376,11 +374,11 @@ class _TableThread:
     def __init__(self, make: Callable[[], SubmissionTable]) -> None:
         self._make = make
         self._table: SubmissionTable | None = None
-        self._queue: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
-        threading.Thread(target=self._serve, name="submitted requests", daemon=True).start()
+        self._queue: threads.SimpleQueue[Callable[[], None] | None] = threads.SimpleQueue()
+        threads.start(self._serve, "submitted requests")
 
     async def run(self, function: Callable[[SubmissionTable], T]) -> T:
-        future: Future[T] = Future()
+        future = threads.Future[T]()
 
         def work() -> None:
             if not future.set_running_or_notify_cancel():

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import sys
-import threading
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -50,6 +49,7 @@ from accordant_runtime.replicated.service import Service
 from accordant_runtime.replicated.snapshot_files import ImageError
 from accordant_runtime.replicated.tuning import Tuning
 from accordant_runtime.replicated.waiting import DOWN, NOT_MEMBER, Failure
+from accordant_runtime.threads import Lock
 
 TICK: Final = 0.5
 _REPORT: Final = b"H"
@@ -126,7 +126,7 @@ class ObjectService(Service[ObjectMachine]):
         self.on_end: set[Callable[[], None]] = set()
         self._repair_from = repair_from
         self._incoming: deque[Call] = deque()
-        self._lock = threading.Lock()  # for `_scheduled` and `ended`
+        self._lock = Lock()  # for `_scheduled` and `ended`
         self._scheduled = False
         methods = {version: class_.methods for version, class_ in classes.items()}
         self._outsides = [class_.outside for class_ in classes.values()]  # before the node runs

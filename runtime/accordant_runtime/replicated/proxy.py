@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures
 import math
 import os
 import threading
@@ -12,9 +11,10 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from queue import Empty, SimpleQueue
+from queue import Empty
 from typing import Any, Final, TypeVar
 
+from accordant_runtime import threads
 from accordant_runtime.embedding.blocking import FORKED, GRACE, wait
 from accordant_runtime.embedding.endpoint import configuration
 from accordant_runtime.embedding.failure_notice import FailureNotice
@@ -138,7 +138,7 @@ class Runner:
         await self._watcher
 
     def __enter__(self) -> Any:
-        opened: concurrent.futures.Future[None] = concurrent.futures.Future()
+        opened = threads.Future[None]()
         self._closing = asyncio.Event()
 
         async def serve() -> None:
@@ -158,8 +158,7 @@ class Runner:
                 await asyncio.wait(others, timeout=1)  # those who wait for locks get their errors
 
         name = f"accordant replica {self.host.id}"
-        self._thread = threading.Thread(target=lambda: _run(serve()), name=name, daemon=True)
-        self._thread.start()
+        self._ended = threads.start(lambda: _run(serve()), name)
         opened.result()
         return Proxy(self, blocks=True)
 
@@ -168,7 +167,7 @@ class Runner:
     ) -> None:
         if self._process == os.getpid():
             self.service.loop.call_soon_threadsafe(self._closing.set)
-            self._thread.join()
+            self._ended.wait()
             self._notice.left(raised)
 
     def _call(
@@ -204,7 +203,7 @@ class Runner:
 
     def call_blocking(self, kind: bytes, name: str, writes: bool, arguments: object) -> Any:
         """Like `call`, for any other thread."""
-        replies, timeout = SimpleQueue[object](), self.service.options.patience
+        replies, timeout = threads.mailbox(), self.service.options.patience
         call = self._call(kind, name, writes, arguments, replies.put)
         self._check_thread()
         self.service.submit(call, self.service.loop.call_soon_threadsafe)
@@ -225,7 +224,7 @@ class Runner:
         self._check_thread()
         if self.service.ended is not None:
             raise HostError(self.service.ended)
-        future = asyncio.run_coroutine_threadsafe(work(), self.service.loop)
+        future = threads.run_on(self.service.loop, work())
         try:
             if not wait(future, self.service.loop, timeout):
                 raise self._stalled(timeout)
@@ -256,6 +255,9 @@ class Runner:
 
 
 def _run(work: Coroutine[Any, Any, None]) -> None:
+    if threads.is_patched():  # executors then have greenlets, which uvloop would never let run
+        asyncio.run(work)
+        return
     try:
         import uvloop
     except ImportError:

@@ -11,14 +11,13 @@ import inspect
 import keyword
 import re
 import sys
-import threading
 import traceback
 from collections.abc import Callable
-from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack, suppress
 from functools import lru_cache, partial, reduce
 from typing import Any, Final
 
+from accordant_runtime import threads
 from accordant_runtime.calls import Values
 from accordant_runtime.contract import Message
 from accordant_runtime.module_copies import adopted
@@ -165,7 +164,7 @@ class Adapter:
 
     async def _in_thread(self, work: Callable[[], object]) -> Any:
         """Use a daemon thread: in an executor, a call that hangs would keep the process alive."""
-        loop, future = asyncio.get_running_loop(), Future[object]()
+        loop, future = asyncio.get_running_loop(), threads.Future[object]()
 
         def run() -> None:
             if future.set_running_or_notify_cancel():
@@ -180,7 +179,7 @@ class Adapter:
 
         await self._threads.acquire()
         try:
-            threading.Thread(target=run, name=self._declaration.name, daemon=True).start()
+            threads.start_in_program(run, self._declaration.name)
         except RuntimeError:  # the process has too many threads for now
             self._threads.release()
             raise

@@ -17,18 +17,17 @@ index_upkeep.py keeps the indexes right, and records.py keeps the calls of trace
 from __future__ import annotations
 
 import asyncio
-import threading
 import time
 from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from queue import SimpleQueue
 from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 from uuid import uuid4
 
 import msgspec
 
+from accordant_runtime import threads
 from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError, Json
 from accordant_runtime.contract import clock_drift
@@ -177,10 +176,10 @@ class DatabaseConnection:
         self._overlaps_timed = False
         # What each operation has read last time, with the positions of its arguments as keys.
         self._habits: dict[str, set[Read]] = {}
-        self._queue: SimpleQueue[_Call | _Task] = SimpleQueue()
+        self._queue: threads.SimpleQueue[_Call | _Task] = threads.SimpleQueue()
         self._open: set[asyncio.Future[Any]] = set()
         self._loop, self._closed = asyncio.get_running_loop(), False
-        threading.Thread(target=self._serve, name=declaration.name, daemon=True).start()
+        threads.start(self._serve, declaration.name)
 
     @property
     def seen(self) -> str:

@@ -8,11 +8,12 @@ fork waits for our open transactions, and closes the files. They are opened agai
 from __future__ import annotations
 
 import os
-import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Final
 from weakref import WeakSet
+
+from accordant_runtime.threads import Lock
 
 _PATIENCE: Final = 20.0
 """Seconds for which a fork waits for a transaction."""
@@ -24,7 +25,7 @@ class ForkGuard:
     def __init__(self, is_idle: Callable[[], bool], close: Callable[[], None]) -> None:
         self._is_idle = is_idle
         self._close = close
-        self._lock = threading.Lock()
+        self._lock = Lock()
         self._is_held = False  # by the connection's thread
         self._depth = 0
         with _forking:
@@ -54,7 +55,7 @@ class ForkGuard:
                 self._lock.release()
 
 
-_forking: Final = threading.Lock()
+_forking: Final = Lock()
 _guards: Final = WeakSet[ForkGuard]()
 
 

@@ -7,13 +7,12 @@ but still ends that of a node which is paused.
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Iterator, Mapping
-from concurrent.futures import Future, wait
 from functools import partial
 from itertools import islice
 from typing import Any, Final, TypeAlias, TypeVar
 
+from accordant_runtime import threads
 from accordant_runtime.codec import CodecError
 from accordant_runtime.roster import by_role
 from accordant_runtime.services.connection import ServiceError
@@ -90,7 +89,7 @@ def migrate(
 
 def _computed(function: Callable[[], T], meanwhile: Callable[[], None]) -> T:
     """Return the result of a function that another thread runs, and keep calling `meanwhile`."""
-    future: Future[T] = Future()
+    future = threads.Future[T]()
 
     def run() -> None:
         try:
@@ -98,8 +97,8 @@ def _computed(function: Callable[[], T], meanwhile: Callable[[], None]) -> T:
         except BaseException as error:
             future.set_exception(error)
 
-    threading.Thread(target=run, name="migration", daemon=True).start()
-    while not wait([future], _HEARTBEAT).done:
+    threads.start(run, "migration")
+    while not future.wait(_HEARTBEAT):
         meanwhile()
     return future.result()
 

@@ -9,6 +9,7 @@ from typing import Final
 
 from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import ADAPTED, Caller, Connection, ServiceError
+from accordant_runtime.services.database_urls import scheme
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, OtherState, described
 from accordant_runtime.services.snapshots import Reading
@@ -36,12 +37,12 @@ _NO_INSTANCE: Final = "none"
 
 def is_adapter(place: object) -> bool:
     """Whether a place is an adapter, its factory, or the URL of that."""
-    return not isinstance(place, str) or _MODULES.get(place.partition(":")[0]) == _ADAPTER
+    return not isinstance(place, str) or _MODULES.get(scheme(place)) == _ADAPTER
 
 
 def check_kind(declaration: Declaration, place: object, caller: Caller) -> None:
     """Refuse an unknown scheme, and a change from or to an adapter. Raises `ServiceError`."""
-    if isinstance(place, str) and place.partition(":")[0] not in _MODULES:
+    if isinstance(place, str) and scheme(place) not in _MODULES:
         # The URL is not shown, since it may have a password.
         raise ServiceError(f"{declaration.name}: its URL should be one of {_FORMS}")
     if caller.instance is not None and (caller.instance == ADAPTED) != is_adapter(place):
@@ -90,7 +91,7 @@ async def read(reading: Reading, place: str) -> Role:
 
 
 def _module(declaration: Declaration, place: object) -> ModuleType:
-    name = _MODULES[place.partition(":")[0]] if isinstance(place, str) else _ADAPTER
+    name = _MODULES[scheme(place)] if isinstance(place, str) else _ADAPTER
     try:
         return import_module(name)
     except ModuleNotFoundError as error:

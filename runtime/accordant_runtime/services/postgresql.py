@@ -25,18 +25,20 @@ import math
 import re
 import selectors
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
-from psycopg.pq import DiagnosticField, ExecStatus, TransactionStatus
+from psycopg.pq import Conninfo, DiagnosticField, ExecStatus, TransactionStatus
 from psycopg.pq.abc import PGconn, PGresult
 
 from accordant_runtime.contract import Role
 from accordant_runtime.services import database, postgresql_session
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
+from accordant_runtime.services.database_urls import RefusedOption, postgresql_address
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.postgresql_script import CHECK, CONFLICTS, TURN, UNLOCK, Script
 from accordant_runtime.services.snapshots import Reading
@@ -266,26 +268,34 @@ async def read(reading: Reading, place: str) -> Role:
 
 
 def _options(declaration: Declaration, place: str) -> dict[str, Any]:
-    if (options := _parse(place)) is None:
-        raise ServiceError(f"{declaration.name}: {_URL}")
-    return options
+    try:
+        return _parse(place)
+    except Unusable as error:
+        problem = str(error)
+    raise ServiceError(f"{declaration.name}: {problem}")
 
 
 def open_database(url: str, tables: list[str]) -> Database:
     """Return the database at a URL, for tables that are no service's. Raises `Unusable`."""
-    if (options := _parse(url)) is None:
-        raise Unusable(_URL)
-    return _PostgreSQL(options, tables)
+    return _PostgreSQL(_parse(url), tables)
 
 
-def _parse(url: str) -> dict[str, Any] | None:
-    """Refuse a URL in which part of a password could pass for something that errors show."""
+def _parse(url: str) -> dict[str, Any]:
+    """Return libpq's options, and perhaps a `schema`. Raises `Unusable`.
+
+    It refuses a URL in which part of a password could pass for something that errors show.
+    """
+    known = {option.keyword.decode() for option in Conninfo.parse(b"")}
     try:
-        options = conninfo_to_dict(url)
-    except (psycopg.Error, ValueError):  # the message may quote the URL
-        return None
-    clear = re.fullmatch(r"\w+://([^@/?\0]*@)?[^@\0]*", url)
-    return options if clear and re.fullmatch("[0-9,]*", str(options.get("port", ""))) else None
+        address = postgresql_address(url, known | {"requiressl"})
+    except RefusedOption as option:
+        raise Unusable(f"its URL has {option}, which libpq does not know; take it out") from None
+    if address is not None:
+        with suppress(psycopg.Error, ValueError):  # the message may quote the URL
+            options: dict[str, Any] = conninfo_to_dict(address.url)
+            if re.fullmatch("[0-9,]*", str(options.get("port", ""))):
+                return options | {"schema": address.schema}
+    raise Unusable(_URL)
 
 
 def _rows(result: PGresult) -> Result:
@@ -312,6 +322,7 @@ class _PostgreSQL:
         defaults = {"connect_timeout": 10, "fallback_application_name": "accordant"}
         fixed = {"client_encoding": "UTF8", "target_session_attrs": session}
         self._options: dict[str, Any] = defaults | options | fixed
+        self._given_schema: str | None = self._options.pop("schema", None)
         self._tables = tables
         self._schema: str | None = None  # chosen once, so that it never changes under a node
         self._connection: psycopg.Connection[Any] | None = None
@@ -356,6 +367,9 @@ class _PostgreSQL:
             if self._options["target_session_attrs"] == "standby":
                 read_only = {**session.settings, "transaction_read_only": "on"}
                 session = replace(session, settings=read_only)
+            if self._given_schema:  # statements name their schema, so the server need not know
+                path = [self._given_schema]
+                session = replace(session, path=path, found_path=path, url_has_path=True)
             self._pooled = session.pooled
             self._settings = session.statements()
             if not session.pooled:

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from threading import Lock
 from typing import Final
 
 from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.services.object_store import Store
+from accordant_runtime.threads import Lock
 
 PROGRESS: Final = "progress"
 

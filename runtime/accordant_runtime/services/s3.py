@@ -21,7 +21,7 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.snapshots import Reading
 
 _URL: Final = re.compile(r"s3://([\w.-]+)((?:/(?!\.\.?(?:[/?]|$))[^/?#@]+)*)/?(?:\?(.*))?")
-_OPTION: Final = re.compile(r"endpoint=https?://[\w.:\[\]-]+/?|region=[a-zA-Z0-9-]+")
+_OPTION: Final = re.compile(r"endpoint=https?://[\w.:\[\]-]+(/[\w.~-]+)*/?|region=[a-zA-Z0-9-]+")
 
 _MISSING, _FAILED = (404, "NoSuchKey"), (412, "PreconditionFailed")
 """The only errors that say something certain about an object. A 409 names no reason."""

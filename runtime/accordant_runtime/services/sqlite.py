@@ -14,6 +14,7 @@ from typing import Final
 from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.database import DatabaseConnection
+from accordant_runtime.services.database_urls import RefusedOption, sqlite_file
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.fork_guard import ForkGuard
 from accordant_runtime.services.identity import admit
@@ -157,16 +158,17 @@ def open_database(url: str, directory: Path) -> Database:
 
 
 def _path(url: str, directory: Path) -> Path:
-    name = url.removeprefix("sqlite:///")
-    if name == ":memory:" or "mode=memory" in name:
+    if url.partition("?")[0].endswith(":///:memory:") or "mode=memory" in url:
         raise Unusable(
             "its URL should be sqlite:///FILE, since nodes cannot share a database in memory; give "
             "a test database a file too"
         )
-    if name in (url, "") or "?" in name or "\0" in name:
-        raise Unusable(
-            "its URL should be sqlite:///FILE, without options; an absolute path makes four slashes"
-        )
+    try:
+        name = sqlite_file(url)
+    except RefusedOption as option:
+        raise Unusable(f"its URL should be sqlite:///FILE, without {option}") from None
+    if name is None:
+        raise Unusable("its URL should be sqlite:///FILE; an absolute path makes four slashes")
     return (directory / name).absolute()
 
 

@@ -27,13 +27,13 @@ import sqlite3
 import time
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
-from threading import Lock
 from typing import Final
 
 from accordant_common.files import sync
 
 from accordant_runtime.services.transaction import Conflict
 from accordant_runtime.storage.locations import Locations
+from accordant_runtime.threads import Lock
 
 LOG_LIMIT: Final = 3_600_000
 """The bytes of log that start a checkpoint; other programs start one at 1,000 pages, or 4.1 MB."""

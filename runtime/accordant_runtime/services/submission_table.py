@@ -23,6 +23,7 @@ from pathlib import Path
 from secrets import token_hex
 from typing import Final, NamedTuple, TypeVar
 
+from accordant_runtime.services.database_urls import scheme
 from accordant_runtime.services.outcomes import Committed, Draft, commit
 from accordant_runtime.services.tables import digest
 from accordant_runtime.services.transaction import Database, Result, Statement, Unusable
@@ -151,7 +152,7 @@ class Counts(NamedTuple):
 def is_database(place: object) -> bool:
     """Whether a service's place can have such a table."""
     schemes = "sqlite", "postgresql", "postgres"
-    return isinstance(place, str) and place.partition(":")[0] in schemes
+    return isinstance(place, str) and scheme(place) in schemes
 
 
 class SubmissionTable:
@@ -159,7 +160,7 @@ class SubmissionTable:
 
     def __init__(self, name: str, url: str, directory: Path) -> None:
         self._database: Database
-        if url.startswith("sqlite:"):
+        if scheme(url) == "sqlite":
             from accordant_runtime.services import sqlite
 
             self._database = sqlite.open_database(url, directory)

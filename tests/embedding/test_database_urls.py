@@ -1,0 +1,154 @@
+"""A node takes a database in the form that the application has it, and shares it with Alembic."""
+
+from __future__ import annotations
+
+import sqlite3
+from contextlib import closing
+from types import SimpleNamespace
+
+import psycopg
+import pytest
+import sqlalchemy
+from accordant_runtime import HostOptions, ServiceError, alembic_filter, start
+from accordant_runtime.embedding import migration_tools
+from accordant_runtime.services.database_urls import as_url
+from accordant_runtime.services.postgresql import _parse
+from accordant_runtime.services.tables import owned_table_name
+from accordant_runtime.services.transaction import Unusable
+from alembic.autogenerate import compare_metadata
+from alembic.migration import MigrationContext
+
+from generated import job_queue as jobs
+from tests.manual import block
+from tests.servers import postgresql
+
+PLAIN = "postgresql://app:pw@db:5432/shop"
+PARSED = {"user": "app", "password": "pw", "host": "db", "port": "5432", "dbname": "shop"}
+DJANGO = {
+    "ENGINE": "django.db.backends.postgresql",
+    "NAME": "shop",
+    "USER": "app",
+    "PASSWORD": "pw",
+    "HOST": "db",
+    "PORT": 5432,
+}
+ODD = "@/?&=% +é"
+
+
+@pytest.mark.parametrize(
+    ("place", "more"),
+    [
+        ("postgresql+psycopg://app:pw@db:5432/shop", {}),
+        ("postgresql+asyncpg://app:pw@db:5432/shop?ssl=verify-full", {"sslmode": "verify-full"}),
+        ("postgresql+psycopg2://app:pw@db:5432/shop?options=-c+jit%3Don", {"options": "-c jit=on"}),
+        (f"{PLAIN}?password=a+b", {"password": "a+b"}),
+        (f"{PLAIN}?ssl=true&pgbouncer=true&connection_limit=1", {"sslmode": "require"}),
+        (f"{PLAIN}?sslmode=no-verify&supa=base-pooler.x", {"sslmode": "require"}),
+        (f"{PLAIN}?schema=tenant", {"schema": "tenant"}),
+        (f"{PLAIN}?user=sa@proj.iam", {"user": "sa@proj.iam"}),
+        (sqlalchemy.make_url(PLAIN).set(password=ODD), {"password": ODD}),
+        (
+            sqlalchemy.make_url("postgresql+psycopg://app:pw@/shop?host=a:1&host=b:2"),
+            {"host": "a,b", "port": "1,2"},
+        ),
+        (DJANGO | {"PASSWORD": ODD, "HOST": "/run/db"}, {"password": ODD, "host": "/run/db"}),
+        (
+            DJANGO | {"OPTIONS": {"pool": True, "sslmode": "require", "assume_role": "a b"}},
+            {"sslmode": "require", "options": r"-crole=a\ b"},
+        ),
+    ],
+)
+def test_forms_for_postgresql(place, more):
+    assert _parse(as_url(place)) == PARSED | {"schema": None} | more
+
+
+@pytest.mark.parametrize(
+    ("place", "advice"),
+    [
+        (f"{PLAIN}?sslaccept=strict", "the option `sslaccept`"),
+        (f"{PLAIN}?typo=secret&user=sa@proj.iam", "the option `typo`"),
+        (DJANGO | {"PASSWORD": "secret", "OPTIONS": {"typo": 1}}, "the option `typo`"),
+        ("postgresql://app:1/a?secret=b@db/shop", "write @ / "),
+        ("postgresql://app:1/secret?user=b@db/shop", "write @ / "),
+        ("postgresql://app:a@b?secret=c@db/shop", "write @ / "),
+        ("postgresql://db/shop?password=a&secret=b", "write @ / "),
+    ],
+)
+def test_a_refused_option_is_named_unless_it_may_be_part_of_a_password(place, advice):
+    with pytest.raises(Unusable, match=advice) as caught:
+        _parse(as_url(place))
+    assert "secret" not in str(caught.value)
+
+
+def front(place, **options):
+    return start(jobs, role="Front", services={"Database": place}, options=HostOptions(**options))
+
+
+def test_forms_for_sqlite(tmp_path):
+    file = tmp_path / "a b%20.db"
+    for place in (
+        f"sqlite+aiosqlite:///{file}?check_same_thread=false",
+        sqlalchemy.URL.create("sqlite", database=str(file)),
+        {"ENGINE": "django.db.backends.sqlite3", "NAME": file},
+    ):
+        with (
+            front(place, submissions=place) as node,
+            closing(sqlite3.connect(file, 60)) as connection,
+        ):
+            node.submit(jobs.Enqueue("job"), connection)
+    assert [path.name for path in tmp_path.glob("*.db")] == [file.name]
+    for place, advice in [
+        (f"sqlite:///{file}?nolock=1", "without the option `nolock`"),
+        (sqlalchemy.make_url("sqlite://"), "in memory"),
+        (DJANGO | {"ENGINE": "django.db.backends.mysql"}, "its URL should be one of"),
+    ]:
+        with pytest.raises(ServiceError, match=advice):
+            front(place).open()
+
+
+@pytest.mark.ci
+def test_a_url_with_a_driver_and_a_schema():
+    url = postgresql.shared().database()
+    given = sqlalchemy.make_url(f"{url}?schema=Shop&pgbouncer=true").set("postgresql+asyncpg")
+    with pytest.raises(ServiceError, match="schema"):
+        front(given).open()
+    with psycopg.connect(url, autocommit=True) as connection:
+        connection.execute('CREATE SCHEMA "Shop"')
+        with front(given) as node:
+            node.submit(jobs.Enqueue("job"), connection)
+            assert next(node.outputs(timeout=60)).job == "job"
+        assert not connection.execute("SELECT FROM pg_tables WHERE schemaname = 'public'").rowcount
+
+
+@pytest.mark.parametrize("kind", ["sqlite", pytest.param("postgresql", marks=pytest.mark.ci)])
+def test_alembic_changes_only_the_applications_tables(kind, tmp_path):
+    url = f"sqlite:///{tmp_path}/app.db"
+    if kind == "postgresql":
+        url = postgresql.shared().database().replace(":", "+psycopg:", 1)
+    with front(url):
+        pass
+    models = sqlalchemy.MetaData()
+    for name in ("job_queue__kept", "job_queue__new"):
+        sqlalchemy.Table(name, models, sqlalchemy.Column("id", sqlalchemy.Integer))
+    options = {}
+    engine = sqlalchemy.create_engine(url, poolclass=sqlalchemy.NullPool)
+    with engine.connect() as connection:
+        for name in ("job_queue__kept", "job_queues"):
+            connection.exec_driver_sql(f"CREATE TABLE {name} (id integer)")
+        names = {"context": SimpleNamespace(configure=options.update)}
+        names |= {"connection": connection, "target_metadata": models}
+        exec(block("docs/web-applications.md", "python", "alembic_filter"), names)
+        changes = compare_metadata(MigrationContext.configure(connection, opts=options), models)
+    found = {(change, table.name) for change, table in changes}
+    assert found == {("add_table", "job_queue__new"), ("remove_table", "job_queues")}
+
+
+@pytest.mark.parametrize("protocol", ["Shop", "HTTPShop", "shop_2", "SqliteShop", "Long" * 20, "Ü"])
+def test_the_filter_knows_names_with_a_hash(protocol, monkeypatch):
+    monkeypatch.setattr(migration_tools, "load", lambda module, prefer_imported: module)
+    include = alembic_filter(jobs, SimpleNamespace(PROTOCOL=protocol))
+    for variable in ("", "requests", "indexes$", "Odd", "long" * 20):
+        name = owned_table_name(protocol, "Store", variable)
+        assert not include(None, name, "table", True, None)
+        assert not include(None, name.removeprefix("_"), "table", True, None)
+    assert include(None, "orders", "table", True, None)
