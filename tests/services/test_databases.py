@@ -9,12 +9,13 @@ import threading
 import time
 import traceback
 from collections import Counter
-from contextlib import asynccontextmanager, closing
+from contextlib import asynccontextmanager, closing, nullcontext
 from functools import cache
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import accordant
 import msgspec
@@ -121,6 +122,25 @@ def call(service, url, operation, *arguments, **options):
             return await connection.call(operation, arguments)
 
     return asyncio.run(main())
+
+
+def released(*, earlier):
+    """Return a context in which new services get PostgreSQL's serializability if `earlier`."""
+    without = patch.object(database.DatabaseConnection, "_with_overlaps", lambda *a, **_: a[-1])
+    return without if earlier else nullcontext()
+
+
+def created(service, *, earlier):
+    """Return the URL of a service that this or an `earlier` release has created in PostgreSQL."""
+
+    async def main():
+        async with opened(service, url):
+            pass
+
+    url = shared().database()
+    with released(earlier=earlier):
+        asyncio.run(main())
+    return url
 
 
 def sql(url, text):
@@ -402,8 +422,9 @@ def test_ten_start_at_once_and_lose_no_update(url):
 
 
 @pytest.mark.ci
-def test_there_is_no_write_skew():
-    url = shared().database()
+@pytest.mark.parametrize("earlier", [False, True])
+def test_there_is_no_write_skew(earlier):
+    url = created(of_text(), earlier=earlier)
 
     async def main():
         async with opened(of_text(), url) as one, opened(of_text(), url) as other:
@@ -601,7 +622,8 @@ def test_other_state_is_refused(url):
     drop(url, "tally__store__left")
     with pytest.raises(ServiceError, match="tally__store__left"):
         call(service, url, "go_right")
-    sql(url, """UPDATE tally__store SET value = replace(value, '"format":1', '"format":9')""")
+    present = '"format":1' if url.startswith("sqlite") else '"format":4'
+    sql(url, f"""UPDATE tally__store SET value = replace(value, '{present}', '"format":9')""")
     with pytest.raises(ServiceError, match="has the format 9"):
         call(service, url, "add")
     sql(url, "DROP TABLE tally__store")

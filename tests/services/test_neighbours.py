@@ -3,17 +3,30 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import time
-from contextlib import asynccontextmanager, closing, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 
 import pytest
-from accordant_runtime.services import overlaps, postgresql
+from accordant_runtime.host.logger import node_logger
+from accordant_runtime.services import index_check, overlaps, postgresql
 from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.services.postgresql_script import CHECK
 from accordant_runtime.services.transaction import Conflict
 
-from tests.servers.postgresql import PgBouncer, shared
-from tests.services.test_databases import call, of_text, opened, sql
+from tests.servers.postgresql import PgBouncer, shared, wait_until
+from tests.services.test_databases import (
+    COUNTER,
+    Gate,
+    call,
+    created,
+    having,
+    of_text,
+    opened,
+    sql,
+    upgraded,
+)
+from tests.services.test_indexes import identity_of
 from tests.services.test_overlaps import HOUR, QUEUE, overtaken, workers
 
 pytestmark = pytest.mark.ci
@@ -39,8 +52,8 @@ async def pausing_relay(port, armed, paused):
     async def forward(reader, writer, *, may_pause):
         with suppress(ConnectionError):
             while data := await reader.read(1 << 20):
-                if may_pause and armed.is_set() and b"COMMIT" in data:
-                    writer.write(data[: data.index(b"COMMIT")])
+                if may_pause and armed.is_set() and (commit := re.search(rb"COMMIT\b", data)):
+                    writer.write(data[: commit.start()])
                     paused.set()
                     return
                 writer.write(data)
@@ -109,8 +122,9 @@ def test_an_overlap_and_a_missed_turn_are_repeated_without_an_error(password):
     assert errors_in_log() == before
 
 
-def test_nor_does_a_write_to_a_row_that_has_changed_log_an_error():
-    url = shared().database()
+@pytest.mark.parametrize("earlier", [False, True])
+def test_nor_does_a_write_to_a_row_that_has_changed_log_an_error(earlier):
+    url = created(of_text(), earlier=earlier)
     before = errors_in_log()
 
     async def main():
@@ -119,6 +133,69 @@ def test_nor_does_a_write_to_a_row_that_has_changed_log_an_error():
 
     assert asyncio.run(main()) == (2, 1, True)
     assert errors_in_log() == before
+
+
+@pytest.mark.parametrize("kind", ["direct", "pooled", "earlier"])
+def test_a_service_without_indexes_and_now_logs_no_conflict(kind):
+    """The one of an `earlier` release shows that these calls make the server log errors."""
+    direct = created(of_text(), earlier=kind == "earlier")
+    before = errors_in_log()
+
+    async def work(connection):
+        operations = ("add", "go_left", "go_right") * 5
+        return [await connection.call(name, ()) for name in operations]
+
+    async def main(url):
+        async with AsyncExitStack() as stack:
+            nodes = [await stack.enter_async_context(opened(of_text(), url)) for _ in range(4)]
+            await overtaken(nodes[0], ("go_left", ()), nodes[1].call("go_right", ()))
+            results = await asyncio.gather(*map(work, nodes))
+            assert sorted(n for some in results for n in some[::3]) == list(range(1, 21))
+            state = (await nodes[0].state()).code
+            assert (state.left, state.right) == (False, True)
+
+    with PgBouncer(shared()) as pooler:
+        asyncio.run(main(pooler.url(direct) if kind == "pooled" else direct))
+    assert (errors_in_log() == before) == (kind != "earlier")
+
+
+def compares(url):
+    return "indexes" in identity_of(url, "tally__store")
+
+
+@pytest.mark.parametrize("right", ["SELECT", "ALL"])
+def test_an_upgrade_turns_the_comparison_on_unless_other_users_write(right):
+    url = created(of_text(), earlier=True)
+    sql(url, f"GRANT {right} ON ALL TABLES IN SCHEMA public TO PUBLIC")
+    assert call(of_text(), url, "add") == 1
+    assert not compares(url)
+    assert call(upgraded(COUNTER, having("more")), url, "add") == 2
+    assert compares(url) == (right == "SELECT")
+
+
+def test_running_nodes_stay_serializable_while_the_command_turns_the_comparison_on():
+    url = created(of_text(), earlier=True)
+    waiting = "SELECT 1 FROM pg_locks WHERE NOT granted"
+
+    async def main():
+        async with opened(of_text(), url) as one, opened(of_text(), url) as other:
+            gate = Gate(one)
+            first = asyncio.ensure_future(one.call("add", ()))
+            await gate.wait()
+            change = index_check.rebuild(of_text().module, "Store", url, node_logger("indexes"))
+            changed = asyncio.ensure_future(change)
+            await asyncio.to_thread(wait_until, lambda: sql(url, waiting))
+            gate.open.set()
+            await asyncio.gather(first, changed)
+            assert compares(url)
+            before = errors_in_log()
+            await one.call("add", ())  # `other` still expects the earlier format
+            *_, repeated = await overtaken(one, ("go_left", ()), other.call("go_right", ()))
+            state = (await one.state()).code
+            assert (state.total, state.left, state.right, repeated) == (2, False, True, True)
+            assert errors_in_log() == before
+
+    asyncio.run(main())
 
 
 @pytest.mark.parametrize("earlier", ["SELECT n FROM t FOR UPDATE", "INSERT INTO t VALUES (2)"])

@@ -23,7 +23,7 @@ from accordant_runtime.services import overlaps
 from accordant_runtime.services.connection import Unknown
 from accordant_runtime.services.transaction import Failure
 
-from tests.servers.postgresql import PostgreSQL, shared, wait_until
+from tests.servers.postgresql import PgBouncer, PostgreSQL, shared, wait_until
 from tests.services.test_databases import Gate, of_text, opened
 
 pytestmark = pytest.mark.ci
@@ -193,15 +193,16 @@ def server():
         yield started
 
 
-def test_workers_wait_for_a_standby_at_the_same_time_and_nobody_is_answered_early(server):
+@pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
+def test_workers_wait_for_a_standby_at_the_same_time_and_nobody_is_answered_early(server, pooled):
     def require_standby(name):
         server.sql(f"ALTER SYSTEM SET synchronous_standby_names = '{name}'")
         server.sql("SELECT pg_reload_conf()")
 
     waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
 
-    async def main():
-        async with workers(3, server.database()) as connections:
+    async def main(url):
+        async with workers(3, url) as connections:
             require_standby("absent")
             await asyncio.sleep(0.5)  # until the checkpointer has read the setting
             made = ("claim", (0, HOUR)), ("claim", (0, HOUR)), ("due_of", (1,))
@@ -215,7 +216,9 @@ def test_workers_wait_for_a_standby_at_the_same_time_and_nobody_is_answered_earl
             assert (first, second) == (1, 2)
             assert due > time.time() * 1000
 
-    asyncio.run(main())
+    with PgBouncer(server, ignore_startup_parameters="options") as pooler:
+        url = server.database()
+        asyncio.run(main(pooler.url(url) if pooled else url))
 
 
 @pytest.mark.parametrize("told", ["writer", "reader", "nobody"])

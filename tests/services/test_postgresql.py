@@ -13,7 +13,16 @@ from accordant_runtime.services.transaction import Failure
 from psycopg.conninfo import conninfo_to_dict
 
 from tests.servers.postgresql import PASSWORD, PgBouncer, SynchronousPair, shared, wait_until
-from tests.services.test_databases import Gate, call, of_text, opened, opening, sql, variables
+from tests.services.test_databases import (
+    Gate,
+    call,
+    created,
+    of_text,
+    opened,
+    opening,
+    sql,
+    variables,
+)
 
 pytestmark = pytest.mark.ci
 
@@ -76,8 +85,11 @@ def test_nodes_share_a_pool_and_leave_nothing_in_it(pooler):
     assert sql(url, "SELECT name FROM pg_prepared_statements") == []
 
 
-def test_what_other_clients_leave_in_the_pool_has_no_effect(pooler):
-    direct = shared().database()
+@pytest.mark.parametrize(
+    ("earlier", "isolation"), [(False, "read committed"), (True, "serializable")]
+)
+def test_what_other_clients_leave_in_the_pool_has_no_effect(pooler, earlier, isolation):
+    direct = created(of_text(), earlier=True) if earlier else shared().database()
     url = pooler.url(direct)
     left = [
         # Earlier releases name their statements so.
@@ -89,7 +101,7 @@ def test_what_other_clients_leave_in_the_pool_has_no_effect(pooler):
         "SET lock_timeout = 0",
         "SET statement_timeout = '1min'",
         "SET client_min_messages = error",
-        "SET default_transaction_isolation = 'read committed'",
+        "SET default_transaction_isolation = 'repeatable read'",
     ]
     sql(url, ";".join(left))
     wanted = {
@@ -98,7 +110,7 @@ def test_what_other_clients_leave_in_the_pool_has_no_effect(pooler):
         "statement_timeout": "0",
         "client_min_messages": "warning",
         "row_security": "off",
-        "transaction_isolation": "serializable",
+        "transaction_isolation": isolation,
     }
 
     async def main():

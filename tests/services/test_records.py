@@ -11,6 +11,7 @@ from random import Random
 import accordant
 import pytest
 from accordant.pipeline.modules import module_of
+from accordant_runtime.node import keep
 from accordant_runtime.random_values import drawer
 from accordant_runtime.services import postgresql
 from accordant_runtime.services.connection import Unknown
@@ -18,7 +19,16 @@ from accordant_runtime.services.final_state import entries_of
 
 from tests.compiling import compile_text
 from tests.servers.postgresql import shared
-from tests.services.test_databases import Gate, Keys, declared, opened, sql, variables
+from tests.services.test_databases import (
+    Gate,
+    Keys,
+    created,
+    declared,
+    opened,
+    released,
+    sql,
+    variables,
+)
 
 pytestmark = pytest.mark.ci
 
@@ -43,12 +53,16 @@ def skew():
     return module_of(compile_text(SKEW).protocol)
 
 
-@pytest.mark.parametrize("seed", range(2))
-def test_check_adapter_finds_isolation_that_is_too_weak(seed, monkeypatch):
+@pytest.mark.parametrize(("seed", "earlier"), [(0, False), (1, True)])
+def test_check_adapter_finds_isolation_that_is_too_weak(seed, earlier, monkeypatch):
     def check():
-        return accordant.check_adapter(skew(), "Store", shared().database(), seed=seed).status
+        with released(earlier=earlier):
+            return accordant.check_adapter(skew(), "Store", shared().database(), seed=seed).status
 
     assert check() == "no violation"
+    monkeypatch.setitem(
+        postgresql._SQL, "compare", postgresql._SQL["compare"].replace("> 0", "< 0")
+    )
     monkeypatch.setitem(postgresql._SQL, "begin", "BEGIN ISOLATION LEVEL READ COMMITTED")
     assert check() == "violation"
 
@@ -59,7 +73,8 @@ def test_check_adapter_finds_isolation_that_is_too_weak(seed, monkeypatch):
     ids=["against the commits", "against the starts"],
 )
 def test_a_call_that_has_missed_a_write_is_recorded_before_it(paused, overtaking, order):
-    url, service = shared().database(), declared(skew())
+    service = declared(skew())
+    url = created(service, earlier=True)
 
     async def main():
         async with (
@@ -82,7 +97,8 @@ def test_a_call_that_has_missed_a_write_is_recorded_before_it(paused, overtaking
 
 
 def test_numbered_records_of_an_earlier_release_keep_their_places():
-    url, service = shared().database(), declared(skew())
+    service = declared(skew())
+    url = created(service, earlier=True)
 
     def add_numbered(number, key):
         record = f'["take",["{key}","x"],0,[],[]]'
@@ -130,10 +146,12 @@ def test_the_records_of_concurrent_calls_repeat_their_results(keys, calls):
             return await connections[0].state()
 
     state, code, repeated = asyncio.run(main()), service.code(), Counter()
+    rows = {}  # unlike the code's own maps, these keep an entry that has its initial value
     for name, encoded, now, _, fresh in state.records:
         shapes = service.operations[name].parameters.values()
         arguments = tuple(map(service.codec.decode, shapes, encoded))
         ran = service.run(code, name, arguments, now=now, fresh=iter(fresh).__next__)
         repeated[name, arguments, ran.result] += 1
+        keep(rows, ran.writes)
     assert repeated == +results
-    assert entries_of(service, code) == entries_of(service, state.code)
+    assert entries_of(service, service.code(rows.values())) == entries_of(service, state.code)

@@ -6,9 +6,11 @@ the commit. Each of them was open during all of it, so they are linearizable if 
 A transaction first locks the service's own table, which has its identity and clock. The lock is
 shared, except for a migration, and for the last repetition after a conflict, which therefore ends.
 Operations that read `now` store the time that they have used even if they write nothing else, so it
-never decreases. They must take effect at the moment when the clock was read. In PostgreSQL,
-overlaps.py sees to that once a module has started that was built for it. Until then they lock the
-whole service, as all transactions do in SQLite.
+never decreases. They must take effect at the moment when the clock was read.
+
+In PostgreSQL, overlaps.py keeps transactions apart. A service that an earlier release has created
+uses the server's serializable transactions until `_with_overlaps` changes that, and those that read
+`now` lock the whole service, as all transactions do in SQLite.
 
 outcomes.py decides when a transaction is repeated, marks.py notices a state that has gone back,
 index_upkeep.py keeps the indexes right, and records.py keeps the calls of traced nodes.
@@ -220,7 +222,10 @@ class DatabaseConnection:
             self._upkeep.pause()
 
     async def rebuild_indexes(self) -> None:
-        """Drop all indexes, and build this module's again. Raises `ServiceError` and `Unknown`."""
+        """Drop all indexes, and build this module's again. Raises `ServiceError` and `Unknown`.
+
+        From then on overlaps.py applies, also if there are none.
+        """
         rebuild = partial(self._open_state, searching=True, afresh=True)
         await self._builder.catch_up(partial(self._ask, rebuild))
 
@@ -425,13 +430,14 @@ class DatabaseConnection:
         identity, _ = admit(declaration, stored, self.instance)
         before = msgspec.json.decode(stored, type=Identity) if stored else None
         seen = self._marks.check(run([self._marks.query()])[0]) if exists else {}
+        identity = self._with_overlaps(before, identity, is_asked=afresh)
         is_damaged = before is not None and self._has_damaged_indexes(before)
         afresh |= is_damaged or (
             before is not None and has_migration(declaration, before, identity)
         )
         identity = field_orders.with_all_orders(declaration, identity)
         identity = self._upkeep.with_own(identity, searching=searching, afresh=afresh)
-        identity = with_prefix(declaration, before, self._with_overlaps(identity))
+        identity = with_prefix(declaration, before, identity)
         self._name_tables(identity)
         try:
             if identity != before or afresh:
@@ -504,13 +510,27 @@ class DatabaseConnection:
             run([] if self._takes_turns else [sql("check_commits", self._commits)])
         run([s for name in names for s in (sql("put", name, [], [], []), sql("delete", name, []))])
 
-    def _with_overlaps(self, identity: Identity) -> Identity:
-        """Return an identity under which this module's operations with `now` overlap others."""
-        if self._takes_turns or not self._timed or not self._upkeep.indexes.are_described:
-            return identity
-        indexes = identity.listed_indexes
-        format_ = max(identity.format, INDEXED_FORMAT)
-        return msgspec.structs.replace(identity, format=format_, indexes=indexes, timed=True)
+    def _with_overlaps(
+        self, before: Identity | None, after: Identity, *, is_asked: bool
+    ) -> Identity:
+        """Return the identity `after`, under which overlaps.py applies if it can or must.
+
+        The change is always sound: it waits for all open transactions, and every later one follows
+        it or is refused. But it stops nodes of runtimes that lack the format, and of users without
+        rights on the new tables. So a mere restart makes it only if the module needs it for `now`.
+        """
+        is_old_module = bool(self._timed) and not self._upkeep.indexes.are_described
+        if self._takes_turns or is_old_module:
+            return after
+        format_ = max(after.format, INDEXED_FORMAT)
+        compared = msgspec.structs.replace(after, format=format_, indexes=after.listed_indexes)
+        if self._timed:
+            return msgspec.structs.replace(compared, timed=True)
+        if before is None or is_asked:
+            return compared
+        is_upgrade = before.versions != after.versions  # which follows that of all runtimes
+        is_harmless = is_upgrade and self._database.run([self._sql("is_private")])[0]
+        return compared if is_harmless else after
 
     def _stored_identity(self) -> str:
         [rows] = self._database.run([self._sql("rows", "", ["identity"])])

@@ -1,7 +1,8 @@
-"""Transactions that overlap in PostgreSQL although they read `now` or search an index.
+"""How transactions overlap in PostgreSQL, and stay serializable.
 
-Serializability does not suffice for `now`: a transaction must also take effect at the moment whose
-time it uses. So a service with the format 3 compares transactions itself. Each reads committed rows
+The server's own serializability does not suffice for `now`: a transaction must also take effect at
+the moment whose time it uses. And it reports some conflicts at `COMMIT`, as errors that no block
+can keep out of its log. So a service compares transactions itself. Each reads committed rows
 without locking them. It then stores its writes, takes the lock for commits, and compares its
 `Footprint` with those of all transactions that have committed since it began. It is repeated if
 

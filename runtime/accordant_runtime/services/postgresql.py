@@ -15,8 +15,8 @@ A transaction that has the lock for commits (overlaps.py) must not keep it while
 disk. So at `unlock` it commits without waiting, and its remaining statements run in a second
 transaction, whose commit waits for the whole log before it. Both are in one session, so no crash
 lies between them, and the caller hears of neither before the end. Whoever reads its writes in the
-meantime waits in the same way (`Marks.has_news`). A pooler might send the second transaction to
-another server, so there `unlock` does nothing.
+meantime waits in the same way (`Marks.has_news`). The two are chained, so the session is never
+outside a transaction, which is when a pooler could give the client another one.
 """
 
 from __future__ import annotations
@@ -124,6 +124,12 @@ _OVERLAPS: Final = {
     "ALTER writes SET STORAGE EXTERNAL",
     "check_commits": 'WITH old AS (DELETE FROM "{0}" WHERE false) '
     'INSERT INTO "{0}" SELECT * FROM "{0}" WHERE false',
+    # Whether the user can add a table that all who may use the table {0} can use too.
+    "is_private": "SELECT 1 FROM pg_catalog.pg_class "
+    "WHERE oid = to_regclass(format('%I.%I', $literal::text, '{0}')) "
+    "AND pg_get_userbyid(relowner) = current_user AND has_schema_privilege(relnamespace, 'CREATE') "
+    "AND NOT EXISTS (SELECT FROM aclexplode(relacl) "
+    "WHERE grantee <> relowner AND privilege_type = 'INSERT')",
     "since": 'SELECT coalesce(max(number), 0) FROM "{0}"',
     "commit_lock": f"SELECT pg_advisory_xact_lock({_LOCKS}, hashtext('commit'))",
     "unlock": UNLOCK,
@@ -337,9 +343,7 @@ class _PostgreSQL:
     def run(self, statements: Sequence[Statement]) -> list[Result]:
         try:
             server = (self._connection or self._connect()).pgconn
-            if self._pooled:
-                return self._run_pooled(server, statements)
-            return self._run_directly(server, statements)
+            return self._run(server, statements)
         except Conflict:
             raise
         except Exception as error:
@@ -386,26 +390,25 @@ class _PostgreSQL:
         if notice.source_function == "SyncRepWaitForLSN":
             self._wait_was_cancelled = True
 
-    def _run_directly(self, server: PGconn, statements: Sequence[Statement]) -> list[Result]:
-        """Run statements, of which those after `unlock` get a transaction of their own."""
-        texts = [text for text, _ in statements]
-        if UNLOCK not in texts:
-            return self._exchange(server, statements, prepare=True)
-        end = texts.index(UNLOCK) + 1
-        both = [*statements[:end], (_SQL["commit"], ()), (_SQL["setup"], ()), *statements[end:]]
-        results = self._exchange(server, both, prepare=True, committed_after=end + 1)
-        return results[:end] + results[end + 2 :]
+    def _run(self, server: PGconn, statements: Sequence[Statement]) -> list[Result]:
+        """Run statements, of which those after `unlock` get a transaction of their own.
 
-    def _run_pooled(self, server: PGconn, statements: Sequence[Statement]) -> list[Result]:
-        """Run statements, with the settings after each `BEGIN`."""
+        Behind a pooler, each transaction begins with the settings.
+        """
         extended = list[Statement]()
         positions = list[int]()
-        for one in statements:
+        committed_after = math.inf
+        for text, values in statements:
             positions.append(len(extended))
-            extended.append(("SELECT", ()) if one[0] == UNLOCK else one)
-            if one[0].startswith("BEGIN"):
+            extended.append((text, values))
+            if text == UNLOCK:
+                extended.append(("COMMIT AND CHAIN", ()))
+                committed_after = len(extended)
+            if self._pooled and text.startswith(("BEGIN", UNLOCK)):
                 extended += self._settings
-        results = self._exchange(server, extended, prepare=False)
+        results = self._exchange(
+            server, extended, prepare=not self._pooled, committed_after=committed_after
+        )
         return [results[at] for at in positions]
 
     def _exchange(
