@@ -269,3 +269,12 @@ def test_no_file_speaks_of_the_machine_it_was_written_on_or_of_two_that_were_mer
             if FOREIGN.search(line) or line.startswith(("<<<<<<< ", ">>>>>>> ")):
                 found.append(f"{path.relative_to(ROOT)}:{number}: {line.strip()}")
     assert found == []
+
+
+def test_sqlite_gets_its_options_by_name() -> None:
+    """Python 3.15 refuses any other form, and the tests run on the oldest version."""
+    for path in MODULES:
+        if "sqlite3.connect" in (text := path.read_text("utf-8")):
+            for call in ast.walk(ast.parse(text)):
+                if isinstance(call, ast.Call) and ast.unparse(call.func) == "sqlite3.connect":
+                    assert len(call.args) == 1, f"{path}:{call.lineno}"

@@ -93,7 +93,7 @@ def test_forms_for_sqlite(tmp_path):
     ):
         with (
             front(place, submissions=place) as node,
-            closing(sqlite3.connect(file, 60)) as connection,
+            closing(sqlite3.connect(file, timeout=60)) as connection,
         ):
             node.submit(jobs.Enqueue("job"), connection)
     assert [path.name for path in tmp_path.glob("*.db")] == [file.name]

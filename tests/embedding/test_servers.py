@@ -28,7 +28,7 @@ PATCH = "from gevent import monkey; monkey.patch_all()\n"
 
 
 def sql(directory, text, rows=None):
-    with closing(sqlite3.connect(directory / "app.db", 60)) as connection, connection:
+    with closing(sqlite3.connect(directory / "app.db", timeout=60)) as connection, connection:
         cursor = connection.execute(text) if rows is None else connection.executemany(text, rows)
         return cursor.fetchall()
 

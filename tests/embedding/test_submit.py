@@ -40,7 +40,7 @@ class Database:
             with psycopg.connect(self.url) as connection:
                 yield connection
         else:
-            with closing(sqlite3.connect(self.path, PATIENCE)) as connection, connection:
+            with closing(sqlite3.connect(self.path, timeout=PATIENCE)) as connection, connection:
                 yield connection
 
     def sql(self, text):

@@ -223,7 +223,7 @@ def child():
     if os.path.isdir("/proc/self/fd"):
         paths = [os.path.realpath(f"/proc/self/fd/{fd}") for fd in os.listdir("/proc/self/fd")]
         assert file not in paths, "an SQLite connection was inherited"
-    connection = sqlite3.connect(file, 60)
+    connection = sqlite3.connect(file, timeout=60)
     with connection:
         connection.execute("BEGIN IMMEDIATE")  # which a starting node has to wait for
         front.submit(jobs.Enqueue("submitted"), connection)

@@ -193,7 +193,7 @@ def test_the_command_has_a_health_check_and_lets_tasks_end(tmp_path):
         try:
             assert any('"started"' in line for line in process.stderr)
             check_health()
-            with closing(sqlite3.connect(tmp_path / "app.db", PATIENCE)) as database:
+            with closing(sqlite3.connect(tmp_path / "app.db", timeout=PATIENCE)) as database:
                 table = "job_queue__front__requests"
                 with database:
                     insert = f"INSERT INTO {table} (request, fields) VALUES (?, ?)"

@@ -144,7 +144,7 @@ def test_gunicorn_with_rollbacks_kills_and_a_restart(preload, tmp_path):
             assert not cut_off
             for victims in (4, 2):
                 # The provider hangs, so that the kills hit payments that are under way.
-                with closing(sqlite3.connect(tmp_path / "payments.db", 120)) as provider:
+                with closing(sqlite3.connect(tmp_path / "payments.db", timeout=120)) as provider:
                     provider.execute("BEGIN IMMEDIATE")
                     before = claimed()
                     wait_until(lambda before=before: len(claimed() - before) >= 8)

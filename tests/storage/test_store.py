@@ -69,7 +69,10 @@ def test_no_commit_succeeds_once_the_data_has_moved(
 def test_no_other_connection_can_write_or_checkpoint(tmp_path: Path) -> None:
     """That rules out the WAL-reset bug, in a new store and in one that is opened again."""
     for _ in range(2):
-        with closing(opened(tmp_path)), closing(sqlite3.connect(tmp_path / DATABASE, 0)) as other:
+        with (
+            closing(opened(tmp_path)),
+            closing(sqlite3.connect(tmp_path / DATABASE, timeout=0)) as other,
+        ):
             for statement in ("PRAGMA wal_checkpoint", "BEGIN IMMEDIATE"):
                 with pytest.raises(sqlite3.OperationalError, match="locked"):
                     other.execute(statement)

@@ -104,7 +104,7 @@ class SharedFile:
         uri = f"{self._path.as_uri()}?mode=rw"
         # A thread that forks closes it (fork_guard.py).
         connection = sqlite3.connect(
-            uri, _WAIT, isolation_level=None, check_same_thread=False, uri=True
+            uri, timeout=_WAIT, isolation_level=None, check_same_thread=False, uri=True
         )
         try:
             for pragma in _PRAGMAS:
