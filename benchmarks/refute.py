@@ -49,6 +49,8 @@ TUNED = {
     "pods_broken": Case("Api=1,Kubelet=2,Revision=5"),
     "leasedur_broken": Case("Elector=2,Version=3,tick=1,int=1"),
     "raft_membership_broken": Case("Server=4,Term=4,Index=2"),
+    "room_held_twice": Case("Web=1,Reception=1,Sweeper=1,Refunder=1,Id=2,Room=1,Night=1,Guest=1"),
+    "late_call_frees_locker": Case("Kiosk=1,Sweeper=1,DoorId=1,ParcelId=3,Customer=1,Pin=1"),
 }
 SET_ASIDE = {
     "limiter_broken": Case("Front=1,Call=2,Count=2"),

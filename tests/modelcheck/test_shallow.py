@@ -11,10 +11,12 @@ from accordant.modelcheck.enumeration import smallest_scopes
 from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.explicit.searched import searched
+from accordant.modelcheck.liveness.timed_calls import with_named_fields
 from accordant.modelcheck.needs import claim_needs
 from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.shallow import first_look
 from accordant.modelcheck.width.instances import WidthSearch
+from accordant.modelcheck.width.schedules import Bounds
 from accordant.modelcheck.width.slices import Dependencies
 from accordant.native import build
 
@@ -112,6 +114,7 @@ def without_c(monkeypatch):
         ("blobs", "no_dangling", 19),
         ("stamps", "in_time", 13),
         ("reservations", "never_oversold", 9),
+        ("seats", "one_at_a_time", 17),
     ],
 )
 def test_a_shallow_bug_of_a_service_is_found_on_the_evaluator(name, claim, most_steps, without_c):
@@ -175,6 +178,17 @@ def test_an_amount_beside_a_deadline_keeps_its_sign(amount):
     model = model_of(BESIDE_A_DEADLINE.replace("SIGNED", amount))
     search = WidthSearch(model, [*smallest_scopes(model, [{}])], ["credit"], fine=0)
     assert search.violation(["credit"], 1.0) is not None
+
+
+@pytest.mark.parametrize(("faults", "is_found"), [(0, False), (1, True)])
+def test_one_task_at_a_time_shows_a_late_call_only_with_a_fault(faults, is_found):
+    # Neither the price nor the setting is among the integers of the instance.
+    model = with_named_fields(specimen("seats"))
+    (scope,) = smallest_scopes(model, [{"Guest": 3}])
+    search = WidthSearch(model, [], ["one_at_a_time"])
+    search.add([(scope, Bounds(tasks=1, faults=faults, timed=False, integers=(1,)))])
+    assert (search.violation(["one_at_a_time"], 1.0) is not None) == is_found
+    assert is_found or search.idle
 
 
 @pytest.mark.parametrize("name", ["stamps", "blobs"])

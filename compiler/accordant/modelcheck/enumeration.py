@@ -41,6 +41,7 @@ from accordant.modelcheck.scope import (
     with_range,
 )
 from accordant.modelcheck.untimed import claims, untimed
+from accordant.modelcheck.width.schedules import Bounds
 
 _Named: TypeAlias = tuple[tuple[str, int], ...]
 
@@ -67,6 +68,9 @@ _PLANS: Final = ((1, 2), (1, OPERATIONS), (2, 2), (3, 2), (2, OPERATIONS), (3, O
 
 _UNEVEN: Final = 256
 """How many combinations of sizes are tried for a counterexample to induction."""
+
+_HINTS: Final = 3
+"""So many failing steps get instances of their own."""
 
 _CLIENTS: Final = 2
 """The most nodes of a role that takes requests and has no quorum."""
@@ -128,13 +132,36 @@ def smallest_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[Scope
         yield from with_parameters(model, sizes)
 
 
-def one_node_scopes(model: Model) -> Iterator[Scope]:
-    """Yield the smallest instance, and then the one with two values of each opaque sort.
+def bounded_scopes(model: Model, needs: Sequence[Needs]) -> Iterator[tuple[Scope, Bounds]]:
+    """Yield instances of a spec with services, each with bounds that suit one kind of bug.
 
-    One node that runs tasks can write several rows of a service.
+    One node that runs tasks can write several rows of a service, so mostly the keys grow: to what
+    some claim `needs`, to two of each sort, and to one more than a claim needs.
     """
-    two = {d.sort.name: 2 for d in model.sorts_of(OpaqueSort) if d.sort != model.call_sort}
-    return smallest_scopes(model, ({}, two))
+    keys = [d.sort.name for d in model.sorts_of(OpaqueSort) if d.sort != model.call_sort]
+    needed = {name: max((need.get(name, 1) for need in needs), default=1) for name in keys}
+    pairs = {name: max(2, size) for name, size in needed.items()}
+    further = {name: size + 1 for name, size in needed.items() if size > 1} or pairs
+    nodes = {d.sort.name: 2 for d in model.sorts_of(RoleSort) if d.sort not in model.singles}
+    plans = (
+        (needed, Bounds(tasks=1, faults=0, timed=False, integers=(-1, 0, 1, 2))),  # wrong data
+        (needed, Bounds(tasks=1, faults=1, timed=False, integers=(1, 2))),  # a retry
+        (pairs, Bounds(tasks=1, faults=0, timed=True, integers=(-1, 1))),  # a row that expires
+        (pairs, Bounds(tasks=1, faults=0, timed=False, integers=(1, 2))),  # the wrong row
+        (needed, Bounds(tasks=2, faults=0, timed=True, integers=(1,))),  # a race, or a timeout
+        (further, Bounds(tasks=1, faults=1, timed=False, integers=(1,))),  # a late call
+        (needed | nodes, Bounds(tasks=2, faults=1, timed=True, integers=(1,))),  # two workers
+        (pairs, Bounds(tasks=3, faults=0, timed=True, integers=(-1, 0, 1, 2))),
+    )
+    for sizes, bounds in plans:
+        yield from ((scope, bounds) for scope in smallest_scopes(model, (sizes,)))
+
+
+def hinted_scopes(model: Model, hints: Iterable[Needs]) -> Iterator[tuple[Scope, Bounds]]:
+    """Yield instances like those of `bounded_scopes`, with the sizes of some failing steps."""
+    for scope in smallest_scopes(model, islice(filter(None, hints), _HINTS)):
+        yield scope, Bounds(tasks=1, faults=0, timed=False, integers=(1,))
+        yield scope, Bounds(tasks=2, faults=1, timed=True, integers=(1,))
 
 
 def deep_scopes(model: Model, needs: Sequence[Needs] = ()) -> Iterator[tuple[Scope, ...]]:

@@ -4,8 +4,8 @@ Width-based search (see `width`) and random walks take short turns. Each finds s
 other misses. Neither proves anything.
 
 In a spec with services, about half of the actions are crashes, lost answers and late calls. They
-multiply the states, and a mistake in handling data needs none of them. So such a spec also gets a
-width-based search without them.
+multiply the states, and most bugs need one of them at most. So most of the work for such a spec
+goes into a width-based search with few tasks and faults (see `width.schedules`).
 """
 
 from __future__ import annotations
@@ -14,11 +14,14 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import cached_property
 from weakref import finalize
 
-from msgspec.structs import replace
-
 from accordant.deadline import Deadline, allowance, meter, spend
-from accordant.model.system import Action, Crashed, Model, Requested
-from accordant.modelcheck.enumeration import one_node_scopes, search_scopes, smallest_scopes
+from accordant.model.system import Model
+from accordant.modelcheck.enumeration import (
+    bounded_scopes,
+    hinted_scopes,
+    search_scopes,
+    smallest_scopes,
+)
 from accordant.modelcheck.liveness.timed_calls import with_named_fields
 from accordant.modelcheck.needs import Needs, claim_needs
 from accordant.modelcheck.random_walks import Walks
@@ -33,8 +36,8 @@ _TURN = 0.03
 _INVARIANTS_TURN = 0.01
 """The same for width-based search of invariants, while another claim is asked about too."""
 
-_FAULTLESS = 2.0
-"""The search without faults gets so many times the work of the walks."""
+_BOUNDED = 4.0
+"""The search with few tasks and faults gets so many times the work of the walks."""
 
 _LEAST = 0.001
 """The work that a turn counts at least."""
@@ -87,13 +90,20 @@ class EvaluatedSearch:
         return self._widths[of_invariants]
 
     @cached_property
-    def _faultless(self) -> WidthSearch:
-        """The search without faults, for the claims other than invariants."""
-        model = _without_faults(self._searched)
-        names = [name for name in claim_needs(model) if name not in self.invariants]
-        width = WidthSearch(model, tuple(one_node_scopes(self.model)), names, self._seed, fine=0)
+    def _bounded(self) -> WidthSearch:
+        """The search with few tasks and faults."""
+        needs = claim_needs(self._searched)
+        asked = [own for name, own in needs.items() if name not in self.invariants]
+        width = WidthSearch(self._searched, (), needs, self._seed)
+        width.add(bounded_scopes(self.model, asked))
+        width.add(hinted_scopes(self.model, self._hints))
         finalize(self, width.close)
         return width
+
+    def take_hints(self, hints: Iterable[Needs]) -> None:
+        """Also search with the sizes of failing steps that were found after this search began."""
+        if self.model.calls and (hints := tuple(hints)):
+            self._bounded.add(hinted_scopes(self.model, hints))
 
     def violations(self, names: Collection[str] | None, work: float) -> Iterator[Reachable]:
         """Yield an execution for each of some claims, or of all, that is found to be violated.
@@ -115,7 +125,7 @@ class EvaluatedSearch:
         """Give each search a turn.
 
         A walk is not interrupted, so in a large spec it takes longer than a turn. The search
-        without faults then gets more too.
+        with bounds then gets more too.
         """
         invariants = [name for name in names if name in self.invariants]
         others = [name for name in names if name not in self.invariants]
@@ -127,9 +137,9 @@ class EvaluatedSearch:
                     return found
         before = meter().done
         found = next(self.walks.violations(names, min(_TURN, deadline.work_left)), None)
-        if found is None and others and self.model.calls:
-            work = min(_FAULTLESS * max(_TURN, meter().done - before), deadline.work_left)
-            return self._width_violation(self._faultless, others, work)
+        if found is None and self.model.calls:
+            work = min(_BOUNDED * max(_TURN, meter().done - before), deadline.work_left)
+            return self._width_violation(self._bounded, names, work)
         return found
 
     def _width_violation(
@@ -143,18 +153,6 @@ class EvaluatedSearch:
             raise ReplayError("an execution to a violating state does not replay")
         trace = retimed(self.model, Reachable(violation.claim, trace)).trace
         return self.walks.shortened(scope, trace.states[0], trace.steps, violation.claim)
-
-
-def _without_faults(model: Model) -> Model:
-    """Return the model in which no node crashes, and each call is answered."""
-    faults = {name for site in model.calls for name in (site.unknown, site.delayed, site.lands)}
-
-    def is_fault(action: Action) -> bool:
-        if isinstance(action.trigger, Requested):
-            return action.trigger.request in faults
-        return isinstance(action.trigger, Crashed)
-
-    return replace(model, actions=tuple(a for a in model.actions if not is_fault(a)))
 
 
 def _invariants(model: Model) -> set[str]:

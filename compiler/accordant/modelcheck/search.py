@@ -67,6 +67,10 @@ _SOLVER_TURN = 3.0
 _BRIEF = 0.5
 """The work of the evaluator in all, and of the solver, before the search of small instances."""
 
+_WITH_SERVICES = 0.5
+"""The evaluator's share of the work in a spec with services. It is the only engine that bounds the
+tasks and faults, and the wide rows of such a spec take the others long to compile or to ground."""
+
 _OTHERS = 0.25
 """The work of a first look for the other claims, once one is violated."""
 
@@ -98,13 +102,14 @@ class SearchOptions:
     """How far a search goes: the work of so many `seconds` for a question, `layers` at most.
 
     `shorter`: the work of each search for a shorter execution, if not the usual ones. `seed`: of
-    the random walks and the deep search.
+    the random walks and the deep search. `compiles`: whether the engines in C get turns.
     """
 
     seconds: float = 20.0
     layers: int = 16
     shorter: float | None = None
     seed: int = 0
+    compiles: bool = True
 
 
 class Search:
@@ -143,6 +148,7 @@ class Search:
             self._evaluated = begun
             self.sweep = Sweep(begun.simplified, planned, needs)
             finalize(self, self.sweep.close)  # its suspended searches form a cycle with it
+        self._evaluated.take_hints(hints)
         self.walks = self._evaluated.walks
         self._deep = DeepSearch(self.sweep.model, needs, self.options.seed)
         self._met: dict[str, Reachable | None] = {}
@@ -197,13 +203,17 @@ class Search:
         integers. As in `shallow_violations`, a violated invariant does not end the search.
         """
         deadline = allowance(work)
-        if shallow := [*self.shallow_violations(names, _BRIEF - self._evaluated.work)]:
+        first = _WITH_SERVICES * work if self.model.calls else _BRIEF - self._evaluated.work
+        if shallow := [*self.shallow_violations(names, first)]:
             yield from shallow
             return
         met: dict[str, Reachable] = {}
         invariants = self._evaluated.invariants
         if has_computed_values(self.model):
+            solving = deadline.after_work(2 * _BRIEF)
             for name, share in self.shares([*names]):
+                if solving.remaining <= 0:  # grounding alone has taken more, and would again
+                    break
                 if found := self._unroll(name, deadline.after_work(share * _BRIEF)):
                     met[name] = found
         unrolled = {*met}
@@ -260,13 +270,14 @@ class Search:
                 yield shortened(met or next(self._evaluated.violations(names, turn), None))
 
         def beam() -> Turns[Reachable]:
-            for turn in turns(_TURN, _LONGEST_TURN):
+            for turn in turns(_TURN, _LONGEST_TURN) if self.options.compiles else ():
                 yield nearest(self.sweep.first_violation(names, turn))
                 if self.sweep.idle:
                     return
 
         def novelty() -> Turns[Reachable]:
-            for turn in turns(_TURN, _LONGEST_TURN) if work >= _NOVELTY_START else ():
+            is_due = self.options.compiles and work >= _NOVELTY_START
+            for turn in turns(_TURN, _LONGEST_TURN) if is_due else ():
                 if self.sweep.idle or self._deep.idle:
                     return
                 yield shortened(self._deep_violation(names or [*claim_needs(self.model)], turn))
@@ -280,8 +291,9 @@ class Search:
 
         done = scale * _FIRST if looked or self._looked >= _FIRST else 0.0
         early = has_computed_values(self.model)
+        own = _WITH_SERVICES / (1 - _WITH_SERVICES) if self.model.calls else _EVALUATED
         shares = (
-            Share(evaluated(), _EVALUATED, 0.0 if met else done / _EVALUATED),
+            Share(evaluated(), own, 0.0 if met else done / own),
             Share(solver(), _SOLVER, 0.0 if early else scale * _SOLVER_START),
             Share(beam(), _BEAM),
             Share(novelty(), _NOVELTY, 0.0 if self.model.tasks else _NOVELTY_START),

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from random import Random
+from typing import NamedTuple
 
 from accordant.deadline import Deadline, OutOfTime, allowance, spend
 from accordant.finite.integers import needs_range
@@ -24,6 +25,7 @@ from accordant.modelcheck.scope import Scope, carriers
 from accordant.modelcheck.watch import Watch
 from accordant.modelcheck.width.best_first import BestFirst, Stepper, Violation
 from accordant.modelcheck.width.facts import Facts, Novelty
+from accordant.modelcheck.width.schedules import Bounds, Schedule
 from accordant.modelcheck.width.slices import Dependencies, Slice
 from accordant.turns import Share, Turns, interleave
 
@@ -62,6 +64,14 @@ _START = 2e-3
 _Found = tuple[Scope, Violation]
 
 
+class _Plan(NamedTuple):
+    """An instance, whether it is searched `fine`ly, and the `bounds` on its executions, if any."""
+
+    scope: Scope
+    fine: bool = False
+    bounds: Bounds | None = None
+
+
 class WidthSearch:
     """The searches of one model, which all questions share."""
 
@@ -89,10 +99,17 @@ class WidthSearch:
         self._asked: Collection[str] = claims
         self._deadline = Deadline(None)
         self._states = 0
-        self._shares: dict[tuple[Scope, bool], Share[_Found]] = {}
+        self._shares: dict[_Plan, Share[_Found]] = {}
         for plan in _plans(model, scopes, fine):
-            self._shares[plan] = Share(self._search(*plan), work=_HEAD_START)
+            self._shares[plan] = Share(self._search(plan), work=_HEAD_START)
         self._novel = set(self._shares.values())
+        self._set_weights()
+
+    def add(self, bounded: Iterable[tuple[Scope, Bounds]]) -> None:
+        """Search further instances, each with bounds. Their shares do not depend on novelty."""
+        for scope, bounds in bounded:
+            if (plan := _Plan(scope, bounds=bounds)) not in self._shares:
+                self._shares[plan] = Share(self._search(plan), work=_HEAD_START)
         self._set_weights()
 
     @property
@@ -134,17 +151,14 @@ class WidthSearch:
             self._novel.remove(share)
             self._set_weights()
 
-    def _search(self, scope: Scope, fine: bool) -> Turns[_Found]:
+    def _search(self, plan: _Plan) -> Turns[_Found]:
         """Search an instance. Its slices and initial states take turns, the most novel first."""
-        share = self._shares[scope, fine]
+        share = self._shares[plan]
+        scope = plan.scope
         parts = [p for p in self._slices if any(meets(scope, self._needs[n]) for n in p.claims)]
-        while (initial := self._starts(scope, fine) if parts else []) is None:
+        while (initial := self._starts(plan) if parts else []) is None:
             yield None
-        searches = [
-            (part, BestFirst(self._stepper, part, self._facts_of(part, fine), start, fine))
-            for start in initial
-            for part in parts
-        ]
+        searches = [(part, self._begin(plan, part, start)) for start in initial for part in parts]
         while searches := [(p, s) for p, s in searches if s.novelty and p in self._watches]:
             novel = [(p, s) for p, s in searches if s.novelty is not Novelty.NOTHING]
             if not novel:
@@ -158,10 +172,12 @@ class WidthSearch:
                 yield self._known()
         self._without_novelty(share)
 
-    def _facts_of(self, part: Slice, fine: bool) -> Facts:
-        if (part, fine) not in self._facts:
-            self._facts[part, fine] = Facts(self.model, part.symbols, fine)
-        return self._facts[part, fine]
+    def _begin(self, plan: _Plan, part: Slice, start: Structure) -> BestFirst:
+        key = part, plan.fine
+        if key not in self._facts:
+            self._facts[key] = Facts(self.model, part.symbols, plan.fine)
+        schedule = None if plan.bounds is None else Schedule(self.model, plan.bounds)
+        return BestFirst(self._stepper, part, self._facts[key], start, plan.fine, schedule)
 
     def _note(self, scope: Scope, violations: Iterable[Violation]) -> None:
         """Keep the first violation of each claim, which is then watched no more."""
@@ -173,15 +189,16 @@ class WidthSearch:
                 else:
                     self._watches.pop(part, None)
 
-    def _starts(self, scope: Scope, fine: bool) -> list[Structure] | None:
+    def _starts(self, plan: _Plan) -> list[Structure] | None:
         """Return a few initial states, most faulty nodes first; None if the deadline passes."""
         model = self.model
-        known: dict[Sort, tuple[Value, ...]] = dict(carriers(model, scope))
-        if INT in known and not fine:
-            known = renewed({**known, INT: _FEW_INTEGERS})
+        known: dict[Sort, tuple[Value, ...]] = dict(carriers(model, plan.scope))
+        if INT in known and not plan.fine:
+            integers = _FEW_INTEGERS if plan.bounds is None else plan.bounds.integers
+            known = renewed({**known, INT: integers})
         for declaration in model.sorts_of(SetSort):
             known[declaration.sort] = small_sets(declaration.element, known)
-        parameters = dict(scope.parameters)
+        parameters = dict(plan.scope.parameters)
         try:
             found = list(starts(model, known, parameters, deadline=self._deadline, offsets=False))
         except OutOfTime:
@@ -193,10 +210,9 @@ class WidthSearch:
         return found[:_STARTS]
 
 
-def _plans(model: Model, scopes: Sequence[Scope], fine: int) -> Iterator[tuple[Scope, bool]]:
-    """Yield each instance, with whether it is searched finely."""
+def _plans(model: Model, scopes: Sequence[Scope], fine: int) -> Iterator[_Plan]:
     differs = needs_range(model) or has_ticks(model)
     for number, scope in enumerate(scopes):
-        yield scope, False
+        yield _Plan(scope)
         if differs and number < fine:
-            yield scope, True
+            yield _Plan(scope, fine=True)
