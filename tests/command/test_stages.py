@@ -6,7 +6,7 @@ from dataclasses import replace
 import accordant
 import pytest
 from accordant.cache import Cache, RunCache
-from accordant.deadline import budget, meter
+from accordant.deadline import OutOfTime, budget, meter
 from accordant.document.proofs import Profile
 from accordant.frontend import compile_file
 from accordant.options.stages import Stage
@@ -61,6 +61,19 @@ def test_the_profile_has_the_stages_that_ran_in_their_order(tmp_path):
     assert ["verdicts", "vacuity"] in [one["path"] for one in result.data["profile"]["stages"]]
     assert result.data["profile"]["proofs"] > 0
     assert "derived-lemmas" in result.text
+
+
+def test_a_stage_that_overruns_the_limit_leaves_the_report_of_the_earlier_ones(
+    tmp_path, monkeypatch
+):
+    def overrun(state):
+        raise OutOfTime
+
+    monkeypatch.setitem(STAGES, Stage.INFERENCE, overrun)
+    result = verify(tmp_path, POSITIVE, skip=["derived-lemmas", "first-inference"], search=0.1)
+    assert "does not preserve never_negative" in result.text
+    assert "the time limit was reached" in result.text
+    assert not result.ok
 
 
 def test_a_skipped_stage_does_not_run(tmp_path):

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from msgspec import structs
 
 from accordant.deadline import Deadline
-from accordant.finite.integers import has_integers
+from accordant.finite.integers import has_computed_values, has_integers
 from accordant.model.claims import selects_all
 from accordant.model.system import Model, Property
 from accordant.model.term import subterms
@@ -157,7 +157,10 @@ class Induction:
         from accordant.modelcheck.search import Search, SearchOptions
 
         hints = counterexample_sizes(self.model, self.answered.values())
-        return Search(self.model, SearchOptions(seed=self.options.seed), hints, self.options.begun)
+        # With integers or lists, compiling one instance can take longer than all of a quick run.
+        compiles = not (self.options.quick and has_computed_values(self.model))
+        options = SearchOptions(seed=self.options.seed, compiles=compiles)
+        return Search(self.model, options, hints, self.options.begun)
 
     def decided(self, abstract: Model | None = None) -> Decided:
         """Decide the selected obligations, first in the `abstract` model if there is one."""
@@ -383,6 +386,8 @@ class Induction:
         is_due = self.options.on_failure is not None and is_open and not self._looked_at
         if is_due and self._counterexample(answer, self._first_look) is None:
             self._looked_at.add(answer.obligation.key)
+            if self.options.brief and self.options.on_hard is not None:
+                self.options.on_hard()  # no greater effort will follow that could prove it
 
     def _first_steps(self, answers: list[Answer], found: _Found) -> None:
         """Give each open claim one failing step, as long as these are easy to find."""

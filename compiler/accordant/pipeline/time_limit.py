@@ -36,10 +36,12 @@ def report_in_time(
     progress: Progress,
     tell: Callable[[Result], None],
     work: Callable[[Progress, Callable[[Result], None]], Report],
+    so_far: Callable[[], Report | None] = lambda: None,
 ) -> Report:
     """Return the report of `work`; if that overruns `seconds`, the verdicts it gave until then.
 
-    All other claims are `unknown` in that case, and the report does not pass.
+    All other claims are `unknown` in that case, and the report does not pass. If an earlier part of
+    the work has made a whole report, `so_far` returns it, with its failing steps and searches.
     """
     start, phase, known = time.monotonic(), first_phase(), list[Result]()
 
@@ -56,9 +58,11 @@ def report_in_time(
     try:
         return limited(seconds, lambda: work(advance, keep))
     except OutOfTime:
-        for result in list(_undecided(model, known, only)):
-            keep(result)
-        report = out_of_time(report_so_far(model, known), phase)
+        if (report := so_far()) is None:
+            for result in list(_undecided(model, known, only)):
+                keep(result)
+            report = report_so_far(model, known)
+        report = out_of_time(report, phase)
         return replace(report, selected=only, seconds=time.monotonic() - start)
 
 

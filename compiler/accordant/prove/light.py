@@ -33,7 +33,7 @@ _MODEL_BASED: Final = 60_000
 
 _SIZES: Final = (1, 2)
 _SMALL_MODEL: Final = 120_000
-"""Where that ends without an answer, Z3 gets so many steps for a model with sorts of each size."""
+"""Before the latter, Z3 gets so many steps for a model with sorts of each size."""
 
 _CREDIT: Final = 0.5
 _REWARD: Final = 0.03
@@ -217,14 +217,14 @@ class Light:
         if self._model_credit <= 0:
             return Result("unknown")
         begun = meter().done
-        status, core = self._check(query, hypotheses, deadline, model_based=True)
-        result = Result("unknown")
-        if status == "unsat":
-            result = Result("unsat", core)
-        elif status == "sat" or (
-            meaning != "unknown" and self._has_small_model(query, hypotheses, deadline)
-        ):
+        # Most such queries are satisfiable, and a small model is found soonest.
+        if meaning != "unknown" and self._has_small_model(query, hypotheses, deadline):
             result = Result(meaning)
+        else:
+            status, core = self._check(query, hypotheses, deadline, model_based=True)
+            result = Result(meaning if status == "sat" else "unknown")
+            if status == "unsat":
+                result = Result("unsat", core)
         self._model_credit += begun - meter().done if result.status == "unknown" else _MODEL_REWARD
         return result
 

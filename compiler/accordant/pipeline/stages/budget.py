@@ -40,8 +40,8 @@ _CLAIM_SEARCH: Final = 2.0
 """The work of the searches in the stage of the verdicts, if inference follows; for all claims."""
 
 _LARGE_SEARCH: Final = 1.5
-_QUICK_CLAIM_SEARCH: Final = 0.2
-"""A spec whose first two searches have had the former gets only the latter in a quick run."""
+"""In a quick run the first two searches share so much work at most. If they have had it all, no
+other search follows."""
 
 _DERIVATION: Final = 10.0
 """The most work for reading candidate lemmas off the code."""
@@ -95,6 +95,8 @@ class Budget:
         both = usual_work(model)
         if both > self.options.search_seconds:
             return 0.0
+        if self.options.quick:
+            both = min(both, _LARGE_SEARCH)
         first = min(both, _FIRST_SEARCH)
         return first if stage is Stage.FIRST_SEARCH else both - first
 
@@ -108,7 +110,7 @@ class Budget:
         if self.searched:
             return 0.0  # it would repeat the search of small instances
         if self.options.quick and usual_work(model) > _LARGE_SEARCH:
-            return _QUICK_CLAIM_SEARCH
+            return 0.0
         claims = sum(claim.kind == "safety" for claim in model.properties)
         return max(LEAST_SECONDS, _CLAIM_SEARCH / max(1, claims))
 

@@ -65,7 +65,8 @@ def inference(state: SpecState) -> None:
     unproved = [result for result in report.properties if result.status == "unknown"]
     is_open = bool(unproved) and report.status not in ("refuted", "vacuous")
     names = tuple(result.property.name for result in unproved if result.execution is not None)
-    if isinstance(begun := options.begun, Search):  # the verdicts had no search of their own
+    if options.begun is not None and names and not state.first_options.claim_search_seconds:
+        begun = Search(state.one.model, begun=options.begun)  # the verdicts had none of their own
         state.report = report = _with_answers(report, {n: begun.not_reached(n) for n in names})
     if not (is_open and state.uses_inferred) or options.quick:
         return

@@ -70,12 +70,21 @@ def verify_with_found(
     start = time.monotonic()
     options = replace(options, advisor=_advice)
 
+    state: SpecState | None = None
+
     def work(progress: Progress, tell: Tell) -> Report:
+        nonlocal state
         state = first_state(one, options, progress, seconds, tell, reached)
         state.announce = announce
         return _final_report(state)
 
-    report = report_in_time(one.model, options.timeout, options.only, progress, on_verdict, work)
+    def so_far() -> Report | None:
+        # A stage replaces the report as a whole, so an interrupted one leaves it consistent.
+        return None if state is None or state.report is None else _finished(state, state.report)
+
+    report = report_in_time(
+        one.model, options.timeout, options.only, progress, on_verdict, work, so_far
+    )
     return structs.replace(report, seconds=time.monotonic() - start)
 
 
@@ -122,8 +131,11 @@ def first_state(
 
 def _final_report(state: SpecState) -> Report:
     run(STAGES, state)
-    report = state.report
-    assert report is not None  # the stage of the verdicts cannot be skipped
+    assert state.report is not None  # the stage of the verdicts cannot be skipped
+    return _finished(state, state.report)
+
+
+def _finished(state: SpecState, report: Report) -> Report:
     last_run.record_failures(state.one, state.options.cache, report)
     if not state.is_decided and report.status == "refuted":
         # What inference has to say about the other claims would only distract from the bug.
