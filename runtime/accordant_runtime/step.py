@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import re
 import traceback
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, Literal, TypeAlias, Union, assert_never
 
@@ -126,14 +126,18 @@ class Picking:
     """A mixin for a service's class, whose `pick`s may take any candidate and not only the first.
 
     A service stands for something real, such as a bank that pays or declines, so its choices are
-    part of a run. The step's number is read as one digit for each `pick`.
+    part of a run. The step's number is read as one digit for each `pick`. A test may overrule that
+    by `_steer`, which gets the position of a `pick` and its candidates, and may return an index.
     """
 
     _number = 0  # no name of a spec begins with an underscore
     _picked: tuple[object, ...] = ()
+    _steer: Callable[[int, Sequence[object]], int | None] | None = None
 
     def _pick(self, choices: Sequence[object]) -> object:
         self._number, index = divmod(self._number, len(choices))
+        steered = None if self._steer is None else self._steer(len(self._picked), choices)
+        index = index if steered is None else steered
         self._picked += (choices[index],)
         return choices[index]
 
@@ -141,6 +145,14 @@ class Picking:
 def picked(code: object) -> tuple[object, ...]:
     """Return what a service has picked in its last step."""
     return code._picked if isinstance(code, Picking) else ()
+
+
+def steer(code: Role, choose: Callable[[int, Sequence[object]], int | None]) -> None:
+    """Let `choose` decide a service's picks; see `Picking`."""
+    if (inner := getattr(code, "_inner", None)) is not None:  # a node of mixed versions
+        code = inner.code
+    if isinstance(code, Picking):
+        code._steer = choose
 
 
 def steerable(role: Any) -> Any:

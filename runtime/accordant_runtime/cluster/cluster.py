@@ -26,6 +26,7 @@ from msgspec.structs import replace
 
 from accordant_runtime.calls import services
 from accordant_runtime.cluster.backup import back_up, restore
+from accordant_runtime.cluster.call_steering import CallSteering
 from accordant_runtime.cluster.driver import NodeDown, NodeOutput, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, groups_of
 from accordant_runtime.cluster.forking import Forker
@@ -39,6 +40,7 @@ from accordant_runtime.cluster.status import ClusterEvent as ClusterEvent
 from accordant_runtime.cluster.status import Happening as Happening
 from accordant_runtime.cluster.status import NodeStatus as NodeStatus
 from accordant_runtime.cluster.status import Outcome as Outcome
+from accordant_runtime.cluster.steering import check_all_met
 from accordant_runtime.cluster.upgrade import Turn, Versions
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.codec import Codec
@@ -63,7 +65,7 @@ _REMEMBERED: Final = 1000
 """How much of what has happened is kept."""
 
 
-class Cluster(Membership):
+class Cluster(Membership, CallSteering):
     """A local cluster, in which each node is a process. Use it in `async with`.
 
     - `nodes` is the number of nodes of each role. A mapping gives the numbers by role, and the
@@ -171,6 +173,8 @@ class Cluster(Membership):
         await self.stop()
         if error is None:
             self.check()
+            for node, process in self._processes.items():
+                check_all_met(node, process.launch.faults)
 
     async def start(self) -> None:
         """Start all nodes, and wait until they have connections to each other.
@@ -274,6 +278,7 @@ class Cluster(Membership):
             data=str(directory / "data"),
             trace=str(self.layout.trace(id)) if self._trace else None,
             clock=0.0,
+            faults=[],
         )
         forker = Forker("uvloop", *_ours(self._app), exclusive=separate)
         forker = self._forkers.setdefault(id if separate else "", forker)

@@ -90,6 +90,32 @@ class Driver(Protocol):
         Raises `RequestError` if there is no such question, or if the answer has the wrong type.
         """
 
+    async def pick(self, operation: str, *values: object) -> None:
+        """Choose what an operation, such as `Bank.charge`, picks from now on.
+
+        Its first `pick` takes the first value, and so on. The others are free, so a call without
+        values ends the choice. A value that is no candidate fails the run with `ClusterFailure`.
+        """
+
+    async def drop_call(self, node: NodeId, operation: str) -> None:
+        """Let a node's next call of an operation end unknown, and never run.
+
+        Faults for one operation strike its calls in turn, also after a restart. One that no call
+        has met raises `ClusterFailure` at the end of the cluster's block.
+        """
+
+    async def drop_answer(self, node: NodeId, operation: str) -> None:
+        """Like `drop_call`, but the call runs before it ends unknown."""
+
+    async def delay_call(self, node: NodeId, operation: str) -> None:
+        """Like `drop_call`, but the call runs at `land_call`. It outlasts a crash of its node."""
+
+    async def land_call(self, node: NodeId, operation: str) -> None:
+        """Run the oldest call that `delay_call` holds back, after waiting for it if necessary.
+
+        Raises `NodeDown` if the node is down, and `ClusterFailure` if no such call is expected.
+        """
+
     async def variables(self, node: NodeId) -> dict[str, Any]:
         """Return a node's variables by their names in the spec. Raises `NodeDown`.
 

@@ -11,6 +11,8 @@ from typing import Any, Final
 
 import msgspec
 
+from accordant_runtime.cluster.steering import Faults
+
 LONGEST_LINE: Final = 2**40
 """Bytes; a node's variables may be as long as its memory has room for."""
 
@@ -20,7 +22,8 @@ class Launch(msgspec.Struct, frozen=True, omit_defaults=True):
 
     `store` names a factory of another store, as `package.module:factory`, to break what the real
     one promises. With `report_outputs` the cluster gets the outputs. `answers` are by the name of
-    the question. `version` is the hash that the cluster expects of the module.
+    the question. `version` is the hash that the cluster expects of the module. `picks` and `faults`
+    are what a test has chosen for calls to services (steering.py).
     """
 
     module: str
@@ -36,6 +39,8 @@ class Launch(msgspec.Struct, frozen=True, omit_defaults=True):
     answers: dict[str, Any] = {}
     clock: float = 0.0
     version: str = ""
+    picks: dict[str, list[Any]] = {}
+    faults: Faults = []
 
 
 class ForkRequest(msgspec.Struct, frozen=True):
@@ -55,7 +60,7 @@ class Order(msgspec.Struct, frozen=True, omit_defaults=True):
 
     `clock`: a shift in seconds. `message faults`: the arguments of `set_message_faults`, and `call
     faults` likewise. `disk`: from now on the store cannot write beyond so many bytes more; the node
-    dies of it.
+    dies of it. `pick` and `call fault` add to those of `Launch`, and `land call` runs a call.
     """
 
     number: int
@@ -64,7 +69,10 @@ class Order(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Report(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What an order came to. `kind` is empty for a result, else `ready`, `output` or `error`."""
+    """What an order came to. `kind` is empty for a result, else `ready`, `output` or `error`.
+
+    A report `call fault` has an operation, the fault that a call of it has met, and that call.
+    """
 
     number: int = 0
     kind: str = ""

@@ -16,9 +16,9 @@ from random import Random, random
 from typing import Any, Final, NamedTuple
 
 from accordant_runtime.calls import Call
+from accordant_runtime.cluster.steered_calls import SteeredCalls
 from accordant_runtime.contract import Message, NodeId
 from accordant_runtime.host.host import Host
-from accordant_runtime.host.service_calls import ServiceCalls
 from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.wire.messages import Body
 from accordant_runtime.wire.versions import kinds
@@ -36,7 +36,7 @@ class CallFaults(NamedTuple):
     only: str | None = None
 
 
-class _FaultyCalls(ServiceCalls):
+class _FaultyCalls(SteeredCalls):
     """Calls that really run on their service, although their task hears `Unknown`."""
 
     faults = CallFaults()
@@ -65,9 +65,10 @@ class MessageFaultHost(Host):
 
     def __init__(self, *arguments: Any, **named: Any) -> None:
         super().__init__(*arguments, **named)
+        self.faulty_calls = _FaultyCalls(self, self._outcome)
         if self.service_calls.calls.sites:
             self.registry.unregister(self.service_calls)
-            self.service_calls = self.faulty_calls = _FaultyCalls(self, self._outcome)
+            self.service_calls = self.faulty_calls
             self.registry.register(self.service_calls)
         self._share = 0.0
         self._delay = 0.0

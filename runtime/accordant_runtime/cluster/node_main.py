@@ -20,6 +20,7 @@ from typing import Any, Final, cast
 from accordant_common import hangups
 from accordant_common.processes import die_with_parent
 
+from accordant_runtime.calls import Call
 from accordant_runtime.cluster.disk import FragileDisk, Room
 from accordant_runtime.cluster.launch import (
     LONGEST_LINE,
@@ -30,6 +31,7 @@ from accordant_runtime.cluster.launch import (
     order_decoder,
 )
 from accordant_runtime.cluster.message_faults import CallFaults, MessageFaultHost
+from accordant_runtime.cluster.steering import Fault, name_of
 from accordant_runtime.cluster.variables import brief, variables
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.contract import Message, Module, NodeId
@@ -188,6 +190,20 @@ class Child:
             open_store=self._disk.open,
             logger=node_logger(launch.id, launch.log_level),
         )
+        calls = self.host.faulty_calls
+        calls.picks |= launch.picks
+        calls.planned += launch.faults
+        calls.on_fault = self._report_fault
+
+    def _report_fault(self, call: Call, fault: Fault) -> None:
+        output = self._codec.encode_message(call.site.call(*call.keys, *call.arguments))
+        self._line.send(Report(kind="call fault", value=[name_of(call.site), fault, output]))
+
+    async def _land(self, output: Message) -> None:
+        calls = self.host.faulty_calls
+        call = calls.calls.made(self.host.id, output)
+        assert call is not None
+        await calls.run(call)
 
     async def run(self) -> int:
         """Run the node until it is told to stop; return the exit code."""
@@ -272,6 +288,13 @@ class Child:
                 self.host.set_message_faults(*argument)
             case "call faults":
                 self.host.faulty_calls.faults = CallFaults(*argument)
+            case "pick":
+                self.host.faulty_calls.picks |= argument
+            case "call fault":
+                self.host.faulty_calls.planned.append(tuple(argument))
+            case "land call":
+                output = codec.decode_message(module.OUTPUTS, argument)
+                return asyncio.ensure_future(self._land(output))
             case "disk":
                 self._disk.fail(argument)
             case "room":

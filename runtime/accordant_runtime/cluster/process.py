@@ -7,6 +7,7 @@ import os
 import shutil
 import signal
 import socket
+from collections import defaultdict
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -25,6 +26,7 @@ from accordant_runtime.cluster.launch import (
     line,
     report_decoder,
 )
+from accordant_runtime.cluster.steering import take_fault
 from accordant_runtime.contract import NodeId
 
 State: TypeAlias = Literal["down", "starting", "up", "paused", "died"]
@@ -64,6 +66,7 @@ class NodeProcess:
         self.leaving = False  # it is being removed, and stops when it hears of that
         self._stale = False  # its cluster file has changed while it was starting
         self.exit_code: int | None = None
+        self.held_calls = defaultdict[str, list[Any]](list)  # here they outlast a crash
         self._changed = changed
         self._told = told
         self._process: ForkedProcess | None = None
@@ -158,6 +161,13 @@ class NodeProcess:
                 self._ready.set_result(None)
         elif report.kind == "output":
             self._told(self.id, report.value)
+        elif report.kind == "call fault":
+            operation, fault, call = report.value
+            faults = [*self.launch.faults]
+            take_fault(faults, operation)
+            self.launch = msgspec.structs.replace(self.launch, faults=faults)
+            if fault == "delay_call":
+                self.held_calls[operation].append(call)
         else:
             future = self._waiting.pop(report.number, None)
             if future is not None and not future.done():

@@ -6,7 +6,8 @@ chance, and lost where a partition or a crash loses them; further faults are tho
 simulation/simulator.py, which is made for many runs and not to be driven.
 
 On fifo and reliable links, messages wait out partitions and crashes. Clocks start and drift as the
-seed decides. Services are always within reach, so a call is unknown only if its caller crashes.
+seed decides. Services are always within reach, so a call is unknown only if its caller crashes, or
+if the test says so.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ import asyncio
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from heapq import heappop, heappush
 from itertools import count
 from random import Random
@@ -25,8 +27,18 @@ from accordant_runtime.calls import draws, services
 from accordant_runtime.cluster.driver import NodeDown, NodeOutput, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, Violated, groups_of, unknown_node
 from accordant_runtime.cluster.plan import cluster_with
+from accordant_runtime.cluster.simulated_calls import Courses
+from accordant_runtime.cluster.steering import (
+    Fault,
+    check_all_met,
+    check_fault,
+    encode_picks,
+    name_of,
+    nothing_to_land,
+    picked_index,
+)
 from accordant_runtime.cluster.variables import variables
-from accordant_runtime.codec import Codec
+from accordant_runtime.codec import Codec, Json
 from accordant_runtime.constants import require_assumptions
 from accordant_runtime.contract import (
     Arm,
@@ -73,6 +85,7 @@ from accordant_runtime.step import (
     Timeout,
     answered,
     call,
+    steer,
 )
 
 _PUT_OFF: Final = 20_000
@@ -132,6 +145,7 @@ class SimulatedCluster:
         defaults = setting_values(self.module, {})
         self._answers = self._world.answers = {id: {**defaults, **decoded} for id in roles}
         self._nodes = self._world.nodes
+        self._picks: dict[str, list[Json]] = {}
 
     async def __aenter__(self) -> SimulatedCluster:
         for id, role in self._roles.items():
@@ -156,6 +170,9 @@ class SimulatedCluster:
             self._observer.end()
             if error is None:
                 self._judge()
+        if error is None:
+            for node, faults in self._world.courses.faults.items():
+                check_all_met(node, faults)
 
     @property
     def members(self) -> tuple[NodeId, ...]:
@@ -183,6 +200,31 @@ class SimulatedCluster:
     async def answer(self, node: NodeId, name: str, answer: object) -> None:
         """Set a node's answer to a question from now on; see `Driver`."""
         self._answers[self._node(node).id] |= self._decoded({name: answer})
+
+    async def pick(self, operation: str, *values: object) -> None:
+        """Choose the outcomes of an operation's picks from now on; see `Driver`."""
+        self._picks[operation] = encode_picks(self.module, operation, values)
+
+    async def drop_call(self, node: NodeId, operation: str) -> None:
+        """Let a node's next call of an operation end unknown, and never run; see `Driver`."""
+        self._plan(node, operation, "drop_call")
+
+    async def drop_answer(self, node: NodeId, operation: str) -> None:
+        """Let a node's next call of an operation run, and end unknown; see `Driver`."""
+        self._plan(node, operation, "drop_answer")
+
+    async def delay_call(self, node: NodeId, operation: str) -> None:
+        """Let a node's next call of an operation end unknown, and hold it back; see `Driver`."""
+        self._plan(node, operation, "delay_call")
+
+    async def land_call(self, node: NodeId, operation: str) -> None:
+        """Run the oldest call that `delay_call` has held back; see `Driver`."""
+        courses = self._world.courses
+        late = partial(courses.late, self._up(node).id, operation)
+        await self.until(lambda: late() or not courses.will_delay(node, operation))
+        if (step := late()) is None:
+            raise nothing_to_land(node, operation)
+        self._step(self._world.with_pick(step))
 
     async def variables(self, node: NodeId) -> dict[str, Any]:
         """Return a node's variables; see `Driver`."""
@@ -257,6 +299,17 @@ class SimulatedCluster:
         """Return answers as a node that is a process has them: members of enums, not names."""
         return dict(self._codec.decode_answers(encode_answers(self._codec, answers)))
 
+    def _plan(self, node: NodeId, operation: str, fault: Fault) -> None:
+        check_fault(self.module, self._node(node).role, operation, fault)
+        self._world.courses.faults[node].append((operation, fault))
+
+    def _steered(self, operation: str, position: int, candidates: Sequence[object]) -> int | None:
+        """Return the index of the candidate that the test has chosen for a `pick`, if any."""
+        wanted = self._picks.get(operation, [])
+        if position >= len(wanted):
+            return None
+        return picked_index(Codec(self.module), operation, wanted[position], candidates)
+
     def _node(self, name: NodeId) -> Node:
         if name not in self._nodes or self._roles[name] in services(self._code):
             raise unknown_node(name, self.members)
@@ -283,7 +336,7 @@ class SimulatedCluster:
                 return True
             if link.order == "fifo":  # whichever message arrives, the link's head is next
                 step = world.in_flight.alike(step) or step
-        if isinstance(step, Request) and world.calls.obstacle(step) is not None:
+        if isinstance(step, Request) and not world.courses.is_due(step):
             return True  # its caller has crashed
         if isinstance(step, Request) and not node.up:
             world.push(world.time + _PUT_OFF, step)  # it has paused
@@ -335,6 +388,10 @@ class SimulatedCluster:
                 raise ClusterFailure(f"{node.id} asks {name}, but no answer is configured")
             return self._answers[node.id][name]
 
+        tables = self._world.calls.tables
+        if isinstance(step, Request) and tables.picks(type(step.request)):
+            site, _ = tables.requests[type(step.request)]
+            steer(node.code, partial(self._steered, name_of(site)))
         answers: dict[str, object] = {}
         effects = call(node.code, step, answers)
         effects = self._questions.settle(node.code, step, effects, answers, answer)
@@ -364,7 +421,7 @@ class _World:
 
     def __init__(self, module: Module, cluster: Any, random: Random, latency: Latency) -> None:
         self.calls = OpenCalls(module, cluster)
-        self._moving: set[Request] = set()
+        self.courses = Courses(self.calls)
         self.nodes: dict[NodeId, Node] = {}
         self.heap: list[tuple[int, int, Handled]] = []
         self.outputs: list[NodeOutput] = []
@@ -395,13 +452,14 @@ class _World:
 
     def continue_calls(self) -> None:
         """Have each call that has just been made run later, and each new answer arrive."""
-        calls, before = self.calls, self._moving
-        steps = [next(calls.steps(one, None)) for one in calls.awaited.values()]
-        self._moving = set(steps)
-        for step in (step for step in steps if step not in before):
-            pick = self._random.randrange(PICKS) if calls.tables.picks(type(step.request)) else 0
+        for step in map(self.with_pick, self.courses.advance()):
             late = self._latencies[self._random.randrange(TABLE_SIZE)]
-            self.push(self.time + late, replace(step, pick=pick))
+            self.push(self.time + late, step)
+
+    def with_pick(self, step: Request) -> Request:
+        """Return the step of a call with random picks, if it has any."""
+        picks = self.calls.tables.picks(type(step.request))
+        return replace(step, pick=self._random.randrange(PICKS)) if picks else step
 
     def stamped(self, step: Handled) -> Handled:
         """Return a step with its `now`, if there are clocks."""

@@ -112,7 +112,7 @@ class ServiceCalls:
                 seen=self._seen.of(name, instance),
                 went_back=partial(self._went_back, name),
             )
-            declaration = Declaration(module, name, host.cluster, founding(module, config, zero))
+            declaration = self._declare(name, founding(module, config, zero))
             wanted.append(Wanted(declaration, place, caller, stand_in))
             self._older_states[name] = 0
         await self._allow_unproved(wanted)
@@ -132,6 +132,9 @@ class ServiceCalls:
                 advice = "remove the option, unless its instance or the service's URL is wrong"
                 host.logger.warning("nothing to rebind", service=name, advice=advice)
         return {key: instance for key, instance in used.items() if notes.get(key) != instance}
+
+    def _declare(self, name: str, agreed: Mapping[str, str]) -> Declaration:
+        return Declaration(self._host.module, name, self._host.cluster, agreed)
 
     async def _allow_unproved(self, wanted: list[Wanted]) -> None:
         """Pass the option `unproved_upgrade` on to the services. Raises `ServiceError`."""
