@@ -28,6 +28,7 @@ CLAIMS = {
     },
     "tests/test_readme.py": {
         "README.md": "console",
+        "docs/billing.md": "console python=2",
         "docs/generated-code.md": "console",
         "docs/guide/failed-proof.md": "console",
         "docs/guide/progress.md": "console",
@@ -39,7 +40,6 @@ CLAIMS = {
         "docs/isolation.md": "console",
         "docs/operating.md#moving-a-node-to-a-new-disk": "sh=2",
         "docs/running-services.md": "sh=1 toml=1",
-        "docs/sagas.md": "console",
         "docs/upgrades.md": "console",
     },
     "tests/test_shown_commands.py": {

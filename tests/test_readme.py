@@ -19,6 +19,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import accordant
 import pytest
 from accordant.command.main import main
 from accordant_runtime.host.config import read_config
@@ -167,7 +168,7 @@ OTHER_PAGES = [
     "README.md",
     "docs/running-services.md",
     "docs/isolation.md",
-    "docs/sagas.md",
+    "docs/billing.md",
     "docs/upgrades.md",
     "docs/generated-code.md",
 ]
@@ -228,6 +229,23 @@ def test_console_blocks(
         with shell_in(tmp_path) as shell:
             shell.environment["PYTHONPATH"] = "."  # or the repository's `generated` would be found
             finish(shell)
+
+
+@pytest.mark.ci
+def test_the_billing_service_is_proved_and_passes_its_tests(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The page's own commands also refute its first version, and recheck the proof."""
+    monkeypatch.chdir(tmp_path)
+    for item in ITEM.finditer(read("docs/billing.md")):
+        change_a_file(item)
+    result = accordant.verify("billing.accord", quick=True, jobs=1, timeout=600)
+    assert result.claim("ledger_adds_up").status == "proved"
+    assert result.ok
+    assert main(["build", "billing.accord", "--unproved"]) == 0
+    with shell_in(tmp_path) as shell:
+        shell.environment["PYTHONPATH"] = "."  # or the repository's `generated` would be found
+        assert "4 passed" in shell.run("pytest")
 
 
 def test_the_readme_names_the_test_command() -> None:
