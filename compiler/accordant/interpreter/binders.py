@@ -57,7 +57,7 @@ def elements(node: tree.Expression, scope: Scope, element: Type = ANY) -> Code:
         pairs = Type("list", "", (tuple_of([INT, items.type.parts[0]]),))
         return combined(pairs, lambda xs: tuple(enumerate(xs)), items)
     if isinstance(node, tree.CallExpression) and is_builtin(node, "range", scope):
-        bounds = scope.alike(node.arguments, element)
+        bounds = scope.alike(node.arguments, element, contents=True)
         ends = packed(ANY, bounds).run
 
         def run(frame: Frame) -> Value:
@@ -68,7 +68,7 @@ def elements(node: tree.Expression, scope: Scope, element: Type = ANY) -> Code:
             return tuple(range(low, high))
 
         return Code(Type("list", "", (bounds[0].type,)), run)
-    code = scope.value(node, set_of(element))
+    code = scope.content(node, set_of(element))
     if code.type.kind == "map":  # one to options stands for the keys that have a value
         return combined(set_of(code.type.parts[0]), lambda map_: frozenset(map_.entries), code)
     if code.type.kind == "role":  # a node stands for the set of itself

@@ -15,6 +15,7 @@ from accordant.interpreter.scope import (
     Scope,
     combined,
     constant,
+    fitted,
     keyword,
     meaning,
     packed,
@@ -92,7 +93,10 @@ def _routine(
     key = (id(routine), scope.formula, exact)
     if key not in spec.compiled:
         inner = Scope(spec, role, scope.formula, names, clocks=[] if exact else None)
-        spec.compiled[key] = meaning(routine.body, inner, result).run, inner
+        spec.compiled[key] = (
+            fitted(meaning(routine.body, inner, result), result, routine.body).run,
+            inner,
+        )
     body, inner = spec.compiled[key]
     scope.uses.update(inner.uses, () if is_function else ("formula",))
     if exact and scope.clocks is not None:
@@ -141,14 +145,14 @@ def _builtin(node: tree.CallExpression, scope: Scope, expected: Type) -> Code:
         case "size" | "len" if isinstance(first, tree.CallExpression) and is_builtin(
             first, "range", scope
         ):
-            bounds = scope.alike(first.arguments)
+            bounds = scope.alike(first.arguments, contents=True)
             return combined(INT, lambda *ends: max(ends[-1] - (0, *ends)[-2], 0), *bounds)
         case "size" | "len":
             return combined(INT, len, elements(first, scope))
         case "sum":
-            return combined(INT, sum, elements(first, scope))
+            return combined(INT, sum, elements(first, scope, INT))
         case "abs":
-            return combined(INT, abs, scope.value(first))
+            return combined(INT, abs, scope.content(first))
         case "set" | "range":
             items = elements(first if name == "set" else node, scope, inside(expected, "set"))
             return combined(set_of(items.type.parts[0]), frozenset, items)
@@ -156,7 +160,9 @@ def _builtin(node: tree.CallExpression, scope: Scope, expected: Type) -> Code:
             items = elements(first, scope, inside(expected, "list"))
             return combined(items.type, tuple, items)
         case "is_prefix":
-            return scope.defined(combined(BOOL, _is_prefix, *scope.alike(node.arguments)))
+            return scope.defined(
+                combined(BOOL, _is_prefix, *scope.alike(node.arguments, contents=True))
+            )
         case "age":
             return time_bounds.age(first)
         case "delayed":
@@ -224,7 +230,7 @@ def _extreme(node: tree.CallExpression, scope: Scope, expected: Type) -> Code:
     options = dict(pair for pair in map(keyword, node.arguments) if pair)
     plain = [argument for argument in node.arguments if keyword(argument) is None]
     if len(plain) > 1:
-        operands = scope.alike(plain, expected)
+        operands = scope.alike(plain, expected, contents=True)
         items = packed(set_of(operands[0].type), operands)
     else:
         items = elements(plain[0], scope, expected)
@@ -235,7 +241,7 @@ def _extreme(node: tree.CallExpression, scope: Scope, expected: Type) -> Code:
     if isinstance(key := options.get("key"), tree.Lambda):
         names: dict[str, Type] = {}
         match_ = matcher(key.pattern, type_, names)
-        rank = scope.binding(names).value(key.body).run
+        rank = scope.binding(names).content(key.body).run
 
     def run(frame: Frame) -> Value:
         values = list(items.run(frame))
@@ -262,7 +268,7 @@ def _first(node: tree.FirstExpression, scope: Scope, expected: Type) -> Code:
     match_ = matcher(node.pattern, type_, names)
     inner = scope.binding(names)
     test = inner.condition(node.condition or tree.BoolLiteral(True, node.span))
-    rank = inner.binding(test.binds).value(node.key).run
+    rank = inner.binding(test.binds).content(node.key).run
 
     def run(frame: Frame) -> Value:
         ranks = {}

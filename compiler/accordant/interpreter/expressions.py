@@ -17,12 +17,14 @@ from accordant.interpreter.scope import (
     Scope,
     combined,
     constant,
+    content_of,
+    fitted,
     meaning,
     packed,
     undecided,
 )
 from accordant.interpreter.spec import named
-from accordant.interpreter.state import CLOCK, PHASE, SHARED, STATE, Frame
+from accordant.interpreter.state import CLOCK, PHASE, SHARED, STATE, Frame, Instance, State
 from accordant.interpreter.unknowns import WILDCARD
 from accordant.interpreter.values import (
     ANY,
@@ -35,7 +37,6 @@ from accordant.interpreter.values import (
     Undefined,
     Value,
     default,
-    is_option,
     join,
     member,
     option_of,
@@ -195,20 +196,6 @@ def _field(node: tree.FieldExpression, scope: Scope, expected: Type) -> Code:
     return Code(Type("role", scope.spec.declared[type_.name].owner.text), owner)
 
 
-def content_of(code: Code, written: tree.Expression) -> Code:
-    """Return the value that an option holds; any other value is returned as it is."""
-    if not is_option(code.type):
-        return code
-
-    def run(frame: Frame) -> Value:
-        option = code.run(frame)
-        if option[0] == 0:
-            raise Undefined(written.span)
-        return option[1]
-
-    return Code(code.type.parts[1].parts[0], run)
-
-
 def key_of(node: tree.IndexExpression, scope: Scope, container: Type) -> Code:
     """Return the key or index between the brackets."""
     key = tree.TupleExpression(node.indices, node.span) if node.indices[1:] else node.indices[0]
@@ -244,8 +231,11 @@ def _is_literal(node: tree.Expression, scope: Scope) -> bool:
 @meaning.register
 def _index(node: tree.IndexExpression, scope: Scope, expected: Type) -> Code:
     of_task = isinstance(node.subject, tree.FieldExpression)  # it may be one with `by`
-    subject = scope.value(node.subject, Type("map", "", (ANY, expected)) if of_task else ANY)
+    subject = scope.content(node.subject, Type("map", "", (ANY, expected)) if of_task else ANY)
     key = key_of(node, scope, subject.type)
+    if subject.type.kind == "tuple":
+        number = key.run(Frame(State(Instance({}, {}), {})))  # it is constant
+        return combined(subject.type.parts[number], operator.itemgetter(number), subject)
     if subject.type.kind == "map":
         return combined(subject.type.parts[1], operator.getitem, subject, key)
     find = position(node, scope)
@@ -259,8 +249,9 @@ def _slice(node: tree.SliceExpression, scope: Scope, expected: Type) -> Code:
         start, stop = (b if b is None else max(-size, min(size, b)) for b in bounds)
         return items[start:stop]
 
-    subject = scope.value(node.subject, expected)
-    bounds = [constant(INT, None) if b is None else scope.value(b) for b in (node.start, node.stop)]
+    subject = scope.content(node.subject, expected)
+    ends = node.start, node.stop
+    bounds = [constant(INT, None) if end is None else scope.content(end) for end in ends]
     return combined(subject.type, part, subject, *bounds)
 
 
@@ -279,7 +270,7 @@ def _unary(node: tree.UnaryExpression, scope: Scope, expected: Type) -> Code:
     if node.operator == "not":
         test = scope.condition(node.operand).run
         return Code(BOOL, lambda f: not test(f))
-    return combined(INT, operator.neg, meaning(node.operand, scope, INT))
+    return combined(INT, operator.neg, content_of(meaning(node.operand, scope, INT), node))
 
 
 def _option_among(*nodes: object) -> Type:
@@ -331,7 +322,7 @@ def _survives(node: tree.SurvivesExpression, scope: Scope, expected: Type) -> Co
 def _binary(node: tree.BinaryExpression, scope: Scope, expected: Type) -> Code:
     word = node.operator
     if word in ("+", "-"):
-        left = meaning(node.left, scope, expected)
+        left = content_of(meaning(node.left, scope, expected), node.left)
         if left.type.kind == "role":  # the name of a single role
             left = elements(node.left, scope)
         if left.type.parts == (ANY,):  # `{}` or `[]`
@@ -385,13 +376,13 @@ def _division(node: tree.BinaryExpression, scope: Scope) -> Code:
 def sum_of(word: str, left: Code, node: tree.Expression, scope: Scope) -> Code:
     """Return `left + node` or `left - node`, on numbers, sets or lists."""
     if left.type.kind not in ("set", "list"):
-        right = meaning(node, scope, left.type)
+        right = content_of(meaning(node, scope, left.type), node)
         type_ = join(left.type, right.type) or left.type
         if word == "-" and type_.kind == "counter":
             return combined(type_, lambda a, b: max(a - b, 0), left, right)
         return combined(type_, operator.add if word == "+" else operator.sub, left, right)
     type_ = replace(left.type, name="")
-    found = scope.value(node).type
+    found = fitted(scope.value(node), type_, node).type
     if found != ANY and join(type_, found) is not None:
         type_ = join(type_, found) or type_
         right = scope.value(node, type_)
@@ -432,7 +423,7 @@ def _connective(node: tree.BinaryExpression, scope: Scope) -> Code:
 
 def _membership(node: tree.BinaryExpression, scope: Scope) -> Code:
     if isinstance(node.right, tree.CallExpression) and is_builtin(node.right, "range", scope):
-        operands = scope.alike([node.left, *node.right.arguments])
+        operands = scope.alike([node.left, *node.right.arguments], contents=True)
         return combined(BOOL, lambda x, *ends: (0, *ends)[-2] <= x < ends[-1], *operands)
     collection = elements(node.right, scope, scope.value(node.left).type)
     return combined(BOOL, member, scope.value(node.left, collection.type.parts[0]), collection)
@@ -456,11 +447,11 @@ def _includes(node: tree.BinaryExpression, scope: Scope) -> Code:
 def _ordering(node: tree.BinaryExpression, scope: Scope) -> Code:
     """Return an inequality. One in which the clocks of two nodes are written is exact."""
     compare, sides = _ORDERINGS[node.operator], [node.left, node.right]
-    rounded = combined(BOOL, compare, *scope.alike(sides))
+    rounded = combined(BOOL, compare, *scope.alike(sides, contents=True))
     if scope.spec.drift is None or not scope.formula:
         return rounded
     clocks: list[str | None] = []
-    exact = combined(BOOL, compare, *replace(scope, clocks=clocks).alike(sides))
+    exact = combined(BOOL, compare, *replace(scope, clocks=clocks).alike(sides, contents=True))
     if aged := [event for side in sides for event in time_bounds.events_in(side, scope)]:
         return time_bounds.for_some_ages(aged, exact, scope)
     if None not in clocks:

@@ -16,7 +16,16 @@ from typing import NamedTuple, TypeAlias
 from accordant.interpreter.spec import Spec, named
 from accordant.interpreter.state import Frame
 from accordant.interpreter.unknowns import WILDCARD
-from accordant.interpreter.values import ANY, BOOL, Type, Undecided, Undefined, Value, join
+from accordant.interpreter.values import (
+    ANY,
+    BOOL,
+    Type,
+    Undecided,
+    Undefined,
+    Value,
+    is_option,
+    join,
+)
 from accordant.syntax import tree
 
 Run: TypeAlias = Callable[[Frame], Value]
@@ -65,6 +74,27 @@ def packed(type_: Type, parts: Sequence[Code]) -> Code:
     return Code(type_, lambda f: tuple([run(f) for run in runs]))
 
 
+def content_of(code: Code, written: tree.Expression) -> Code:
+    """Return the value that an option holds; any other value is returned as it is."""
+    if not is_option(code.type):
+        return code
+
+    def run(frame: Frame) -> Value:
+        option = code.run(frame)
+        if option[0] == 0:
+            raise Undefined(written.span)
+        return option[1]
+
+    return Code(code.type.parts[1].parts[0], run)
+
+
+def fitted(code: Code, expected: Type, written: tree.Expression) -> Code:
+    """Return the value that an option holds where that is expected, and otherwise the code."""
+    content = content_of(code, written)
+    is_meant = ANY not in (expected, content.type) and join(content.type, expected) is not None
+    return content if is_meant else code
+
+
 @dataclass(frozen=True, slots=True)
 class Scope:
     """A place in a spec: in a `formula` or in code, in a role or not, and its local `names`.
@@ -99,7 +129,12 @@ class Scope:
 
     def value(self, node: tree.Expression, expected: Type = ANY) -> Code:
         """Return the meaning of an expression in which clocks are rounded."""
-        return meaning(node, self if self.clocks is None else replace(self, clocks=None), expected)
+        rounding = self if self.clocks is None else replace(self, clocks=None)
+        return _exact(node, rounding, expected)
+
+    def content(self, node: tree.Expression, expected: Type = ANY) -> Code:
+        """Return the `value` of an expression where an option can only stand for its content."""
+        return content_of(self.value(node, expected), node)
 
     def condition(self, node: tree.Expression) -> Code:
         """Return the meaning of an expression where a condition is expected."""
@@ -120,16 +155,28 @@ class Scope:
         run.__dict__["is_total"] = True
         return Code(BOOL, run, condition.binds)
 
-    def alike(self, nodes: Sequence[tree.Expression], expected: Type = ANY) -> list[Code]:
-        """Return the meanings of expressions that have one type. Exact clocks stay exact."""
-        codes = [meaning(node, self, expected) for node in nodes]
+    def alike(
+        self, nodes: Sequence[tree.Expression], expected: Type = ANY, *, contents: bool = False
+    ) -> list[Code]:
+        """Return the meanings of expressions that have one type. Exact clocks stay exact.
+
+        Options stand for their `contents` if that is given, or if another has the type of these.
+        """
+        codes = [_exact(node, self, expected) for node in nodes]
+        plain = next(
+            (one.type for one in codes if one.type != ANY and not is_option(one.type)), ANY
+        )
+        codes = [
+            content_of(code, node) if contents else fitted(code, plain, node)
+            for node, code in zip(nodes, codes, strict=True)
+        ]
         common = ANY
         for code in codes:
             common = join(common, code.type) or (code.type if code.type.parts else common)
         if codes and codes[0].type == self.spec.compiled.get("awaits type"):
             common = codes[0].type  # `S.f` is then the operation, although a variable has its name
         return [
-            (code if code.type == common else meaning(node, self, common))._replace(type=common)
+            (code if code.type == common else _exact(node, self, common))._replace(type=common)
             for node, code in zip(nodes, codes, strict=True)
         ]
 
@@ -154,12 +201,16 @@ class Scope:
         codes = []
         for one, label, type_ in zip(fields, labels, types, strict=True):
             if (node := nodes.get(label)) is not None:
-                codes.append((meaning if kind == "exact" else _rounded)(node, self, type_))
+                codes.append((_exact if kind == "exact" else _rounded)(node, self, type_))
             elif kind == "event" or one.default is None:
                 codes.append(constant(type_, WILDCARD))
             else:
                 codes.append(Scope(self.spec).value(one.default, type_))
         return codes
+
+
+def _exact(node: tree.Expression, scope: Scope, expected: Type) -> Code:
+    return fitted(meaning(node, scope, expected), expected, node)
 
 
 def _rounded(node: tree.Expression, scope: Scope, expected: Type) -> Code:

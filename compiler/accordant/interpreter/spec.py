@@ -158,7 +158,30 @@ class Spec:
         self.tasks: dict[str, dict[str, Async]] = {}  # by role and name
         self.sites: dict[str, dict[str, Site]] = {}  # by role and label, such as `Table.put_2`
         for name, role in self.roles.items():
-            self.roles[name] = self.declared[name] = self._with_tasks(role)
+            states = tuple(
+                replace(one, handlers=self._by_sender(one.handlers)) for one in role.states
+            )
+            apart = replace(role, handlers=self._by_sender(role.handlers), states=states)
+            self.roles[name] = self.declared[name] = self._with_tasks(apart)
+
+    def _by_sender(self, handlers: Sequence[tree.Handler]) -> tuple[tree.Handler, ...]:
+        """Return handlers with a copy for each role, where several send the message."""
+        found: list[tree.Handler] = []
+        for handler in handlers:
+            event = handler.event
+            is_open = event.kind == "message" and event.sender_role is None
+            senders = self._senders(event.name.text) if is_open and event.name else []
+            events = [replace(event, sender_role=tree.Name(one, event.span)) for one in senders]
+            found += [replace(handler, event=one) for one in events] if events[1:] else [handler]
+        return tuple(found)
+
+    def _senders(self, message: str) -> list[str]:
+        sending: tuple[Any, ...] = (tree.Send, tree.Reply, tree.Broadcast)
+        return [
+            name
+            for name, role in self.roles.items()
+            if any(s.message.name.text == message for k in sending for s in walk(role, k))
+        ]
 
     def _with_tasks(self, role: tree.RoleDeclaration) -> tree.RoleDeclaration:
         """Note a role's tasks and sites. Return it with a timer for each `every` and `sleep`."""
@@ -301,11 +324,9 @@ class Spec:
 
     def ends(self, message: str) -> tuple[Type, Type]:
         """Return the first role that sends a message, and the first that handles it."""
-        sending: tuple[Any, ...] = (tree.Send, tree.Reply, tree.Broadcast)
-        senders, receivers = [], []
+        senders = self._senders(message)
+        receivers = []
         for name, role in self.roles.items():
-            if any(s.message.name.text == message for k in sending for s in walk(role, k)):
-                senders.append(name)
             if any(e.name and e.name.text == message for e in walk(role, tree.Event)):
                 receivers.append(name)
         sender, receiver = ([*found, *self.roles][0] for found in (senders, receivers))

@@ -21,7 +21,7 @@ from accordant.diagnostics import Span
 from accordant.interpreter import expressions, operations
 from accordant.interpreter.binders import elements, is_builtin
 from accordant.interpreter.patterns import Matcher, matcher
-from accordant.interpreter.scope import Code, Run, Scope, combined, packed
+from accordant.interpreter.scope import Code, Run, Scope, combined, content_of, packed
 from accordant.interpreter.spec import named, walk
 from accordant.interpreter.state import CLOCK, SHARED, STATE, Copy, Frame, Outline, Position, State
 from accordant.interpreter.values import (
@@ -165,8 +165,10 @@ def _has_no_code(nodes: Sequence[tree.Statement | tree.Branch | tree.Case], scop
 # --- assignments -----------------------------------------------------------------------
 
 
-def _variable(target: tree.Expression, scope: Scope) -> tuple[tree.VariableDeclaration, _Write]:
-    """Return the variable of which the target is a part, and how to write it."""
+def _variable(target: tree.Expression, scope: Scope) -> tuple[str | None, _Write]:
+    """Return the name of the ghost of which the target is a part, if any, and how to write that
+    whole variable or local.
+    """
     if isinstance(target, tree.FieldExpression | tree.IndexExpression):
         if isinstance(target, tree.IndexExpression) or target.subject.span.text != "self":
             return _variable(target.subject, scope)
@@ -174,17 +176,19 @@ def _variable(target: tree.Expression, scope: Scope) -> tuple[tree.VariableDecla
     assert isinstance(target, tree.NameExpression)
     name = target.name.text
     own = named(scope.role.variables, name) if scope.role else None
+    if own is None and (key := scope.local(name)) in scope.names:
+        return None, lambda f, value: f.names.update({key: value})
     scope.uses.add(f"assigns {name}")
     return (
-        own or scope.spec.declared[name],
+        name if getattr(own or scope.spec.declared.get(name), "kind", "") == "ghost" else None,
         lambda f, value: f.state.put(f.node if own else SHARED, name, value),
     )
 
 
 def _is_to_ghost(node: tree.Assign | tree.Clear, scope: Scope) -> bool:
     if isinstance(node, tree.Assign):
-        return _variable(node.target, scope)[0].kind == "ghost"
-    return _variable(tree.NameExpression(node.variable, node.span), scope)[0].kind == "ghost"
+        return _variable(node.target, scope)[0] is not None
+    return _variable(tree.NameExpression(node.variable, node.span), scope)[0] is not None
 
 
 def _writer(target: tree.Expression, scope: Scope) -> _Write:
@@ -194,10 +198,9 @@ def _writer(target: tree.Expression, scope: Scope) -> _Write:
     if whole.type.kind == "role":
         return _variable(target, scope)[1]
     write = _writer(target.subject, scope)
-    if isinstance(target, tree.FieldExpression) and is_option(whole.type):
-        record = expressions.content_of(whole, target.subject)
-        field = record.type.labels.index(target.field.text)
-        return lambda f, value: write(f, (1, _with(record.run(f), field, value)))
+    if is_option(whole.type):
+        whole = content_of(whole, target.subject)
+        write = _as_option(write)
     if isinstance(target, tree.FieldExpression):
         index = whole.type.labels.index(target.field.text)
         return lambda f, value: write(f, _with(whole.run(f), index, value))
@@ -208,6 +211,10 @@ def _writer(target: tree.Expression, scope: Scope) -> _Write:
     return lambda f, value: write(f, _with(whole.run(f), find(whole.run(f), key(f)), value))
 
 
+def _as_option(write: _Write) -> _Write:
+    return lambda f, value: write(f, (1, value))
+
+
 def _with(items: tuple[Value, ...], index: int, value: Value) -> tuple[Value, ...]:
     return (*items[:index], value, *items[index + 1 :])
 
@@ -216,8 +223,8 @@ def _assignment(
     target: tree.Expression, scope: Scope, new: Callable[[Code, Scope], Code]
 ) -> Effect:
     """Assign what `new` makes of the present value. A ghost may lose its value, and no more."""
-    variable, write_all = _variable(target, scope)
-    if variable.kind == "ghost":
+    ghost, write_all = _variable(target, scope)
+    if ghost is not None:
         scope = _as_formula(scope)
     write, value = _writer(target, scope), new(scope.value(target), scope).run
 
@@ -225,9 +232,9 @@ def _assignment(
         try:
             write(frame, value(frame))
         except (Undecided, Undefined) as error:
-            if variable.kind != "ghost":
+            if ghost is None:
                 raise
-            undefined = Undecided(f"the ghost `{variable.name.text}` has an undefined value")
+            undefined = Undecided(f"the ghost `{ghost}` has an undefined value")
             write_all(frame, error if isinstance(error, Undecided) else undefined)
 
     return run, {}
@@ -237,7 +244,9 @@ def _assignment(
 def _assign(node: tree.Assign, scope: Scope) -> Effect:
     def new(present: Code, inner: Scope) -> Code:
         if node.operator != ":=":
-            return expressions.sum_of(node.operator[0], present, node.value, inner)
+            content = content_of(present, node.target)
+            found = expressions.sum_of(node.operator[0], content, node.value, inner)
+            return found if content is present else combined(present.type, lambda v: (1, v), found)
         if present.type.kind == "map" and isinstance(node.value, tree.SetExpression):
             return combined(present.type, lambda m: Map((), m.default), present)
         return inner.value(node.value, present.type)
@@ -513,9 +522,9 @@ def _skips(body: Sequence[tree.Statement], scope: Scope) -> Run | None:
     if not body or (isinstance(body[0], tree.Jump) and body[0].word == "continue"):
         return lambda frame: True
     first, rest = body[0], body[1:]
-    if isinstance(first, tree.If | tree.Match) and _is_sequential(first):
+    if isinstance(first, tree.If | tree.Match) and _is_sequential(first, scope):
         return _skips_by_cases(first, rest, scope)
-    if _is_sequential(first):
+    if _is_sequential(first, scope):
         return None
     run, names = effect(first, scope)
     following = _skips(rest, scope.binding(names))
@@ -556,12 +565,17 @@ def _skips_by_cases(
     return test
 
 
-def _is_sequential(node: tree.Statement) -> bool:
+def _is_sequential(node: tree.Statement, scope: Scope) -> bool:
     """Whether a statement can await, make a fresh value, or leave the pass that it is in."""
     kinds = [tree.AwaitExpression, tree.FreshExpression, tree.Return]
     if not isinstance(node, tree.For):  # a `continue` in a loop is its own
         kinds.append(tree.Jump)
-    return any(any(walk((node,), kind)) for kind in kinds)
+    own = scope.role.procedures if scope.role else ()
+    called = (named(own, one.call.function.text) for one in walk((node,), tree.Perform))
+    inner = (statement for procedure in called if procedure for statement in procedure.body)
+    return any(any(walk((node,), kind)) for kind in kinds) or any(
+        _is_sequential(statement, scope) for statement in inner
+    )
 
 
 def _each(node: tree.For, scope: Scope) -> Effect:

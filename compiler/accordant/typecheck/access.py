@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from accordant.diagnostics import Code, Label, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, clocks, lists, operations
+from accordant.typecheck import checked, clocks, integers, lists, operations
 from accordant.typecheck.context import Context
 from accordant.typecheck.declarations import is_role, is_service
 from accordant.typecheck.error_type import ERROR, broken, failure
@@ -14,6 +14,7 @@ from accordant.typecheck.python_hints import SIZE_WORDS
 from accordant.typecheck.suggestions import listing, suggest
 from accordant.typecheck.tasks.names import task_names
 from accordant.typecheck.types import (
+    INT,
     ListType,
     MapType,
     OptionType,
@@ -64,9 +65,10 @@ def field_of(place: Context, node: tree.FieldExpression, hint: Type | None) -> c
     counted = hint if node.field.text in NEIGHBOURS else None
     subject = operations.object_named(place, node.subject) or place.infer(node.subject, counted)
     if isinstance(subject.type, OptionType) and isinstance(subject.type.content, RecordType):
-        if subject not in place.scope.known.present:
+        if not place.scope.known.has(subject):
             _report_untested(place, node.subject)
         subject = checked.Content(subject.type.content, subject, subject.span, implicit=True)
+    subject = place.content(subject)
     type_ = subject.type
     name = node.field.text
     if broken(type_) and not isinstance(type_, RecordType):
@@ -213,9 +215,11 @@ def variable_of(
 
 
 def lookup(place: Context, node: tree.IndexExpression) -> checked.Expression:
-    """Return `m[k]` or `xs[i]`."""
-    subject = place.container(node.subject)
+    """Return `m[k]`, `xs[i]` or `pair[0]`."""
+    subject = place.content(place.container(node.subject))
     type_ = subject.type
+    if isinstance(type_, TupleType):
+        return _part(place, node, subject, type_)
     if isinstance(type_, ListType):
         return lists.element(place, node, subject)
     if not isinstance(type_, MapType):
@@ -224,16 +228,32 @@ def lookup(place: Context, node: tree.IndexExpression) -> checked.Expression:
         if not broken(type_):
             place.error(
                 Code.NOT_A_MAP,
-                f"only a map or list can be indexed, and this is of type {type_}",
+                f"only a map, list or tuple can be indexed, and this is of type {type_}",
                 node.subject.span,
-                "for a set, write `x in s`"
-                if isinstance(type_, SetType)
-                else f"name its parts: `let (a, b) = {node.subject.span.text}`"
-                if isinstance(type_, TupleType)
-                else None,
+                "for a set, write `x in s`" if isinstance(type_, SetType) else None,
             )
         return failure(node.span)
     return checked.Lookup(type_.value, subject, key(place, node, type_), node.span)
+
+
+def _part(
+    place: Context, node: tree.IndexExpression, subject: checked.Expression, type_: TupleType
+) -> checked.Expression:
+    """Return a part of a tuple. Its index must be constant, since its type depends on that."""
+    indices = [place.check(index, INT) for index in node.indices]
+    if any(broken(index.type) for index in indices):
+        return failure(node.span)
+    size = len(type_.parts)
+    number = integers.constant(indices[0])
+    if len(indices) > 1 or number is None or not -size <= number < size:
+        return place.error(
+            Code.NOT_A_MAP,
+            f"the index of a tuple of type {type_} must be a constant from 0 to {size - 1}",
+            node.indices[0].span.to(node.indices[-1].span),
+            "for values that are chosen by a variable, use a list or a map",
+        )
+    number %= size
+    return checked.FieldOf(type_.parts[number], subject, str(number), number, node.span)
 
 
 def key(place: Context, node: tree.IndexExpression, type_: MapType) -> checked.Expression:

@@ -57,14 +57,14 @@ def _variable(code: Expressions, name: tree.Name) -> Place | None:
         code.symbols.declarations.note(name)
     variable = own.get(name.text) or code.symbols.ghosts.get(name.text)
     if local is not None and variable is None:  # or else it was reported that it hides the variable
+        message = f"`{name.text}` is bound in this handler and is immutable"
+        help_ = "only variables of the role can be assigned, and in a task or an operation also "
+        help_ += "the names that a `let` binds"
+        if local in code.scope.assignable:
+            message = f"the local `{name.text}` can't be assigned in a `for` without `await`"
+            help_ = "such a loop covers all elements at once: use `sum`, `any` or a comprehension"
         code.error(
-            Code.NOT_ASSIGNABLE,
-            f"`{name.text}` is bound in this handler and is immutable",
-            name.span,
-            "only variables of the role can be assigned"
-            + "; to get a value out of a loop or a `try`, `return` it from an `async procedure`"
-            * any(role.service for role in code.symbols.declarations.roles()),
-            (Label(local.span, "bound here"),),
+            Code.NOT_ASSIGNABLE, message, name.span, help_, (Label(local.span, "bound here"),)
         )
         return None
     if variable is None:
@@ -128,7 +128,7 @@ def _entry(code: Expressions, target: tree.IndexExpression) -> Place | None:
         if not broken(outer.type):
             code.error(
                 Code.NOT_A_MAP,
-                f"only a map or list can be indexed, and this is of type {outer.type}",
+                f"only a map, list or tuple can be indexed, and this is of type {outer.type}",
                 target.subject.span,
             )
         return None

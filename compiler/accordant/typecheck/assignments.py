@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from accordant.diagnostics import Code
 from accordant.syntax import tree
-from accordant.typecheck import checked, clears, lists, maps
+from accordant.typecheck import checked, clears, lists, maps, terms
 from accordant.typecheck.assignment_targets import Place, place_of
 from accordant.typecheck.error_type import ERROR, broken
 from accordant.typecheck.expressions import Expressions
 from accordant.typecheck.sets import change_of
+from accordant.typecheck.tasks import control
 from accordant.typecheck.types import (
     IntType,
     ListType,
@@ -17,6 +18,8 @@ from accordant.typecheck.types import (
     OrderedType,
     RecordType,
     SetType,
+    TupleType,
+    Type,
 )
 
 
@@ -58,49 +61,98 @@ def assign(code: Expressions, node: tree.Assign) -> checked.Statement | None:
     if isinstance(place.type, SetType) and node.operator != ":=":
         change = change_of(values, node.operator, node.value, place.type)
         return change and checked.Assign(place.variable, place.keys, *change, node.span)
-    target = values.infer(node.target) if depth or isinstance(place.type, ListType) else None
-    type_ = place.type if target is None else target.type
+    changes_content = isinstance(place.type, OptionType) and node.operator != ":="
+    if depth or changes_content or isinstance(place.type, ListType):
+        value = _new_whole(values, node, depth)
+    else:
+        value = _new_value(values, node, place.type, None)
+    return value and checked.Assign(place.variable, place.keys, "set", value, node.span)
+
+
+def local_of(code: Expressions, node: tree.Statement) -> checked.Binding | None:
+    """Return the local that a statement assigns, wholly or in part, if it may be assigned."""
+    name = None
+    if isinstance(node, tree.Assign):
+        name = _variable(node.target)
+    elif isinstance(node, tree.Perform) and node.call.node is not None:  # such as `append`
+        name = _variable(node.call.node)
+    local = None if name is None else code.scope.find(name.text)
+    return local if local in code.scope.assignable else None
+
+
+def rebind(code: Expressions, node: tree.Assign, local: checked.Binding) -> checked.Statement:
+    """Return an assignment to a local."""
+    depth = 0
+    target = node.target
+    while isinstance(target, tree.FieldExpression | tree.IndexExpression):
+        target = target.subject
+        depth += 1
+    value = _new_whole(code, node, depth)
+    if value is None:
+        return control.Broken((), node.span)
+    return control.Rebind((value,), node.span, binding=local)
+
+
+def _new_value(
+    values: Expressions, node: tree.Assign, type_: Type, target: checked.Expression | None
+) -> checked.Expression | None:
+    """Return the value that the `target` gets, which must be given if it is a list."""
     if node.operator == ":=":
-        value = values.check(node.value, type_)
-    elif target is not None and isinstance(type_, ListType) and node.operator == "+=":
-        value = lists.appended(values, target, node.value, node.span)
-    elif isinstance(type_, IntType | OrderedType | SetType | ListType):
+        return values.check(node.value, type_)
+    if target is not None and isinstance(type_, ListType) and node.operator == "+=":
+        return lists.appended(values, target, node.value, node.span)
+    if isinstance(type_, IntType | OrderedType | SetType | ListType):
         sum_ = tree.BinaryExpression(
             node.operator[0], node.target, node.value, node.span, node.span
         )
-        value = values.check(sum_, type_)
-    else:
-        values.infer(node.value, ERROR)
-        if not broken(type_):
-            kinds = "sets, lists" if node.operator == "+=" else "sets"
-            message = f"`{node.operator}` is for {kinds} and numbers, and this is of type {type_}"
-            code.error(
-                Code.NOT_A_SET, message, node.target.span, "write `:=` to give it a new value"
-            )
+        return values.check(sum_, type_)
+    values.infer(node.value, ERROR)
+    if not broken(type_):
+        kinds = "sets, lists" if node.operator == "+=" else "sets"
+        message = f"`{node.operator}` is for {kinds} and numbers, and this is of type {type_}"
+        values.error(Code.NOT_A_SET, message, node.target.span, "write `:=` to give it a new value")
+    return None
+
+
+def _new_whole(values: Expressions, node: tree.Assign, depth: int) -> checked.Expression | None:
+    """Return the new value of what has the target so deep inside it."""
+    target = values.infer(node.target)
+    if node.operator != ":=":
+        target = values.content(target)
+    value = _new_value(values, node, target.type, target)
+    if value is None:
         return None
+    value, target = _as_option(value, target)
     for _ in range(depth):
         if not isinstance(target, checked.FieldOf | checked.Element | checked.Lookup):
-            if not broken(type_):
+            if not broken(target.type):
                 message = "a part of a value can't be assigned separately"
-                code.error(Code.NOT_ASSIGNABLE, message, node.target.span, "assign the whole value")
+                help_ = "assign the whole value"
+                values.error(Code.NOT_ASSIGNABLE, message, node.target.span, help_)
             return None
-        value, target = _with_part(target, value)
-        if isinstance(target, checked.Content) and isinstance(target.subject.type, OptionType):
-            value = checked.SomeValue(target.subject.type, value, target.span)
-            target = target.subject
-    return checked.Assign(place.variable, place.keys, "set", value, node.span)
+        value, target = _as_option(*_with_part(target, value))
+    return value
+
+
+def _as_option(
+    value: checked.Expression, target: checked.Expression
+) -> tuple[checked.Expression, checked.Expression]:
+    """Return a value and its target; if that is the content of an option, those of the option."""
+    if isinstance(target, checked.Content) and isinstance(target.subject.type, OptionType):
+        return checked.SomeValue(target.subject.type, value, target.span), target.subject
+    return value, target
 
 
 def _whole(code: Expressions, target: tree.Expression) -> tuple[tree.Expression, int]:
-    """Return the outermost record or list that `target` is part of, and how deep inside it is."""
+    """Return the outermost record, list or tuple that `target` is part of, and how deep it is."""
     found, depth = (target, 0), 0
     while isinstance(target, tree.FieldExpression | tree.IndexExpression):
-        kind = RecordType if isinstance(target, tree.FieldExpression) else ListType
+        is_field = isinstance(target, tree.FieldExpression)
         target, depth = target.subject, depth + 1
         type_ = code.as_formula().glance(target).type
-        if kind is RecordType and isinstance(type_, OptionType):
+        if isinstance(type_, OptionType):
             type_ = type_.content
-        if isinstance(type_, kind):
+        if isinstance(type_, RecordType if is_field else ListType | TupleType):
             found = target, depth
     return found
 
@@ -112,11 +164,13 @@ def _with_part(
     span = part.span
     if isinstance(part, checked.FieldOf):
         record = part.subject
-        assert isinstance(record.type, RecordType)
+        assert isinstance(record.type, RecordType | TupleType)
         parts = tuple(
             value if index == part.index else checked.FieldOf(type_, record, name, index, span)
-            for index, (name, type_) in enumerate(record.type.fields)
+            for index, (name, type_) in enumerate(terms.fields_of(record.type))
         )
+        if isinstance(record.type, TupleType):
+            return checked.TupleValue(record.type, parts, span), record
         return checked.RecordValue(record.type, parts, span), record
     whole, key = (
         (part.map, part.key) if isinstance(part, checked.Lookup) else (part.list, part.index)

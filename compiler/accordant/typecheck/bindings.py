@@ -20,7 +20,8 @@ class Scope:
     """The local names known at a place, innermost frame last.
 
     `outer` looks up a name that a local must not hide, and returns its location and what it is.
-    `known` says which options have a value here.
+    `known` says which options have a value here. `assignable` are the locals that a `let` of
+    sequential code has bound.
     """
 
     def __init__(
@@ -35,6 +36,7 @@ class Scope:
         # Names that patterns inside expressions have bound, and that are out of scope again.
         self.matched: dict[str, checked.Binding] = {}
         self.known = Known()
+        self.assignable: set[checked.Binding] = set()
         self._kept: set[int] = set()
         self._aliases: dict[int, checked.Expression] = {}
 

@@ -26,6 +26,7 @@ from accordant.typecheck.declarations import Routine, is_service, kind_of, routi
 from accordant.typecheck.error_type import ERROR, broken, failure
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.suggestions import suggest
+from accordant.typecheck.tasks import control
 from accordant.typecheck.types import MapType, OrderedType, RoleType, TupleType, Type
 
 LARGEST: Final = 200_000
@@ -140,8 +141,12 @@ def perform(place: Context, node: tree.Perform) -> checked.Statement | None:
         _failed(place, written)
         return None
     arguments = _arguments(place, written, procedure)
-    # A name is passed as it is, so that the rules for loops still recognise a loop variable.
     pairs = list(zip(procedure.parameters, arguments, strict=True))
+    if control.controls(procedure.body):  # it has `fresh`, which only the calling step can draw
+        given = (checked.Let(checked.BindPattern(p), a, node.span) for p, a in pairs)
+        block = control.Block((), node.span, (*given, *procedure.body))
+        return None if _too_large(place, block, node.span) else block
+    # A name is passed as it is, so that the rules for loops still recognise a loop variable.
     names = {p.number: a for p, a in pairs if isinstance(a, checked.Local)}
     lets = (
         checked.Let(checked.BindPattern(p), a, node.span) for p, a in pairs if p.number not in names

@@ -89,6 +89,20 @@ class Context(ABC):
             return found
         return self.mismatch(node, found, expected)
 
+    def content(self, found: checked.Expression) -> checked.Expression:
+        """Return the content of an option that is known to have one, and anything else as it is."""
+        if isinstance(found.type, OptionType) and self.scope.known.has(found):
+            return checked.Content(found.type.content, found, found.span, implicit=True)
+        return found
+
+    def beside(
+        self, found: checked.Expression, others: Sequence[tree.Expression]
+    ) -> checked.Expression:
+        """Return `found`, or its `content` if others that must have its type are no options."""
+        content = self.content(found)
+        stays = content is found or all(self.fits(other, found.type) for other in others)
+        return found if stays else content
+
     def mismatch(
         self, node: tree.Expression, found: checked.Expression, expected: Type
     ) -> checked.Expression:
@@ -209,12 +223,12 @@ class Context(ABC):
     ) -> list[checked.Expression]:
         """Infer expressions that should have one type, first one whose type is clear by itself."""
         first = next((i for i, node in enumerate(nodes) if not self.needs_context(node)), 0)
-        known = self.infer(nodes[first], hint)
+        known = self.beside(self.infer(nodes[first], hint), [*nodes[:first], *nodes[first + 1 :]])
         return [known if i == first else self.infer(n, known.type) for i, n in enumerate(nodes)]
 
     def as_set(self, node: tree.Expression) -> checked.Expression:
         """Infer an expression where a set is needed: a single role or a map to options is one."""
-        found = terms.keys_if_map(self.infer(node))
+        found = terms.keys_if_map(self.content(self.infer(node)))
         if isinstance(found, checked.SingleNode):
             return checked.Every(SetType(found.type), found.span)
         return found

@@ -70,6 +70,8 @@ class Expressions(Context):
     def infer(self, node: tree.Expression, hint: Type | None = None) -> checked.Expression:
         """Return the expression, of whatever type it has; `hint` is what would fit here."""
         found = self.container(node, hint)
+        if isinstance(found.type, OptionType) and found.type.content == hint:
+            found = self.content(found)
         if not (self.mode is Mode.FORMULA and node.span in self.sides):  # see `_comparison`
             maps.require_whole(self, found)
         return found
@@ -482,12 +484,15 @@ class Expressions(Context):
         if self.needs_context(node.then) and not self.needs_context(node.otherwise):
             with self.scope.nested():
                 self.scope.learn(self.glance(node.condition), False)
-                otherwise = inner.infer(node.otherwise, hint)
+                otherwise = inner.beside(inner.infer(node.otherwise, hint), [node.then])
         with self.scope.nested():
             condition = self.matching(node.condition)
             then = inner.infer(node.then, hint if otherwise is None else otherwise.type)
+            content = self.content(then)
         if otherwise is None:
             with self.scope.knowing(self.scope.known.given(condition, False)):
+                if content is not then and not inner.fits(node.otherwise, then.type):
+                    then = content
                 otherwise = inner.infer(node.otherwise, then.type)
         if not agree(then.type, otherwise.type):
             return self.mismatch(node.otherwise, otherwise, then.type)

@@ -30,7 +30,7 @@ def call(place: Context, node: tree.CallExpression, hint: Type | None) -> checke
     named = dict(filter(None, map(_keyword, rest)))
     if len(named) == len(rest):
         return _of_set(place, kind, first, named, node.span, hint)
-    values = place.alike(node.arguments, hint)
+    values = [place.content(one) for one in place.alike(node.arguments, hint)]
     type_ = values[0].type
     for written, value in zip(node.arguments, values, strict=True):
         if not agree(value.type, type_):
@@ -77,7 +77,7 @@ def _of_set(
     else:
         is_list = hint is not None and isinstance(written, tree.ListExpression | tree.ListBuilder)
         set_ = place.infer(written, ListType(hint) if hint is not None and is_list else wanted)
-        set_ = terms.keys_if_map(set_)
+        set_ = terms.keys_if_map(place.content(set_))
     if not isinstance(set_.type, SetType | ListType):
         if broken(set_.type):
             return failure(span)
@@ -90,7 +90,7 @@ def _of_set(
             each = checked.Range(*place.element(function.pattern, type_), None)
             names = each.parts or checked.BindPattern(each.binding)
             place.scope.known = place.scope.known.taking(names, set_)
-            key = place.infer(function.body)
+            key = place.content(place.infer(function.body))
         ordered = _is_ordered(place, kind, key)
     elif function is None:
         help_ = f"say what to compare: `{kind}(s, key=lambda x: …)`"

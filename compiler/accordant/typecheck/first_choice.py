@@ -27,7 +27,7 @@ def first(place: Context, node: tree.FirstExpression) -> checked.Expression:
         binder = tree.SetBinder(node.pattern, node.domain, span)
         each = formulas.bind_each(place, binder, "`first` takes an element of")
         condition = None if node.condition is None else place.matching(node.condition)
-        key = place.infer(node.key)
+        key = place.content(place.infer(node.key))
     type_ = each.binding.type
     if broken(type_) or broken(key.type):
         return failure(span)

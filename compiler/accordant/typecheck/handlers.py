@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from msgspec.structs import replace
@@ -48,16 +49,38 @@ def role_handlers(
     symbols: Symbols, role: tree.RoleDeclaration, type_: RoleType
 ) -> tuple[checked.Handler, ...]:
     """Return the handlers of a role, in source order."""
-    placed = handlers(role)
-    names = handler_names([(handler.event, state) for handler, state in placed])
+    placed = [
+        (handler, state, origin)
+        for handler, state in handlers(role)
+        for origin in _origins(symbols, handler, type_) or [None]
+    ]
+    names = handler_names([(handler.event, state) for handler, state, _ in placed])
     taken = frozenset(mentions(role))
     found = []
-    for (handler, state), name in zip(placed, names, strict=True):
-        result = _HandlerCheck(symbols, role, type_, taken).handler(handler, state, name)
-        if result is not None:
+    for (handler, state, origin), name in zip(placed, names, strict=True):
+        result = _HandlerCheck(symbols, role, type_, taken, origin).handler(handler, state, name)
+        if result is not None and (origin is not None or not _is_shared(symbols, handler)):
             found.append(result)
-    _report_unreachable(symbols, role, found)
-    return tuple(found)
+    return tuple(_reachable(symbols, role, found))
+
+
+def _is_shared(symbols: Symbols, handler: tree.Handler) -> bool:
+    """Whether a handler stands for one copy for each role that sends it its message."""
+    event = handler.event
+    if event.kind != "message" or event.name is None or event.sender_role or handler.asynchronous:
+        return False
+    return len(symbols.senders.get(event.name.text, ())) > 1
+
+
+def _origins(symbols: Symbols, handler: tree.Handler, receiver: RoleType) -> list[RoleType]:
+    """Return the roles for which a shared handler is copied, as far as the channels are known."""
+    name = handler.event.name
+    if name is None or not _is_shared(symbols, handler) or name.text not in symbols.messages:
+        return []
+    symbols.shares_handlers = True
+    channels = symbols.messages[name.text].channels
+    found = [channel.sender for channel in channels if channel.receiver == receiver]
+    return sorted(found, key=lambda role: symbols.senders[name.text].index(role.name))
 
 
 def finished(
@@ -131,6 +154,7 @@ class _HandlerCheck:
     role: tree.RoleDeclaration
     type: RoleType
     taken: frozenset[str]  # all names that the role has, whatever they mean
+    origin: RoleType | None  # the sender's role, in a copy of a shared handler
     tests: list[checked.Expression] = field(default_factory=list)  # the conjuncts of the guard
 
     def handler(
@@ -138,7 +162,7 @@ class _HandlerCheck:
     ) -> checked.Handler | None:
         code = Expressions(self.symbols, self.symbols.scope(self.type), Mode.CODE, self.type)
         diagnostics = self.symbols.diagnostics
-        mark, event = len(diagnostics.items), self._event(code, node.event)
+        mark, event = len(diagnostics.items), self._event(code, node)
         keys = [key for name in node.keys if (key := _key(code, name)) is not None]
         values = tuple(code.scope.value_of(key, key.span) for key in keys)
         if node.guard is not None:
@@ -172,8 +196,9 @@ class _HandlerCheck:
             node.span,
         )
 
-    def _event(self, code: Expressions, node: tree.Event) -> checked.Event | None:
+    def _event(self, code: Expressions, handler: tree.Handler) -> checked.Event | None:
         """Return the event; its patterns are bound in the scope of `code`."""
+        node = handler.event
         name = node.name
         match node.kind, name:
             case "every", _:
@@ -199,7 +224,7 @@ class _HandlerCheck:
                     )
                 return checked.RecoverEvent()
             case "message", tree.Name():
-                return self._message(code, node, name)
+                return self._message(code, node, name, is_async=handler.asynchronous)
             case "request", tree.Name():
                 request = self.symbols.request(name)
                 if request is None:
@@ -228,7 +253,7 @@ class _HandlerCheck:
         return checked.TimeoutEvent(timers[name], ())
 
     def _message(
-        self, code: Expressions, node: tree.Event, name: tree.Name
+        self, code: Expressions, node: tree.Event, name: tree.Name, *, is_async: bool
     ) -> checked.Event | None:
         meant = self._other_event(name)
         if meant is not None:
@@ -240,7 +265,7 @@ class _HandlerCheck:
         if node.sender_role is None and self._is_role(node.sender):
             node = replace(node, sender_role=node.sender)
         patterns = self._patterns(code, node, message.name, message.fields, message.span)
-        sender_role = self._sender_role(node, message)
+        sender_role = self.origin or self._sender_role(node, message, is_async=is_async)
         sender_type: Type = ERROR if sender_role is None else sender_role
         if node.sender is None or node.sender.text == "_":
             sender = code.scope.anonymous(self._free_name(), sender_type, node.span)
@@ -283,7 +308,9 @@ class _HandlerCheck:
             name += "_"
         return name
 
-    def _sender_role(self, node: tree.Event, message: checked.Message) -> RoleType | None:
+    def _sender_role(
+        self, node: tree.Event, message: checked.Message, *, is_async: bool
+    ) -> RoleType | None:
         """Return the role a handled message comes from; report it if that isn't clear."""
         label = (Label(message.span, "declared here"),)
         senders = self.symbols.senders.get(message.name, [])
@@ -310,12 +337,20 @@ class _HandlerCheck:
                 label,
             )
             return None
+        elif len(senders) > 1 and not is_async:
+            if self.symbols.channels_known:
+                text = f"no role sends `{message.name}` to {self.type}"
+                self.symbols.diagnostics.error(
+                    Code.NO_SENDER, text, node.span, _ways(message), label
+                )
+            return None
         elif len(senders) > 1:
             who = "sender" if node.sender is None else node.sender.text
             likely = next(name for name in senders if name != self.role.name.text)
             self.symbols.diagnostics.error(
                 Code.AMBIGUOUS_SENDER,
-                f"`{message.name}` is sent by {listing(senders)}",
+                f"`{message.name}` is sent by {listing(senders)}, and an async handler serves only "
+                "one role",
                 node.span,
                 f"specify the sender's role: `from {who}: {likely}`, and write a handler for each",
                 label,
@@ -329,12 +364,11 @@ class _HandlerCheck:
             and self.symbols.channels_known
             and not any(c.sender == role and c.receiver == self.type for c in message.channels)
         ):
-            ways = listing(f"{c.sender} to {c.receiver}" for c in message.channels)
             self.symbols.diagnostics.error(
                 Code.NO_SENDER,
                 f"no {role} sends `{message.name}` to {self.type}",
                 node.span,
-                f"it travels from {ways}" if ways else None,
+                _ways(message),
                 label,
             )
         return role
@@ -371,10 +405,16 @@ class _HandlerCheck:
         return None
 
 
-def _report_unreachable(
+def _ways(message: checked.Message) -> str | None:
+    ways = listing(f"{c.sender} to {c.receiver}" for c in message.channels)
+    return f"it travels from {ways}" if ways else None
+
+
+def _reachable(
     symbols: Symbols, role: tree.RoleDeclaration, found: list[checked.Handler]
-) -> None:
-    """Report handlers that no step can run."""
+) -> Iterator[checked.Handler]:
+    """Report handlers that no step can run. Leave out the copies of a shared one that none can."""
+    copies = Counter(handler.span for handler in found)
     initial = next((state.name.text for state in role.states if state.initial), None)
     certain: dict[tuple[object, str | None], int] = {}  # the first, by event and state
     for number, handler in enumerate(found):
@@ -382,7 +422,11 @@ def _report_unreachable(
         earlier = [
             certain[key, state] for state in (None, handler.state) if (key, state) in certain
         ]
-        if earlier:
+        if not earlier:
+            yield handler
+        elif copies[handler.span] > 1 or (symbols.shares_handlers and not symbols.channels_known):
+            copies[handler.span] -= 1
+        else:
             symbols.diagnostics.error(
                 Code.UNREACHABLE_HANDLER,
                 "an earlier handler accepts everything that this one does",

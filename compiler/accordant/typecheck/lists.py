@@ -27,7 +27,7 @@ def as_list(
     place: Context, node: tree.Expression, what: str, hint: Type | None = None
 ) -> checked.Expression:
     """Return an expression that must be a list for the operation `what`."""
-    value = place.infer(node, hint)
+    value = place.content(place.infer(node, hint))
     if isinstance(value.type, ListType):
         return value
     if broken(value.type):
@@ -137,7 +137,7 @@ def as_prefix(comparison: checked.Compare) -> checked.Expression:
 def interval(place: Context, node: tree.CallExpression) -> checked.Expression:
     """Return `range(b)` or `range(a, b)`, of integers or of the values of a counter."""
     for argument in node.arguments:
-        type_ = place.glance(argument).type
+        type_ = place.content(place.glance(argument)).type
         if isinstance(type_, OrderedType) and type_.counts:
             *start, stop = (place.check(bound, type_) for bound in node.arguments)
             first = start[0] if start else checked.Zero(type_, node.span)

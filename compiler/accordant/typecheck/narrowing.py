@@ -1,7 +1,7 @@
-"""Which options are known to have a value at a place, so that their fields can be used.
+"""Which options are known to have a value at a place, so that they can stand for it.
 
-The checker reads `o.f` as a field of the option's `Content` only if `o` is known here. `Content`
-has no proof obligation, so this analysis has to be sound: it learns from tests and assignments, and
+The checker reads `o` as the option's `Content` only if `o` is known here. `Content` has no proof
+obligation, so this analysis has to be sound: it learns from tests, searches and assignments, and
 forgets whatever a statement may change.
 
 It follows the body of a parallel loop once. That is enough, since `loops` refuses an iteration that
@@ -10,8 +10,9 @@ reads what another one writes.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass
+from dataclasses import replace as changed
 from functools import reduce
 from typing import Any, Final
 
@@ -20,6 +21,7 @@ from msgspec.structs import replace
 from accordant.diagnostics import Span
 from accordant.typecheck import checked, terms, undefined, walk
 from accordant.typecheck.checked import Expression, Statement
+from accordant.typecheck.error_type import ERROR
 from accordant.typecheck.tasks import control
 from accordant.typecheck.types import OptionType, TupleType
 
@@ -33,27 +35,51 @@ _EVENTS: Final = (
 
 @dataclass(frozen=True, slots=True)
 class Known:
-    """`present` are options with a value. Each of `copies` is a local and an option equal to it."""
+    """`present` are options with a value. Each of `copies` is a local and an option equal to it.
+
+    `rows` have a value because a search has found their key. Each of `results` is a local with the
+    result of a search, and a row that has a value if that local has one.
+    """
 
     present: frozenset[Expression] = frozenset()
     copies: frozenset[tuple[checked.Local, Expression]] = frozenset()
+    rows: frozenset[Expression] = frozenset()
+    results: frozenset[tuple[checked.Local, Expression]] = frozenset()
+
+    def has(self, option: Expression) -> bool:
+        """Whether an option has a value."""
+        return option in self.present or option in self.found()
+
+    def found(self) -> set[Expression]:
+        """Return the `rows`, and those of the `results` that have a value."""
+        return {*self.rows, *(row for local, row in self.results if local in self.present)}
+
+    def finding(self, rows: Iterable[Expression]) -> Known:
+        """Return what is known if a search has shown that some rows have a value."""
+        return changed(self, rows=self.rows.union(row for row in rows if not _may_vary(row)))
 
     def adding(self, options: Iterable[Expression]) -> Known:
         """Return what is known if some options have a value."""
         new = {option for option in options if not _may_vary(option)}
         while more := {one for pair in self.copies if new.intersection(pair) for one in pair} - new:
             new |= more
-        return Known(self.present | new, self.copies) if new else self
+        return changed(self, present=self.present | new) if new else self
 
     def given(self, condition: Expression, truth: bool = True) -> Known:
         """Return what is known if a condition has a value."""
-        return self.adding(_shown(condition, truth))
+        known = self.adding(_shown(condition, truth))
+        for test in walk.conjuncts(condition) if truth else ():
+            if isinstance(test, checked.Match) and (value := _value_of(test.pattern, test.span)):
+                rows = _replaced(known.found(), _content(test.subject), value)
+                known = known.finding((*rows, *_rows_of_result(test.subject, value)))
+        return known
 
     def taking(self, pattern: checked.Pattern, domain: Expression) -> Known:
         """Return what is known if a pattern is bound to an element of a collection."""
-        if isinstance(domain, checked.Keys) and (key := _value_of(pattern, domain.span)):
-            return self.adding([terms.looked_up(domain.map, [key])])
-        return self
+        if (element := _value_of(pattern, domain.span)) is None:
+            return self
+        rows = _rows_of(domain, element)
+        return self.adding(rows) if isinstance(domain, checked.Keys) else self.finding(rows)
 
     def without(self, changes: Callable[[Expression], bool]) -> Known:
         """Forget what has a part that changes."""
@@ -61,14 +87,25 @@ class Known:
         def stays(node: Expression) -> bool:
             return not any(map(changes, walk.everything(node)))
 
-        copies = frozenset(pair for pair in self.copies if all(map(stays, pair)))
-        return Known(frozenset(filter(stays, self.present)), copies)
+        return Known(
+            frozenset(filter(stays, self.present)),
+            frozenset(pair for pair in self.copies if all(map(stays, pair))),
+            frozenset(filter(stays, self.rows)),
+            frozenset(pair for pair in self.results if all(map(stays, pair))),
+        )
+
+    def without_locals(self, bindings: Collection[checked.Binding]) -> Known:
+        """Forget what depends on some locals, which get other values."""
+        return self.without(
+            lambda part: isinstance(part, checked.Local) and part.binding in bindings
+        )
 
     def in_any_state(self) -> Known:
         """Return what is known of locals and constants, and so also after an `await`.
 
         Copies are left out: a step after it can test again that an option has a value, but has
-        no reason to compare two locals.
+        no reason to compare two locals. So is what searches have found, since each option that is
+        kept adds such a test to the code.
         """
         return Known(self.without(reads_state).present)
 
@@ -88,7 +125,12 @@ class Known:
 
     def common(self, other: Known) -> Known:
         """Return what is known where two paths meet."""
-        return Known(self.present & other.present, self.copies & other.copies)
+        return Known(
+            self.present & other.present,
+            self.copies & other.copies,
+            frozenset(self.found() & other.found()),
+            self.results & other.results,
+        )
 
 
 def after(statement: Statement, before: Known) -> Known | None:
@@ -121,21 +163,21 @@ def _after(statement: Statement, known: Known) -> Known | None:
             return _branched(statement, known)
         case checked.For(body=body):
             return _met((known, _block(body, known)))
-        case checked.Perform(body=body):
-            # Another call binds the same names to other values.
+        case checked.Perform(body=body) | control.Block(body=body):
+            # Another call of a procedure binds the same names to other values.
             parts = checked.walk(body)
             own = {part.binding for part in parts if isinstance(part, checked.BindPattern)}
-            own.update(statement.procedure.parameters)
             end = _block(body, known)
-            return end and end.without(lambda p: isinstance(p, checked.Local) and p.binding in own)
-        case control.Block(body=body):
-            return _block(body, known)
+            return end and end.without_locals(own)
         case control.Try(body=body, otherwise=otherwise):
-            return _met((_block(body, known), _block(otherwise, known.in_any_state())))
+            caught = known.in_any_state().without_locals(control.rebound(body))
+            return _met((_block(body, known), _block(otherwise, caught)))
+        case control.Rebind(binding=binding, arguments=(value,)):
+            return _rebound(checked.Local(binding, statement.span), value, known)
         case control.Fresh() | checked.Linearize():
             return known.without(_reads_proof_state)
         case checked.Control():
-            return known.in_any_state()
+            return known.in_any_state().without_locals(control.rebound((statement,)))
         case _:
             return known
 
@@ -198,6 +240,12 @@ def _shown(condition: Expression, truth: bool) -> set[Expression]:
 
 def _named(local: checked.Local, value: Expression, known: Known) -> Known:
     """Return what is known after `let local = value`."""
+    known = known.finding(_replaced(known.found(), value, local))
+    if isinstance(value, checked.Best) and value.default is None:
+        known = known.finding(_rows_of(value.set, local))
+    if isinstance(value.type, OptionType):
+        rows = (row for row in _rows_of_result(value, _content(local)) if not _may_vary(row))
+        known = changed(known, results=known.results.union((local, row) for row in rows))
     if _may_vary(value):
         return known
     options = [part for part, own in _parts(local, value) if _has_value(own, known)]
@@ -205,8 +253,55 @@ def _named(local: checked.Local, value: Expression, known: Known) -> Known:
         if value in _wholes(option):
             options.append(walk.rewritten(option, lambda part: local if part == value else part))
     if isinstance(value.type, OptionType):
-        known = Known(known.present, known.copies | {(local, value)})
+        known = changed(known, copies=known.copies | {(local, value)})
     return known.adding(options)
+
+
+def _rebound(local: checked.Local, value: Expression, known: Known) -> Known:
+    """Return what is known after `local := value`."""
+    rest = known.without_locals((local.binding,))
+    if local not in walk.everything(value):
+        return _named(local, value, rest)
+    return rest.adding(part for part, own in _parts(local, value) if _has_value(own, known))
+
+
+def _rows_of(collection: Expression, element: Expression) -> set[Expression]:
+    """Return the options that have a value because a collection has an element."""
+    match collection:
+        case checked.Keys():
+            return {terms.looked_up(collection.map, [element])}
+        case checked.SetOf(ranges=(each,), element=checked.Local(binding=binding)) if (
+            binding == each.binding and each.domain is not None
+        ):
+            rows = _rows_of(each.domain, element)
+            if collection.condition is not None and each.parts is None:
+                shown = _shown(collection.condition, True)
+                rows.update(walk.substituted(one, {binding.number: element}) for one in shown)
+            return rows
+        case _:
+            return set()
+
+
+def _rows_of_result(option: Expression, content: Expression) -> set[Expression]:
+    """Return the options that have a value if the result of a `first` has this content."""
+    match option:
+        case checked.Conditional(
+            then=checked.SomeValue(content=checked.Best(set=candidates, default=None)),
+            otherwise=checked.NoneValue(),
+        ):
+            return _rows_of(candidates, content)
+        case _:
+            return set()
+
+
+def _replaced(rows: Iterable[Expression], old: Expression, new: Expression) -> list[Expression]:
+    """Return some rows with one expression in the place of an equal one."""
+    return [walk.rewritten(row, lambda part: new if part == old else part) for row in rows]
+
+
+def _content(option: Expression) -> Expression:
+    type_ = option.type.content if isinstance(option.type, OptionType) else ERROR
+    return checked.Content(type_, option, option.span, implicit=True)
 
 
 def _assigned(statement: checked.Assign, known: Known) -> Known:

@@ -115,6 +115,9 @@ def _comparison(place: Context, node: tree.BinaryExpression) -> checked.Expressi
     if broken(left.type) or broken(right.type):
         return failure_of_type(node.span)
     operator = cast("bounds.Comparison", node.operator)
+    if operator not in ("=", "!="):
+        left = place.content(left)
+        right = place.content(right)
     if left.type != right.type:
         help_ = None
         if OptionType(left.type) == right.type or OptionType(right.type) == left.type:
@@ -237,7 +240,7 @@ def _member(place: Context, node: tree.BinaryExpression) -> checked.Expression:
 
 
 def _includes(place: Context, node: tree.BinaryExpression) -> checked.Expression:
-    set_ = place.infer(node.left)
+    set_ = place.content(place.infer(node.left))
     if not isinstance(node.right, tree.NameExpression):
         return place.error(
             Code.UNKNOWN_QUORUM,

@@ -109,6 +109,12 @@ def _surveyed(
 ) -> tuple[checked.Protocol | None, Declarations]:
     final = _ProtocolCheck(protocol, source, None)
     result = final.run()
+    # A handler is copied for each role that sends to it, and each copy may send something new.
+    while final.symbols.shares_handlers and not final.diagnostics.has_errors:
+        if final.symbols.traffic == final.channels:
+            break
+        final = _ProtocolCheck(protocol, source, final.symbols.traffic, is_complete=False)
+        result = final.run()
     if not final.diagnostics.has_errors:  # else nothing more would be found
         final = _ProtocolCheck(protocol, source, final.symbols.traffic)
         result = final.run(result)
@@ -179,7 +185,14 @@ def _is_empty_map(value: tree.Expression | None, type_: Type) -> bool:
 class _ProtocolCheck:
     """One pass over a spec; `traffic` is what the pass before saw, if it found no mistake."""
 
-    def __init__(self, protocol: tree.Protocol, source: Source, traffic: Traffic | None) -> None:
+    def __init__(
+        self,
+        protocol: tree.Protocol,
+        source: Source,
+        traffic: Traffic | None,
+        *,
+        is_complete: bool = True,
+    ) -> None:
         self.protocol = protocol
         self.source = source
         self.diagnostics = Diagnostics()
@@ -188,7 +201,7 @@ class _ProtocolCheck:
             self.declarations,
             Types(self.declarations, self.diagnostics),
             self.diagnostics,
-            traffic is not None,
+            traffic is not None and is_complete,
             senders(self.declarations.roles()),
         )
         self.channels = Traffic() if traffic is None else traffic

@@ -18,6 +18,7 @@ from accordant.typecheck.mode import Mode
 from accordant.typecheck.resolve import mentions_quorum
 from accordant.typecheck.statements import Statements
 from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.tasks import control
 from accordant.typecheck.tasks.statements import Sequential, result_type
 from accordant.typecheck.types import RoleType
 
@@ -152,6 +153,7 @@ class Routines:
             body = Sequential(symbols, role, code, nobody, result=result).block(declaration.body)
         else:
             body = Statements(symbols, role, code, nobody).block(declaration.body)
-            body = resolve_loops(body, code.scope, symbols.diagnostics)
+            if not control.controls(body):  # or else that is done in each step that calls it
+                body = resolve_loops(body, code.scope, symbols.diagnostics)
         name = declaration.name.text
         return checked.Procedure(name, parameters, body, declaration.doc, declaration.span)

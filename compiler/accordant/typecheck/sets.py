@@ -22,7 +22,7 @@ def changed(place: Context, node: tree.BinaryExpression, hint: Type | None) -> c
     passed = isinstance(hint, SetType | ListType) or (
         isinstance(hint, OrderedType) and not place.is_number(node.left)
     )
-    left = place.infer(node.left, hint if passed else None)
+    left = place.content(place.infer(node.left, hint if passed else None))
     if isinstance(left.type, ListType):
         return lists.joined(place, node, left)
     if not isinstance(left.type, SetType):
@@ -37,7 +37,7 @@ def _of_numbers(
     place: Context, node: tree.BinaryExpression, left: checked.Expression
 ) -> checked.Expression:
     """Return a sum or difference whose left operand is not a set."""
-    right = place.infer(node.right, ERROR if broken(left.type) else INT)
+    right = place.content(place.infer(node.right, ERROR if broken(left.type) else INT))
     if isinstance(right.type, SetType):
         return _no_set(place, node, left.type, right.type)
     if isinstance(right.type, ListType) and node.operator == "+":
@@ -70,6 +70,8 @@ def change_of(
         return of_set, place.check(node, type_)
     whole = isinstance(node, tree.NameExpression) and node.name.text == str(type_.element)
     value = place.infer(node, type_ if whole else type_.element)
+    if value.type != type_.element:
+        value = place.content(value)
     if value.type == type_:
         return of_set, value
     if not agree(value.type, type_.element):

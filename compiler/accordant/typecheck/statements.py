@@ -110,7 +110,7 @@ class Statements:
             case tree.Assign():
                 return assignments.assign(self.code, node)
             case tree.Perform():
-                return calls.perform(self.code, node)
+                return self._perform(node)
             case tree.Clear():
                 return clears.clear(self.code, node)
             case tree.If():
@@ -179,16 +179,28 @@ class Statements:
         self.code.error(Code.BAD_TASK, message, node.span, help_)
         return control.Broken((), node.span)
 
+    def _perform(self, node: tree.Perform) -> checked.Statement | None:
+        found = calls.perform(self.code, node)
+        if self.parallel and isinstance(found, control.Block):
+            return self._fresh_in_loop(
+                f"`{node.call.function.text}` uses `fresh`, which", node.span
+            )
+        return found
+
+    def _fresh_in_loop(self, what: str, span: Span) -> checked.Statement:
+        help_ = "make one value before the loop, and pair it with the loop's variable"
+        message = f"{what} is not allowed in a `for` without `await`"
+        self.code.error(Code.BAD_TASK, message, span, help_)
+        return control.Broken((), span)
+
     def _fresh(self, node: tree.Let, value: tree.FreshExpression) -> checked.Statement:
         type_ = self.symbols.types.named(value.type)
         pattern = self.code.pattern(node.pattern, type_)
-        if isinstance(type_, OpaqueType) and not broken(type_) and not self.parallel:
-            return control.Fresh((), value.span, type=type_, pattern=pattern)
         if self.parallel:
-            help_ = "make one value before the loop, and pair it with the loop's variable"
-            message = "`fresh` is not allowed in a `for` without `await`"
-            self.code.error(Code.BAD_TASK, message, value.span, help_)
-        elif not broken(type_):
+            return self._fresh_in_loop("`fresh`", value.span)
+        if isinstance(type_, OpaqueType) and not broken(type_):
+            return control.Fresh((), value.span, type=type_, pattern=pattern)
+        if not broken(type_):
             help_ = "declare `opaque NAME`; for a greater value, write `pick x in T where x > …`"
             self.code.error(Code.BAD_TASK, f"{type_} is not an opaque type", value.type.span, help_)
         return control.Broken((), node.span)
@@ -344,7 +356,7 @@ class Statements:
                     self.code.error(Code.BAD_TASK, message, earlier.span, help_)
 
     def _send(self, node: tree.Send) -> checked.Statement | None:
-        receiver = self.code.infer(node.receiver)
+        receiver = self.code.content(self.code.infer(node.receiver))
         if isinstance(receiver.type, SetType | ListType) and isinstance(
             receiver.type.element, RoleType
         ):

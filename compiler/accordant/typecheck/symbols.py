@@ -39,6 +39,7 @@ class Symbols:
     channels_known: bool
     senders: dict[str, list[str]]
     traffic: Traffic = field(default_factory=Traffic)
+    shares_handlers: bool = False  # whether a handler is copied for the roles that send to it
     messages: dict[str, checked.Message] = field(default_factory=dict)
     requests: dict[str, checked.Request] = field(default_factory=dict)
     outputs: dict[str, checked.Output] = field(default_factory=dict)

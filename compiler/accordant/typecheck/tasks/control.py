@@ -64,6 +64,12 @@ class Fresh(checked.Control, frozen=True, kw_only=True):
     pattern: checked.Pattern
 
 
+class Rebind(checked.Control, frozen=True, kw_only=True):
+    """An assignment to a local. Its one argument is the whole new value."""
+
+    binding: checked.Binding
+
+
 class Try(checked.Control, frozen=True, kw_only=True):
     """`try:` with its `body`, and `except Unknown:`. The `kept` names stay in scope after it."""
 
@@ -97,6 +103,11 @@ class Block(checked.Control, frozen=True, kw_only=True):
 
 class Broken(checked.Control, frozen=True, kw_only=True):
     """Stands for an `await` with an error, so that no error about its absence follows."""
+
+
+def rebound(body: Iterable[checked.Statement]) -> set[checked.Binding]:
+    """Return the locals that a block assigns."""
+    return {one.binding for one in controls(body) if isinstance(one, Rebind)}
 
 
 def controls(body: Iterable[checked.Statement]) -> list[checked.Control]:

@@ -103,9 +103,6 @@ def _of_procedures(role: tree.RoleDeclaration) -> Iterator[_Problem]:
         if procedure.result is not None:
             help_ = "write `async procedure`, or a `function` for one expression"
             yield "only an async procedure returns a value", procedure.result.span, help_
-        for node in (one for one in nodes(procedure) if isinstance(one, tree.FreshExpression)):
-            help_ = "make the value in the handler, and pass it as an argument"
-            yield "`fresh` is not allowed in a procedure that is not async", node.span, help_
 
 
 def check_fresh(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:

@@ -2,7 +2,8 @@
 
 A segment runs from the start of a task, or from the end of an `await`, to the next `await` or the
 end. It is a tree of `if`s with a `Stop` at each leaf: code that follows a branch is copied into it,
-loops are unrolled, and procedures inlined. Every pass of a loop awaits, so that ends.
+loops are unrolled, and procedures inlined. Every pass of a loop awaits, so that ends. An assignment
+to a local binds a new one, which stands for it in the rest of the path.
 """
 
 from __future__ import annotations
@@ -201,6 +202,9 @@ class Segments:
                     todo, path = node.body, _entered(path, node, todo)
                 case control.Fresh():
                     path = self._fresh(out, node, path)
+                case control.Rebind(arguments=(value,)):
+                    pattern = checked.BindPattern(node.binding)
+                    path = self._let(out, pattern, renamed(value, path.locals), path, node.span)
                 case control.Take(arguments=(domain,)):
                     pick = checked.PickFrom(node.binding, None, domain, None, node.span)
                     path = self._plain(out, pick, path)
@@ -285,8 +289,8 @@ class Segments:
             "a pass of this loop may not await, so a step might never end",
             loop.span,
             "await a call or `sleep(0)` on every path that repeats the loop. Only a `for` can "
-            "skip a pass, and only before any `try`, `fresh`, async procedure or inner loop that "
-            "awaits",
+            "skip a pass, and only before any `try`, `fresh`, assignment to a local, async "
+            "procedure or inner loop that awaits",
         )
         return rest
 

@@ -10,7 +10,18 @@ from msgspec import structs
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, formulas, integers, lists, settings, terms, undefined, walk
+from accordant.typecheck import (
+    assignments,
+    checked,
+    formulas,
+    integers,
+    lists,
+    settings,
+    terms,
+    undefined,
+    walk,
+)
+from accordant.typecheck.channels import statements
 from accordant.typecheck.declarations import is_service, kind_of
 from accordant.typecheck.error_type import ERROR, broken
 from accordant.typecheck.loops import resolve_loops
@@ -81,6 +92,14 @@ class Sequential(Statements):
 
     def statement(self, node: tree.Statement) -> checked.Statement | None:
         """Return a statement, or None where a mistake leaves nothing of it."""
+        found = self._statement(assignments.desugared(self.code, node))
+        if isinstance(node, tree.Let):
+            scope = self.code.scope
+            names = (one.name for one in nodes(node.pattern) if isinstance(one, tree.NamePattern))
+            scope.assignable.update(filter(None, (scope.find(name.text) for name in names)))
+        return found
+
+    def _statement(self, node: tree.Statement) -> checked.Statement | None:
         match node:
             case tree.Await(value=value):
                 return self._await(value, lambda _: None)
@@ -88,15 +107,20 @@ class Sequential(Statements):
                 return self._await(value, lambda type_: self._result(node.pattern, value, type_))
             case tree.Return(value=tree.AwaitExpression() | tree.FreshExpression()):
                 return self.by_way_of_let(node)
-            case tree.Assign(value=tree.AwaitExpression(), operator=":="):
+            case (
+                tree.Assign(value=tree.AwaitExpression(), operator=":=")
+                | tree.Assign(value=tree.FreshExpression())
+            ):
                 return self.by_way_of_let(node)
+            case tree.Assign() if local := assignments.local_of(self.code, node):
+                return assignments.rebind(self.code, node, local)
             case tree.Return():
                 return self._return(node)
             case tree.Jump(word=word) if self.looping:
                 return control.Jump((), node.span, word=word)
             case tree.While():
                 with self.code.scope.nested():
-                    self._forget_state()
+                    self._forget(node.body)
                     condition = self.code.condition(node.condition)
                     body = replace(self, looping=True).block(node.body)
                     return control.While((condition,), node.span, body)
@@ -114,9 +138,11 @@ class Sequential(Statements):
         self.code.error(Code.BAD_TASK, message, span, help_, labels)
         return control.Broken((), span)
 
-    def _forget_state(self) -> None:
-        """Go on at a place that may follow an `await`."""
-        self.code.scope.known = self.code.scope.known.in_any_state()
+    def _forget(self, body: tuple[tree.Statement, ...]) -> None:
+        """Go on at a place that may follow an `await`, and any part of a block."""
+        scope = self.code.scope
+        assigned = (assignments.local_of(self.code, one) for one in statements(body))
+        scope.known = scope.known.in_any_state().without_locals({*filter(None, assigned)})
 
     def _return(self, node: tree.Return) -> checked.Statement:
         if node.value is None and self.result is not None:
@@ -283,7 +309,7 @@ class Sequential(Statements):
             help_ = "only a call can have an unknown outcome: remove the `try`"
             self._fail("nothing in this `try` awaits", node.span, help_)
         body = self.block(node.body)
-        self._forget_state()
+        self._forget(node.body)
         otherwise = self.block(node.otherwise)
         outer = (s for s in body if _exits(node.otherwise) and not isinstance(s, checked.For))
         patterns = [getattr(one, "pattern", None) for one in outer]
@@ -314,7 +340,7 @@ class Sequential(Statements):
         with code.scope.nested():
             names = code.pattern(pattern, type_)
             number = None if index is None else code.pattern(index, INT)
-            self._forget_state()
+            self._forget(node.body)
             first = cursor.advance(names, number)
             body = replace(self, looping=True).block(node.body)
         if broken(type_):
