@@ -5,6 +5,7 @@ import json
 import sqlite3
 from contextlib import closing
 from functools import cache
+from random import Random
 from uuid import UUID, uuid4
 
 import psycopg
@@ -12,7 +13,7 @@ import pytest
 import structlog
 from accordant_runtime.payloads import pack
 from accordant_runtime.plain_json import PlainCodec
-from accordant_runtime.services import database, places
+from accordant_runtime.services import database, places, view_indexes
 from accordant_runtime.services.connection import Caller
 
 from tests.compiling import ROOT
@@ -239,3 +240,103 @@ def test_readers_keep_their_rights_and_never_stop_an_upgrade(tmp_path):
     assert run(new, url) == []
     assert view(url, total) == [{"tenths": 20}]
     assert sql(url, f"SELECT has_table_privilege('{reader}', '{total}', 'SELECT')") == [(True,)]
+
+
+# --- indexes ---
+
+KEYED = """protocol P
+opaque Id
+union Gift: Nothing, Card(worth: int)
+request Go(id: Id, n: int)
+service S:
+    named: map Id to int
+    numbered: map int to int
+    ledger: map Id to list int
+    pairs: map (Id, int) to int
+    gifts: set (Gift, bool)
+    operation put(id: Id, n: int):
+        named[id] := n
+        numbered[n] := n
+        ledger[id] += [n]
+        pairs[id, n] := n
+        gifts += (Card(n), true)
+role N:
+    async on request Go(id, n): await S.put(id, n)
+"""
+
+
+def scans(url, query):
+    """Return the steps of a query's plan that read a whole table."""
+    if url.startswith("sqlite"):
+        steps = [row[-1] for row in sql(url, f"EXPLAIN QUERY PLAN {query}")]
+        return [one for one in steps if one.startswith("SCAN p__s__") and "__view" not in one]
+    return [one for (one,) in sql(url, f"EXPLAIN {query}") if "Seq Scan on p__s__" in one]
+
+
+def load_rows(url, count):
+    """Add rows with SQL, which is faster. Their ids are not those of a node."""
+    numbers = f"WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < {count})"
+    for table, key, value in (
+        ("named", """'"c' || n || '"'""", "'1'"),
+        ("numbered", "'' || n", "'1'"),
+        ("ledger", """'["c' || (n / 2) || '",' || (n % 2) || ']'""", "'[1]'"),
+        ("pairs", """'["c' || n || '",' || n || ']'""", "'1'"),
+    ):
+        sql(url, f"{numbers} INSERT INTO p__s__{table} SELECT 'x' || n, {key}, {value} FROM r")
+
+
+def test_a_query_by_key_uses_an_index(url):
+    assert run(of_text(KEYED, "S"), url) == []
+    load_rows(url, 3000)
+    queries = {
+        "SELECT value FROM p__s__named__view WHERE key = 'c7'": [(1,)],
+        "SELECT value FROM p__s__numbered__view WHERE key = 7": [(1,)],
+        "SELECT position FROM p__s__ledger__view WHERE key = 'c7'": [(0,), (1,)],
+        "SELECT key_2 FROM p__s__pairs__view WHERE key_1 = 'c7'": [(7,)],
+        "SELECT value FROM p__s__pairs__view WHERE key_1 = 'c7' AND key_2 = 8": [],
+        "SELECT value FROM mine JOIN p__s__named__view ON key = name": [(1,)],
+    }
+    sql(url, "CREATE TABLE mine AS SELECT 'c9' AS name")
+    for analysed in "mine", "":
+        sql(url, f"ANALYZE {analysed}")
+        for query, rows in queries.items():
+            assert (sql(url, query), scans(url, query)) == (rows, []), query
+    assert scans(url, "SELECT key FROM p__s__named__view WHERE value = 2")
+
+
+def test_an_index_refuses_no_key(url):
+    long = Random(0).randbytes(4000).hex()
+    ids = [
+        long,
+        long[:397],
+        long[:398],
+        "\0\ud800",
+        0.5,
+        [1.2345e300 + n * 1e296 for n in range(25)],
+    ]
+    numbers = [1, 10**390, 10**600, {"hex": "f" * 600}]
+    run(of_text(KEYED, "S"), url, *(("put", id, 1) for id in ids))
+    run(of_text(KEYED, "S"), url, *(("put", "a", number) for number in numbers))
+    assert sql(url, "SELECT count(*) FROM p__s__named__view") == [(len(ids) + 1,)]
+    assert sql(url, "SELECT count(DISTINCT key) FROM p__s__numbered__view") == [(len(numbers),)]
+    for id in ids[:3]:
+        assert sql(url, f"SELECT value FROM p__s__ledger__view WHERE key = '{id}'") == [(1,)]
+    # A migration can store keys of another type before the indexes are replaced.
+    for table in "named", "numbered", "pairs", "gifts":
+        for key in '"a"', '["a","b"]', '{"bytes":1}', "1.5":
+            sql(url, f"INSERT INTO p__s__{table} VALUES ('other {key}', '{key}', '1')")
+
+
+def test_the_index_of_a_large_table_is_left_to_a_person(url, monkeypatch):
+    service = of_text(KEYED, "S")
+    with monkeypatch.context() as patch:
+        patch.setattr(database, "refresh_views", lambda *_: None)
+        run(service, url, ("put", "a", 1), ("put", "a", 2))
+    sql(url, 'CREATE INDEX "view$old" ON p__s__named (value)')
+    monkeypatch.setattr(view_indexes, "MOST_ROWS", 1)
+    (warning,) = run(service, url)
+    assert not any("p__s__named" in statement for statement in warning["statements"])
+    for statement in warning["statements"]:
+        sql(url, statement)
+    assert run(service, url) == []
+    sql(url, 'CREATE INDEX "view$old" ON p__s__named (value)')  # the node has dropped it

@@ -2,6 +2,9 @@
 
 The SQL uses only built-in functions, so any client can query the views. It also avoids recent
 syntax: an SQLite library that cannot parse one view refuses the whole file.
+
+Every write evaluates the expressions of an index. So those of `for_index` must not fail on any key,
+even of another version of the spec, and must have the same value in every version of the database.
 """
 
 from __future__ import annotations
@@ -19,8 +22,14 @@ from accordant_runtime.services.transaction import Result, Statement
 Run: TypeAlias = Callable[[Sequence[Statement]], list[Result]]
 
 _PACKED_UUID: Final = b64encode(pack(UUID(int=0))).decode()
-_UUID_PATTERN: Final = f"{_PACKED_UUID[:17]}[A-P]{'?' * 21}="
-"""A packed UUID in base 64, as a glob: 13 fixed bytes, and then the UUID's 16."""
+_UUID_START: Final = f"{_PACKED_UUID[:17]}[A-P]"
+"""A packed UUID has 13 fixed bytes, and then its own 16. In base 64, 21 digits and `=` follow."""
+
+_UUID_GROUPS: Final = (104, 136), (136, 152), (152, 168), (168, 184), (184, 232)
+"""The bits of a packed UUID that make each of its groups of digits."""
+
+_LONG_KEY: Final = 400
+"""PostgreSQL limits the size of an index entry, so keys of so many bytes get none."""
 
 
 class Node(NamedTuple):
@@ -34,8 +43,23 @@ class Node(NamedTuple):
         return Node(self.document, (*self.path, *steps))
 
 
+class Sizes(NamedTuple):
+    """Conditions on the column `key`, of which exactly one holds."""
+
+    short: str
+    long: str
+
+
 class Dialect(Protocol):
-    """SQL for a kind of database. Each expression is NULL where its node is missing or null."""
+    """SQL for a kind of database. Each expression is NULL where its node is missing or null.
+
+    If some rows cannot be in an index, `sizes` has the conditions for the others and for those.
+    """
+
+    sizes: Sizes | None
+
+    def for_index(self) -> Dialect:
+        """Return the dialect for the columns of an index."""
 
     def name(self, relation: str) -> str:
         """Return the name of a table or view."""
@@ -70,6 +94,12 @@ class Dialect(Protocol):
     def marked(self, run: Run, mark: str) -> dict[str, str]:
         """Return the marks of the views whose marks begin with `mark`, by the views' names."""
 
+    def indexes(self, run: Run) -> Result:
+        """Return the name and the table of every index."""
+
+    def by_hand(self, creation: str) -> str:
+        """Return a `CREATE INDEX` as a person should run it on a large table."""
+
     def preparation(self) -> list[Statement]:
         """Return the statements that begin each transaction on the views."""
 
@@ -89,6 +119,12 @@ def document(dialect: Dialect, text: str) -> Node:
 
 class SQLiteViews:
     """The `Dialect` of SQLite, whose columns can have values of several types."""
+
+    sizes: Sizes | None = None
+
+    def for_index(self) -> Dialect:
+        """Return the dialect for the columns of an index."""
+        return _SQLiteIndexes()
 
     def name(self, relation: str) -> str:
         """Return the name of a table or view."""
@@ -123,25 +159,28 @@ class SQLiteViews:
         # With two paths, the result is an array that has the digits as they are written.
         pair = self._call("json_extract", node, """'$."-"'""")
         exact = f"rtrim(ltrim({pair}, '['), ',nul]')"
-        is_rounded = f"{self._call('json_type', node)} = 'integer' AND typeof({value}) = 'real'"
-        return f"CASE WHEN {is_rounded} THEN {exact} ELSE {value} END"
+        return f"CASE WHEN {self._is_rounded(node)} THEN {exact} ELSE {value} END"
+
+    def _is_rounded(self, node: Node) -> str:
+        is_real = f"typeof({self.text(node)}) = 'real'"
+        return f"{self._call('json_type', node)} = 'integer' AND {is_real}"
 
     def opaque(self, node: Node) -> str:
         """Return an opaque value. SQLite has no function for base 64, so this reads its digits."""
         encoded = self.text(node.at("bytes"))
         alphabet = self.literal(f"{ascii_uppercase}{ascii_lowercase}{digits}+/")
-        # Two characters give three hexadecimal digits. The first two digits precede the UUID.
-        sextets = [f"instr(a, substr(b, {place}, 1))" for place in range(17, 41)]
-        pairs = zip(sextets[::2], sextets[1::2], strict=True)
-        numbers = ", ".join(f"{high} * 64 + {low} - 65" for high, low in pairs)
-        hexadecimal = f"printf('{'%03x' * 12}', {numbers})"
-        groups = (3, 8), (11, 4), (15, 4), (19, 4), (23, 12)
-        uuid = " || '-' || ".join(f"substr(h, {start}, {length})" for start, length in groups)
-        decoded = (
-            f"(SELECT {uuid} FROM (SELECT {hexadecimal} AS h "
-            f"FROM (SELECT replace({encoded}, '=', 'A') AS b, {alphabet} AS a)))"
-        )
-        is_uuid = f"{encoded} GLOB '{_UUID_PATTERN}'"
+
+        def number(start: int, stop: int) -> str:
+            end = (stop + 5) // 6
+            sextets = (
+                f"((instr({alphabet}, substr({encoded}, {at + 1}, 1)) - 1) << {6 * (end - at - 1)})"
+                for at in range(start // 6, end)
+            )
+            return f"(({' + '.join(sextets)}) >> {6 * end - stop}) & {2 ** (stop - start) - 1}"
+
+        numbers = ", ".join(number(*bits) for bits in _UUID_GROUPS)
+        decoded = f"printf('%08x-%04x-%04x-%04x-%012llx', {numbers})"
+        is_uuid = f"{encoded} GLOB '{_UUID_START}{'?' * 21}='"
         return f"CASE WHEN {is_uuid} THEN {decoded} ELSE {self.integer(node)} END"
 
     def case(self, node: Node) -> str:
@@ -156,6 +195,14 @@ class SQLiteViews:
         marks = {name: text.partition("/* ")[2].partition(" */")[0] for name, text in rows}
         return {name: own for name, own in marks.items() if own.startswith(mark)}
 
+    def indexes(self, run: Run) -> Result:
+        """Return the name and the table of every index."""
+        return run([("SELECT name, tbl_name FROM sqlite_master WHERE type = 'index'", ())])[0]
+
+    def by_hand(self, creation: str) -> str:
+        """Return the same statement."""
+        return creation
+
     def preparation(self) -> list[Statement]:
         """Return no statement."""
         return []
@@ -167,6 +214,16 @@ class SQLiteViews:
         run([(f"CREATE VIEW {self.name(view)} AS /* {mark} */ {query}", ())])
 
 
+class _SQLiteIndexes(SQLiteViews):
+    """Leaves every float as text. Versions of SQLite round differently, which corrupts an index."""
+
+    def _is_rounded(self, node: Node) -> str:
+        return f"typeof({self.text(node)}) = 'real'"
+
+
+_INDEXES: Final = (
+    "SELECT indexname, tablename FROM pg_catalog.pg_indexes WHERE schemaname = $literal"
+)
 _MARKED: Final = """
     SELECT relname, obj_description(c.oid, 'pg_class')
     FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
@@ -188,6 +245,16 @@ _COLUMNS: Final = """
 
 class PostgreSQLViews:
     """The `Dialect` of PostgreSQL. `$schema` and `$literal` are as in postgresql.py."""
+
+    # The planner expects few rows to meet an equation, but a third to meet an inequality.
+    sizes: Sizes | None = Sizes(
+        short=f"least(octet_length(key), {_LONG_KEY}) <> {_LONG_KEY}",
+        long=f"least(octet_length(key), {_LONG_KEY}) = {_LONG_KEY}",
+    )
+
+    def for_index(self) -> Dialect:
+        """Return the dialect for the columns of an index."""
+        return _PostgreSQLIndexes()
 
     def name(self, relation: str) -> str:
         """Return the name of a table or view, with its schema."""
@@ -234,7 +301,7 @@ class PostgreSQLViews:
     def opaque(self, node: Node) -> str:
         """Return `text`, since the spec does not say what the values are."""
         encoded = self.text(node.at("bytes"))
-        pattern = _UUID_PATTERN.replace("?", "_")
+        pattern = f"{_UUID_START}[A-Za-z0-9+/]{{21}}="
         uuid = f"encode(substr(decode({encoded}, 'base64'), 14), 'hex')::uuid::text"
         return f"CASE WHEN {encoded} SIMILAR TO '{pattern}' THEN {uuid} ELSE {self.text(node)} END"
 
@@ -245,7 +312,7 @@ class PostgreSQLViews:
     def case(self, node: Node) -> str:
         """Return a string, or the only key of an object."""
         part = self._part(node)
-        key = f"(SELECT jsonb_object_keys({part}))"
+        key = f"""split_part({part}::text, '"', 2)"""
         return f"CASE jsonb_typeof({part}) WHEN 'object' THEN {key} ELSE {self.text(node)} END"
 
     def marked(self, run: Run, mark: str) -> dict[str, str]:
@@ -253,8 +320,16 @@ class PostgreSQLViews:
         [rows] = run([(_MARKED, ())])
         return {name: own for name, own in rows if own.startswith(mark)}
 
+    def indexes(self, run: Run) -> Result:
+        """Return the name and the table of every index."""
+        return run([(_INDEXES, ())])[0]
+
+    def by_hand(self, creation: str) -> str:
+        """Return a statement for the service's search path that lets calls continue."""
+        return creation.replace("INDEX", "INDEX CONCURRENTLY", 1).replace("$schema.", "")
+
     def preparation(self) -> list[Statement]:
-        """Wait only briefly for those who read a view."""
+        """Wait only briefly for those who read a view or write a table."""
         return [("SET LOCAL lock_timeout = '500ms'", ())]
 
     def replace(self, run: Run, view: str, query: str, mark: str, *, exists: bool) -> None:
@@ -281,3 +356,17 @@ class PostgreSQLViews:
         old, new = run([(_COLUMNS, [view]), (_COLUMNS, [trial])])
         run([(f"DROP VIEW {self.name(trial)}", ())])
         return new[: len(old)] == old
+
+
+class _PostgreSQLIndexes(PostgreSQLViews):
+    """Casts only what has the right type. A short key has no integer in hexadecimal."""
+
+    def integer(self, node: Node) -> str:
+        return self._cast(node, "number", "numeric")
+
+    def boolean(self, node: Node) -> str:
+        return self._cast(node, "boolean", "boolean")
+
+    def _cast(self, node: Node, json_type: str, sql_type: str) -> str:
+        part = self._part(node)
+        return f"CASE jsonb_typeof({part}) WHEN '{json_type}' THEN {part}::{sql_type} END"

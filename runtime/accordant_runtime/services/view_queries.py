@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import takewhile
 from typing import Any, Final, NamedTuple
 
 from accordant_runtime.services.declaration import Declaration
@@ -35,12 +36,16 @@ _LONGEST_NAME: Final = 63
 _MOST_COLUMNS: Final = 250
 """A key or value with more parts is one column of JSON."""
 
+_MOST_INDEXED: Final = 4
+"""So many columns of a key are in its index."""
+
 
 class _Column(NamedTuple):
     """An expression, and the fields and positions that lead to it."""
 
     words: tuple[str, ...]
     sql: str
+    is_json: bool = False
 
 
 def view_query(
@@ -52,18 +57,17 @@ def view_query(
     initial = _initial_rows(declaration, table)
     # Every key of a map has the initial elements, so only the differences can be listed.
     lists_differences = table.depth > 0 and bool(initial)
-    source = _source(table, dialect, {} if table.depth else initial)
-    key = document(dialect, "t.key")
     value = document(dialect, "t.value")
-    keys = [key] if len(table.keys) == 1 else [key.at(at) for at in range(len(table.keys))]
-    named = len(keys) - 1 if table.is_list else len(keys)
-    columns: list[_Column] = []
-    for at in range(named):
-        words = ("key",) if named == 1 else ("key", str(at + 1))
-        columns += flattener.whole(table.keys[at], keys[at], words)
+    columns = _key_columns(table, flattener, document(dialect, "t.key"))
+    indexed = index_columns(declaration, table, recorded, dialect)
+    exact = _key_columns(table, flattener, document(dialect, "key"))[: len(indexed)]
+    unstored = {} if table.depth else initial
+    source = _source(table, dialect, unstored, indexed, [column.sql for column in exact])
+    for at in range(len(indexed)):
+        columns[at] = _Column(columns[at].words, f"t.part_{at}")
     is_present = None
     if isinstance(table.leaf, ListShape):
-        position = dialect.integer(keys[-1])
+        position = dialect.integer(_keys(table, document(dialect, "t.key"))[-1])
         if not lists_differences:
             position = _rank(columns, position)
         columns.append(_Column(("position",), position))
@@ -73,14 +77,39 @@ def view_query(
         is_present = "t.value = 'true'"
     else:
         columns += _value_columns(flattener, table.leaf, value)
-    condition = ""
+    condition = "t.shown"
     if is_present and lists_differences:
         columns.append(_Column(("present",), is_present))
     elif is_present:
-        condition = f" WHERE {is_present}"
+        condition = f"t.shown AND {is_present}"
     names = _distinct(["_".join(column.words) for column in columns])
     selected = (f"{one.sql} AS {identifier(n)}" for one, n in zip(columns, names, strict=True))
-    return f"SELECT {', '.join(selected)} FROM {source} AS t{condition}"
+    return f"SELECT {', '.join(selected)} FROM ({source}) AS t WHERE {condition}"
+
+
+def index_columns(
+    declaration: Declaration, table: Table, recorded: Mapping[str, Fields], dialect: Dialect
+) -> list[str]:
+    """Return the expressions of the view's first columns, on which a table should have an index."""
+    own = dialect.for_index()
+    flattener = _Flattener(own, by_class(declaration.variables[table.variable], recorded))
+    columns = _key_columns(table, flattener, document(own, "key"))[:_MOST_INDEXED]
+    return [column.sql for column in takewhile(lambda column: not column.is_json, columns)]
+
+
+def _keys(table: Table, key: Node) -> list[Node]:
+    return [key] if len(table.keys) == 1 else [key.at(at) for at in range(len(table.keys))]
+
+
+def _key_columns(table: Table, flattener: _Flattener, key: Node) -> list[_Column]:
+    """Return the columns of all keys but the position in a list."""
+    keys = _keys(table, key)
+    named = len(keys) - 1 if table.is_list else len(keys)
+    columns: list[_Column] = []
+    for at in range(named):
+        words = ("key",) if named == 1 else ("key", str(at + 1))
+        columns += flattener.whole(table.keys[at], keys[at], words)
+    return columns
 
 
 def _value_columns(flattener: _Flattener, shape: Shape, node: Node) -> list[_Column]:
@@ -116,17 +145,38 @@ def _initial_rows(declaration: Declaration, table: Table) -> dict[Keys, Any]:
     return {(): value}
 
 
-def _source(table: Table, dialect: Dialect, initial: Mapping[Keys, Any]) -> str:
-    """Return a table, with those `initial` rows that it has not replaced."""
+def _source(
+    table: Table,
+    dialect: Dialect,
+    initial: Mapping[Keys, Any],
+    indexed: Sequence[str],
+    exact: Sequence[str],
+) -> str:
+    """Return a query for a table, with those `initial` rows that it has not replaced.
+
+    Each row is `shown` once, with the first parts of its key: the `indexed` expressions, or the
+    `exact` ones if it is too long for the index. PostgreSQL would not use an index for a join if a
+    part of the union had a `WHERE`.
+    """
+
+    def select(parts: Sequence[str], is_shown: str, rows: str) -> str:
+        named = "".join(f", {part} AS part_{at}" for at, part in enumerate(parts))
+        return f"SELECT key, value, {is_shown} AS shown{named} FROM {rows}"
+
     name = dialect.name(table.name)
-    if not initial:
-        return name
-    rows = sorted((table.id(keys), *table.encode(keys, value)) for keys, value in initial.items())
-    values = ", ".join(f"({', '.join(map(dialect.literal, row))})" for row in rows)
-    return (
-        f"(SELECT key, value FROM {name} UNION ALL SELECT column2, column3 "
-        f"FROM (VALUES {values}) AS i WHERE column1 NOT IN (SELECT id FROM {name}))"
-    )
+    sizes = dialect.sizes if indexed else None
+    queries = [select(indexed, sizes.short if sizes else "1 = 1", name)]
+    if sizes:
+        queries.append(select(exact, sizes.long, name))
+    if initial:
+        rows = sorted((table.id(keys), *table.encode(keys, one)) for keys, one in initial.items())
+        values = ", ".join(f"({', '.join(map(dialect.literal, row))})" for row in rows)
+        unreplaced = (
+            f"(SELECT column2 AS key, column3 AS value FROM (VALUES {values}) AS i "
+            f"WHERE column1 NOT IN (SELECT id FROM {name})) AS i"
+        )
+        queries.append(select(exact, "1 = 1", unreplaced))
+    return " UNION ALL ".join(queries)
 
 
 def _distinct(names: Sequence[str]) -> Iterator[str]:
@@ -161,7 +211,7 @@ class _Flattener:
         columns = list(self._columns(shape, node, words)) if has_names else []
         if 0 < len(columns) <= _MOST_COLUMNS:
             return columns
-        return [_Column(words, self._dialect.json(node))]
+        return [_Column(words, self._dialect.json(node), is_json=True)]
 
     def _columns(self, shape: Shape, node: Node, words: tuple[str, ...]) -> Iterator[_Column]:
         dialect = self._dialect
@@ -175,7 +225,7 @@ class _Flattener:
             case OpaqueShape():
                 yield _Column(words, dialect.opaque(node))
             case SetShape() | ListShape() | MapShape():
-                yield _Column(words, dialect.json(node))
+                yield _Column(words, dialect.json(node), is_json=True)
             case OptionShape(content=content):
                 yield from self._columns(content, node, words)
             case TupleShape(parts=parts):
@@ -211,4 +261,4 @@ class _Flattener:
                     f"CASE WHEN {dialect.exists(node.at(name))} THEN {one.sql} "
                     f"WHEN {is_present} THEN {other.sql} END"
                 )
-                yield _Column(one.words, sql)
+                yield one._replace(sql=sql)

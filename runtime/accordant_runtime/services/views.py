@@ -3,6 +3,7 @@
 No node reads a view. So they change in transactions of their own, after a node has started, and a
 failure is only logged: a missing right, a reader or a dependent view never holds up the service.
 Each view has a mark with the digest of its query, and one without a mark is never touched.
+Their indexes (view_indexes.py) change with them.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from accordant_runtime.services.stored_identity import Identity
 from accordant_runtime.services.tables import digest, table_name, tables_of
 from accordant_runtime.services.transaction import Database, statement
 from accordant_runtime.services.view_dialects import Dialect
+from accordant_runtime.services.view_indexes import plan_indexes
 from accordant_runtime.services.view_queries import view_query
 
 _PATIENCE: Final = 1.0
@@ -50,6 +52,13 @@ def refresh_views(
             reason=str(failure),
             advice="remove the cause, and start any node again; the service does not need them",
         )
+    if views.postponed:
+        logger.warning(
+            "views have no index",
+            service=declaration.name,
+            statements=views.postponed,
+            advice="run these statements if you query the views; the service does not need them",
+        )
 
 
 def free_names(
@@ -65,7 +74,10 @@ def _mark_prefix(declaration: Declaration) -> str:
 
 
 class _Views:
-    """The views of a service. `stale` names those that are known to need a change."""
+    """The views of a service. `stale` names the views and indexes known to need a change.
+
+    `postponed` are the statements for the indexes of large tables.
+    """
 
     def __init__(self, database: Database, dialect: Dialect, declaration: Declaration) -> None:
         self._dialect = dialect
@@ -73,6 +85,7 @@ class _Views:
         self._declaration = declaration
         self._own = table_name(declaration)
         self.stale: list[str] = []
+        self.postponed: list[str] = []
 
     def change(self, only: Collection[str] | None) -> Exception | None:
         """Change all views or `only` some in one transaction; return why that has failed."""
@@ -97,12 +110,16 @@ class _Views:
         queries = self._queries(identity)
         marks = {name: prefix + digest(query)[:32] for name, query in queries.items()}
         self.stale = sorted(name for name in found | marks if found.get(name) != marks.get(name))
+        indexes, self.postponed = plan_indexes(database.run, dialect, self._declaration, identity)
+        self.stale += indexes  # they come last, since they lock tables
         chosen = [name for name in self.stale if only is None or name in only]
         for name in chosen:
             if name in queries:
                 dialect.replace(
                     database.run, name, queries[name], marks[name], exists=name in found
                 )
+            elif name in indexes:
+                database.run([(indexes[name], ())])
             else:
                 database.run([(f"DROP VIEW {dialect.name(name)}", ())])
         return Draft(chosen)
