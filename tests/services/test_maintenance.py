@@ -381,6 +381,8 @@ def test_a_migration_outlasts_the_timeouts_and_other_starts_wait(tmp_path, monke
     for number in range(10, 15):
         call(old, url, "put", number)
     impatient = f"{url}?options=-cidle_in_transaction_session_timeout%3D2s"
+    if sql(url, "SELECT 1 FROM pg_settings WHERE name = 'transaction_timeout'"):  # from 17 on
+        impatient += "%20-ctransaction_timeout%3D2s"
     migrating = threading.Event()
     first = CapturingLogger()
     second = CapturingLogger()

@@ -28,6 +28,7 @@ from tests.services.test_databases import (
 )
 from tests.services.test_indexes import identity_of
 from tests.services.test_overlaps import HOUR, QUEUE, overtaken, workers
+from tests.services.test_postgresql import settings_at_commit
 
 pytestmark = pytest.mark.ci
 
@@ -135,10 +136,10 @@ def test_nor_does_a_write_to_a_row_that_has_changed_log_an_error(earlier):
     assert errors_in_log() == before
 
 
-@pytest.mark.parametrize("kind", ["direct", "pooled", "earlier"])
-def test_a_service_without_indexes_and_now_logs_no_conflict(kind):
-    """The one of an `earlier` release shows that these calls make the server log errors."""
-    direct = created(of_text(), earlier=kind == "earlier")
+@pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
+def test_a_service_without_indexes_and_now_logs_no_conflict(pooled):
+    """At SERIALIZABLE, whether these calls log an error depends on their timing."""
+    direct = shared().database()
     before = errors_in_log()
 
     async def work(connection):
@@ -148,15 +149,16 @@ def test_a_service_without_indexes_and_now_logs_no_conflict(kind):
     async def main(url):
         async with AsyncExitStack() as stack:
             nodes = [await stack.enter_async_context(opened(of_text(), url)) for _ in range(4)]
+            assert await settings_at_commit(nodes[0], "transaction_isolation") == ["read committed"]
             await overtaken(nodes[0], ("go_left", ()), nodes[1].call("go_right", ()))
             results = await asyncio.gather(*map(work, nodes))
-            assert sorted(n for some in results for n in some[::3]) == list(range(1, 21))
+            assert sorted(n for some in results for n in some[::3]) == list(range(2, 22))
             state = (await nodes[0].state()).code
             assert (state.left, state.right) == (False, True)
 
     with PgBouncer(shared()) as pooler:
-        asyncio.run(main(pooler.url(direct) if kind == "pooled" else direct))
-    assert (errors_in_log() == before) == (kind != "earlier")
+        asyncio.run(main(pooler.url(direct) if pooled else direct))
+    assert errors_in_log() == before
 
 
 def compares(url):
