@@ -145,7 +145,7 @@ def bounded_scopes(model: Model, needs: Sequence[Needs]) -> Iterator[tuple[Scope
     nodes = {d.sort.name: 2 for d in model.sorts_of(RoleSort) if d.sort not in model.singles}
     plans = (
         (needed, Bounds(tasks=1, faults=0, timed=False, integers=(-1, 0, 1, 2))),  # wrong data
-        (needed, Bounds(tasks=1, faults=1, timed=False, integers=(1, 2))),  # a retry
+        (needed, Bounds(tasks=1, faults=1, timed=True, integers=(1, 2))),  # a retry
         (pairs, Bounds(tasks=1, faults=0, timed=True, integers=(-1, 1))),  # a row that expires
         (pairs, Bounds(tasks=1, faults=0, timed=False, integers=(1, 2))),  # the wrong row
         (needed, Bounds(tasks=2, faults=0, timed=True, integers=(1,))),  # a race, or a timeout
