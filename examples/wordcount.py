@@ -7,7 +7,7 @@ each split, those that the protocol has given it, which stand in the worker's du
 `inputs`; so a worker has nothing to catch up with after a crash. The two jobs, `count` and `index`,
 share the map tasks.
 
-    python examples/wordcount.py docs --kills 4
+    python examples/wordcount.py docs --kills 4 --output words.json
     python examples/wordcount.py docs --repeat 50 --plot speedup.svg
 """
 
@@ -49,6 +49,7 @@ from examples.common import (
 )
 
 # isort: split
+from accordant_common.text_files import TextError, read_text
 from accordant_runtime.cluster import Cluster, NodeDown
 from accordant_runtime.host.application import Node
 from accordant_runtime.storage.directory import sync_directory
@@ -119,7 +120,11 @@ def reduced(job: str, groups: Groups) -> dict[str, Any]:
 def read(files: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
     """Yield names and texts of files, given by name and path."""
     for name, path in files:
-        yield name, Path(path).read_text("utf-8", "replace")
+        try:
+            text = read_text(Path(path))
+        except TextError as error:  # it has the text in the likeliest code page, unless binary
+            text = error.shown or Path(path).read_text("utf-8", "replace")
+        yield name, text
 
 
 def sequential(files: list[tuple[str, str]]) -> Result:
@@ -229,6 +234,7 @@ class Options:
     seed: Annotated[int, Help("of what is drawn")] = 1
     data: Annotated[Path | None, Help("a new directory, to keep all data in")] = None
     plot: Annotated[Path | None, Help("draw the speed-up for 1 worker and more")] = None
+    output: Annotated[Path | None, Help("write all counts and the index there, as JSON")] = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -312,10 +318,15 @@ def check_plot(path: Path) -> str | None:
         return "--plot needs matplotlib: pip install matplotlib"
     if path.suffix not in PLOTS:
         return f"--plot: {path} should end in {', '.join(PLOTS)}"
+    return check_writable("--plot", path)
+
+
+def check_writable(option: str, path: Path) -> str | None:
+    """Return why a file cannot be written, if so. What it holds is kept."""
     try:
         path.open("ab").close()
     except OSError as error:
-        return f"--plot: cannot write {path}: {error.strerror}"
+        return f"{option}: cannot write {path}: {error.strerror}"
     return None
 
 
@@ -339,6 +350,9 @@ def main(arguments: list[str] | None = None) -> int:
     if not files(options):
         print(f"there are no such files in {options.text}", file=sys.stderr)
         return 2
+    if options.output is not None and (problem := check_writable("--output", options.output)):
+        print(problem, file=sys.stderr)
+        return 2
     runs = [options]
     if options.plot is not None:
         if (problem := check_plot(options.plot)) is not None:
@@ -358,6 +372,11 @@ def main(arguments: list[str] | None = None) -> int:
         plot(options.plot, outcomes)
     counts = Counter(outcomes[-1].result["count"]).most_common(5)
     print("most frequent: " + ", ".join(f"{word} {count}" for word, count in counts))
+    if options.output is None:
+        print("--output FILE writes all counts and the index")
+    else:
+        text = json.dumps(outcomes[-1].result, ensure_ascii=False, indent=1, sort_keys=True)
+        options.output.write_text(f"{text}\n", "utf-8", "backslashreplace")
     equal = all(outcome.equal for outcome in outcomes)
     print(f"count and index are {'those' if equal else 'WRONG: not those'} of a sequential run")
     return 0 if equal else 1

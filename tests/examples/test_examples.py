@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import importlib.util
+import json
 import os
 import signal
 import subprocess
@@ -66,8 +67,12 @@ def test_words_are_counted_as_in_a_sequential_run(tmp_path: Path) -> None:
     for number in range(6):
         (text / f"{number}.txt").write_text(f"tea for two, tea for {number * 'you '}", "utf-8")
     small = ["--splits", "4", "--partitions", "2", "--workers", "2", "--kills", "2"]
+    (text / "old.txt").write_text("un café noir", "latin-1")
+    small += ["--output", "words.json"]
     printed = example("wordcount.py", str(text), *small, temporary=tmp_path / "tmp")
-    assert "6 files, 2 workers: " in printed
+    result = json.loads((tmp_path / "words.json").read_text("utf-8"))
+    assert (result["count"]["café"], result["index"]["café"]) == (1, ["0/old.txt"])
+    assert "7 files, 2 workers: " in printed
     assert "killed 2: " in printed
     assert "most frequent: you 15, tea 12, for 12, two 6\n" in printed
     assert "count and index are those of a sequential run" in printed
