@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import astuple
 from itertools import count
 
@@ -100,6 +101,11 @@ async def choose_faults(cluster):
     for total in (10_110, 11_110):
         await cluster.land_call("f1", "Bank.add")
         assert await call(cluster, bank.Read) == (total,)
+    for amount in (100, 1000):
+        await cluster.delay_call("f1", "Bank.add")
+        assert await call(cluster, bank.Add, amount) == (False,)
+    await asyncio.gather(*(cluster.land_call("f1", "Bank.add") for _ in range(2)))
+    assert await call(cluster, bank.Read) == (12_210,)  # each has run once
     with pytest.raises(ClusterFailure, match="use `delay_call` first"):
         await cluster.land_call("f1", "Bank.add")
 

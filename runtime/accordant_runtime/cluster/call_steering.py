@@ -6,6 +6,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.process import NodeProcess
 from accordant_runtime.cluster.steering import Fault, check_fault, encode_picks, nothing_to_land
@@ -49,11 +50,13 @@ class CallSteering:
         if not held and (operation, "delay_call") not in process.launch.faults:
             raise nothing_to_land(node, operation)
         await cluster.until(lambda: held)
+        if process.state == "paused" or not process.running:
+            raise NodeDown(f"{node} is {'paused' if process.state == 'paused' else 'down'}")
         try:
-            await process.order("land call", held[0])
+            # An order that fails may have run the call, which must not run twice.
+            await process.order("land call", held.pop(0))
         except ValueError as error:
             raise ClusterFailure(str(error)) from None
-        del held[0]
 
     async def _plan(self, node: NodeId, operation: str, fault: Fault) -> None:
         cluster: Any = self
