@@ -128,7 +128,12 @@ def build_cluster(module: Module, fields: Mapping[str, Any], shared: Mapping[str
     Raises `ValueError` or `TypeError`, as the class does. What the spec assumes of constants is
     checked by `constants.require_assumptions`.
     """
-    cluster = module.Cluster(**fields, **_by_field(module, shared))
+    try:
+        cluster = module.Cluster(**fields, **_by_field(module, shared))
+    except (IndexError, ZeroDivisionError) as error:
+        raise ValueError(
+            f"the default of a shared constant is undefined here ({error}); give it a value"
+        ) from None
     check_shared(module, cluster)
     return cluster
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from accordant.diagnostics import Code, Diagnostic
 from accordant.syntax import tree
-from accordant.typecheck import checked, walk
+from accordant.typecheck import checked, integers, walk
 from accordant.typecheck.expressions import Expressions
 from accordant.typecheck.mentions import nodes
 from accordant.typecheck.mode import Mode
@@ -20,6 +20,13 @@ _LITERALS: Final = (
     *(checked.RecordValue, checked.UnionValue, checked.SetValue, checked.ListValue),
     checked.EmptyMap,
 )
+
+
+def _is_literal(part: checked.Expression) -> bool:
+    """Whether a part of a default may be written there. A call can make a divisor 0."""
+    if isinstance(part, checked.Arithmetic) and part.operator in ("//", "%"):
+        return integers.constant(part) is not None
+    return isinstance(part, _LITERALS)
 
 
 class Defaults:
@@ -49,9 +56,7 @@ class Defaults:
             self._checked[id(field)] = None
             if not diagnostics.has_errors:  # else it is reported with the declaration
                 value = self._value(field.default, type_)
-                if not diagnostics.has_errors and not all(
-                    isinstance(part, _LITERALS) for part in walk.everything(value)
-                ):
+                if not diagnostics.has_errors and not all(map(_is_literal, walk.everything(value))):
                     message = f"the default of `{field.name.text}` is not a literal value"
                     help_ = "write a value such as `false`, `0`, `none`, `{}` or `Entry(0, none)`"
                     diagnostics.error(Code.BAD_INITIAL_VALUE, message, field.default.span, help_)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import accordant
 import pytest
+from accordant_runtime.load import load
+from accordant_runtime.membership import ClusterError, make_cluster
 
 from tests.features.data.tools import code_of, error_of, validation, verified
 
@@ -134,3 +136,18 @@ role N:
 def test_an_initial_value_has_no_variable_divisor():
     text = "protocol Start\nparameter parts\nrole N:\n    share: int = 12 // parts\n"
     assert "a divisor in an initial value" in error_of(text)
+
+
+def test_the_default_of_a_field_does_not_divide_by_zero():
+    text = "protocol Parts\nfunction share(n: int): int = 12 // n\nrequest Go(a: int = share(0))\n"
+    text += "role N:\n    on request Go(_): pass\n"
+    assert "the default of `a`" in error_of(text)
+    assert "12 // 4" in code_of(text.replace("share(0)", "share(4)"))
+
+
+def test_a_shared_constant_whose_default_is_undefined_must_be_given(tmp_path):
+    text = "protocol Parts\nconst parts: int\nconst share: int default 12 // parts\nrole N\n"
+    module = load(built(text, tmp_path))
+    with pytest.raises(ClusterError, match="default of a shared constant is undefined"):
+        make_cluster(module, {}, {"parts": 0})
+    assert make_cluster(module, {}, {"parts": 0, "share": 1}).share == 1
