@@ -182,7 +182,10 @@ class _Searcher:
             return choices[-1]
 
         handlers = list(self.machine.handlers_for(state, proposed))
-        self.random.shuffle(handlers)
+        # The proof leaves out a shared handler's copy for a role that an earlier handler always
+        # serves. So where there are copies, the first enabled handler runs, as in the code.
+        if len({one.span for one in handlers}) == len(handlers):
+            self.random.shuffle(handlers)
         ignored = not handlers or proposed.kind not in ("request", *OF_CALLS)
         for handler in [*handlers, *[None] * ignored]:
             choices.clear()

@@ -276,12 +276,19 @@ class Reader:
         """Return the handler in one of the `lines`, or that of the task which a timeout wakes."""
         if event.kind == "timeout" and event.name in spec.sites.get(action.role, ()):
             return None if action.skips else handlers[0]
-        found = next((one for one in handlers if one.span.line in lines), None)
+        written = [one for one in handlers if one.span.line in lines]
+        if len(written) > 1:  # the copies of a handler for several roles
+            written = [one for one in written if self._accepts_sender(one, event)]
+        found = next(iter(written), None)
         if found is not None and found.event.delay:  # a second action refuses to start `every`
             own = (a for a in self.model.actions if a.span == action.span and not a.raises)
             first = next(a for a in own if a.trigger == action.trigger)
             return found if first.name == action.name else None
         return found
+
+    def _accepts_sender(self, handler: tree.Handler, event: Step) -> bool:
+        role = handler.event.sender_role
+        return role is None or event.peer in self.numbers[role.text].values()
 
     def _field(self, step: verdict.Step, field: system.FieldParameters, type_: Type) -> Value:
         if field.present is None:

@@ -328,6 +328,17 @@ def test_shared_code_is_proved_and_validated(text, tmp_path):
     assert validation(text) == "validated"
 
 
+def test_the_interpreter_replays_the_copy_for_the_second_role(tmp_path):
+    claim = "safety no: forall r: Replica, n: Reader: not sent Stored from r to n\n"
+    assert verified(SENDERS.format("") + claim, tmp_path, only=["no"]).status == "refuted"
+
+
+def test_the_interpreter_runs_no_copy_that_an_earlier_handler_hides():
+    text = SENDERS.format(" from _: Writer: pass\n    on Store").removeprefix("protocol Senders\n")
+    claim = "safety no: forall r: Replica, n: Writer: not sent Stored from r to n\n"
+    assert search(Machine(Spec(source(text + claim))), work=100_000).violation is None
+
+
 def test_a_shared_handler_is_a_copy_for_each_role_that_reaches_it():
     def origins(text):
         replica = compile_text(text).protocol.roles[0]
