@@ -12,13 +12,14 @@ If an earlier round trip has written, the block cannot undo that, and lets the e
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Sequence, Set
 from dataclasses import dataclass
 from functools import lru_cache
 from random import randrange
 from typing import Final
+
+import msgspec
 
 from accordant_runtime.services.postgresql_session import identifier, literal
 from accordant_runtime.services.tables import digest
@@ -42,7 +43,6 @@ _PREPARABLE: Final = (*_QUERIES, *_WRITES)
 _WITHOUT_WRITES: Final = (*_QUERIES, "BEGIN", "COMMIT", "LOCK", "SET", TURN)
 _SCHEMA: Final = re.compile(r"\$schema\b|\$literal\b")
 _PARAMETER: Final = re.compile(r"""'[^']*'|"[^"]*"|\$(\d+)""")
-_array: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 _OUTCOME: Final = "accordant.conflict"
 _REPORT: Final = f"SELECT current_setting('{_OUTCOME}')"
@@ -131,8 +131,7 @@ class Script:
 
     def _running(self, text: str, values: Sequence[str | list[str]]) -> str:
         """Return the SQL that runs a statement. If that must be prepared, add a command for it."""
-        # The texts are JSON, so only quotes and backslashes are escaped, as arrays need it.
-        given = [_quoted(v if isinstance(v, str) else f"{{{_array(v)[1:-1]}}}") for v in values]
+        given = [_quoted(one if isinstance(one, str) else _array(one)) for one in values]
         if self._prepared is None or not text.lstrip().startswith(_PREPARABLE):
             return _with_values(self._with_schema(text), given)
         name = _name(text)
@@ -151,6 +150,11 @@ class Script:
 def _name(text: str) -> str:
     """Return the name of a prepared statement, which shows its kind in the server's views."""
     return f"accordant_{text.split()[0].strip('(')}_{digest(text):.32}"
+
+
+def _array(texts: list[str]) -> str:
+    """The texts are JSON, so only quotes and backslashes are escaped, as arrays need it."""
+    return f"{{{msgspec.json.encode(texts)[1:-1].decode()}}}"
 
 
 def _checks(text: str) -> bool:
