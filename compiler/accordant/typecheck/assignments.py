@@ -6,6 +6,7 @@ from accordant.diagnostics import Code
 from accordant.syntax import tree
 from accordant.typecheck import checked, clears, lists, maps, terms
 from accordant.typecheck.assignment_targets import Place, place_of
+from accordant.typecheck.channels import statements
 from accordant.typecheck.error_type import ERROR, broken
 from accordant.typecheck.expressions import Expressions
 from accordant.typecheck.sets import change_of
@@ -78,6 +79,11 @@ def local_of(code: Expressions, node: tree.Statement) -> checked.Binding | None:
         name = _variable(node.call.node)
     local = None if name is None else code.scope.find(name.text)
     return local if local in code.scope.assignable else None
+
+
+def assigned(code: Expressions, body: tuple[tree.Statement, ...]) -> set[checked.Binding]:
+    """Return the locals in scope that a block may assign."""
+    return {local for one in statements(body) if (local := local_of(code, one)) is not None}
 
 
 def rebind(code: Expressions, node: tree.Assign, local: checked.Binding) -> checked.Statement:

@@ -70,8 +70,12 @@ class Statements:
         found: list[checked.Statement] = [*lets]
         with scope.nested():
             self._follow(lets, scope.known)
-            for node in body:
+            for index, node in enumerate(body):
                 before = scope.known
+                if isinstance(node, tree.Assert) and node.outline:  # it covers the rest
+                    scope.known = before.without_locals(
+                        assignments.assigned(self.code, body[index:])
+                    )
                 statement, bound = self.statement(node), scope.settle()
                 new = bound if statement is None else (statement, *bound)
                 self._follow(new, before)

@@ -242,6 +242,10 @@ REFUSED = {
             ("afterwards", ["except Unknown: pass", USE]),
         )
     },
+    "emptied under an outline": (
+        [*TESTED, "invariant twice(n) > 0", "n := none", "await sleep(1)"],
+        "E201",
+    ),
     "an assigned key": (
         ["let id = 1", "if rows[id] is none: return", "id += 1", "output Out(rows[id].n)"],
         "E212",
@@ -319,6 +323,62 @@ role Auditor:
     on Store from auditor: own += auditor
 safety asked: forall r: Replica, n: Reader: sent Stored from r to n implies sent Store from n to r
 """
+
+
+SEARCHES = """protocol Searches
+opaque Folder
+opaque Id
+request Go(f: Folder, n: int)
+output Out(n: int)
+record Row(n: int)
+service Store:
+    objects: set (Folder, int)
+    due: map int to option int
+    rows: map (int, int) to option Row
+    ids: set Id
+    procedure make():
+        let id = fresh Id
+        ids += id
+    operation add(f: Folder, n: int):
+        objects += (f, n)
+        due[n] := some n
+        rows[n, n] := some Row(n)
+        if n > 0: make()
+    operation least(f: Folder): int:
+        let k = first k in objects where k[0] = f by k[1]
+        if k is none: return 0
+        return k[1]
+    operation next_due(): int:
+        let id = first id in due where due[id] > 0 by due[id]
+        if id is none: return 0
+        due[id] += 1
+        return due[id]
+    operation row(): int:
+        let found = first (a, b) in rows by a
+        if found is some (a, b): return rows[a, b].n
+        return 0
+    operation total(): int = sum(due[k] for k in due)
+role C:
+    async on request Go(f, n) by f:
+        let m = n
+        await Store.add(f, m) until answered
+        m += 1
+        await Store.add(f, m) until answered
+        try:
+            let x = await Store.least(f)
+        except Unknown: return
+        x := await Store.next_due()
+        m := await Store.row()
+        let t = await Store.total()
+        output Out(x + m + t)
+safety s: forall k: int: Store.due[k] is some implies Store.due[k] >= k
+"""
+
+
+@pytest.mark.slow
+def test_indexed_searches_are_proved_and_validated(tmp_path):
+    assert verified(SEARCHES, tmp_path).status == "proved"
+    assert validation(SEARCHES) == "validated"
 
 
 @pytest.mark.ci

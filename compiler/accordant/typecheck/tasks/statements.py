@@ -21,7 +21,6 @@ from accordant.typecheck import (
     undefined,
     walk,
 )
-from accordant.typecheck.channels import statements
 from accordant.typecheck.declarations import is_service, kind_of
 from accordant.typecheck.error_type import ERROR, broken
 from accordant.typecheck.loops import resolve_loops
@@ -141,8 +140,9 @@ class Sequential(Statements):
     def _forget(self, body: tuple[tree.Statement, ...]) -> None:
         """Go on at a place that may follow an `await`, and any part of a block."""
         scope = self.code.scope
-        assigned = (assignments.local_of(self.code, one) for one in statements(body))
-        scope.known = scope.known.in_any_state().without_locals({*filter(None, assigned)})
+        scope.known = scope.known.in_any_state().without_locals(
+            assignments.assigned(self.code, body)
+        )
 
     def _return(self, node: tree.Return) -> checked.Statement:
         if node.value is None and self.result is not None:
