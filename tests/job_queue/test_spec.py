@@ -69,13 +69,17 @@ def test_only_the_last_slot_at_work_claims_a_suspect_and_no_other_starts_meanwhi
 
 
 @pytest.mark.slow
-def test_a_queue_that_reports_a_dead_letter_as_paid_is_refuted(tmp_path):
-    spec, change = tmp_path / "wrong.accord", ("dead += job", "result[job] := some Paid")
-    # The search does not reach the end of a lease in this model, so the first claim gives up.
-    at_once = "attempts[job] != zero and failures[job] + 1 >= limit", "limit > 0"
-    spec.write_text(edited(ALONE.partition("eventually ends")[0], change, at_once))
-    result = accordant.verify(spec, only=["books_agree"], jobs=1, timeout=900)
-    assert result.claim("books_agree").status == "refuted"
+def test_a_queue_that_reports_a_dead_letter_as_refused_is_refuted(tmp_path):
+    """A lease here is no reading plus a fixed offset, so only a simulation gets to its end."""
+    change = "dead += job", "result[job] := some Refused"
+    short_runs = ("default 25", "default 1"), ("default 5000", "default 100")
+    (claim,) = re.findall(r"safety books_agree:\n.*\n", ALONE)
+    spec = tmp_path / "wrong.accord"
+    spec.write_text(edited(ALONE.partition("safety ")[0], change, *short_runs) + claim)
+    run = accordant.simulate(
+        spec, nodes={"Front": 1, "Worker": 1}, seeds=1000, jobs=1, save=tmp_path / "run.json"
+    )
+    assert "`books_agree` does not hold" in run.text
 
 
 STALLING = {
