@@ -309,9 +309,10 @@ def _become(node: tree.Become, scope: Scope) -> Effect:
 
 @effect.register
 def _let(node: tree.Let, scope: Scope) -> Effect:
-    value = _scope_for(node.value, scope).value(node.value)
+    declared = ANY if node.type is None else scope.spec.type(node.type)
+    value = _scope_for(node.value, scope).value(node.value, declared)
     names: dict[str, Type] = {}
-    match_ = matcher(node.pattern, value.type, names)
+    match_ = matcher(node.pattern, value.type if node.type is None else declared, names)
     return lambda f: match_(value.run(f), f.names), names
 
 

@@ -761,8 +761,14 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         condition: tree.Expression = parts[-1]  # type: ignore[assignment]  # the grammar's order
         return tree.Clear(variable, _as_one(parts[:-1]), condition, self._span(meta))
 
-    def let(self, meta: Meta, pattern: tree.Pattern, value: tree.Expression) -> tree.Let:
-        return tree.Let(pattern, value, self._span(meta))
+    def let(
+        self,
+        meta: Meta,
+        pattern: tree.Pattern,
+        type_: tree.TypeExpression | None,
+        value: tree.Expression,
+    ) -> tree.Let:
+        return tree.Let(pattern, value, self._span(meta), type_)
 
     def send(self, meta: Meta, message: tree.Message, receiver: tree.Expression) -> tree.Send:
         return tree.Send(message, receiver, self._span(meta))

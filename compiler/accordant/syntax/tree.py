@@ -520,11 +520,12 @@ class Match(Struct, frozen=True):
 
 
 class Let(Struct, frozen=True):
-    """`let p = e`."""
+    """`let p = e`, or `let p: T = e`."""
 
     pattern: Pattern
     value: Expression
     span: Span
+    type: TypeExpression | None = None
 
 
 class For(Struct, frozen=True):

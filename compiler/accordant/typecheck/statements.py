@@ -27,7 +27,7 @@ from accordant.typecheck import (
 )
 from accordant.typecheck.channels import statements
 from accordant.typecheck.declarations import is_service
-from accordant.typecheck.error_type import ERROR, broken, failure
+from accordant.typecheck.error_type import ERROR, agree, broken, failure
 from accordant.typecheck.expressions import Expressions
 from accordant.typecheck.mentions import names, nodes
 from accordant.typecheck.suggestions import suggest
@@ -43,6 +43,7 @@ from accordant.typecheck.types import (
     RoleType,
     SetType,
     TupleType,
+    Type,
     UnionType,
 )
 
@@ -199,7 +200,7 @@ class Statements:
 
     def _fresh(self, node: tree.Let, value: tree.FreshExpression) -> checked.Statement:
         type_ = self.symbols.types.named(value.type)
-        pattern = self.code.pattern(node.pattern, type_)
+        pattern = self.result_pattern(node, type_)
         if self.parallel:
             return self._fresh_in_loop("`fresh`", value.span)
         if isinstance(type_, OpaqueType) and not broken(type_):
@@ -285,8 +286,18 @@ class Statements:
         return found
 
     def _let(self, node: tree.Let) -> checked.Statement:
-        value = self.code.asking(True).infer(node.value)
-        return checked.Let(self.code.pattern(node.pattern, value.type), value, node.span)
+        code = self.code.asking(True)
+        type_ = None if node.type is None else self.symbols.types.value(node.type, "a local")
+        value = code.infer(node.value) if type_ is None else code.check(node.value, type_)
+        return checked.Let(self.code.pattern(node.pattern, type_ or value.type), value, node.span)
+
+    def result_pattern(self, node: tree.Let, type_: Type) -> checked.Pattern:
+        """Bind the names of a `let` whose value is `await …` or `fresh T`, and has a type."""
+        declared = type_ if node.type is None else self.symbols.types.value(node.type, "a local")
+        if not agree(type_, declared):
+            message = f"this should be of type {declared}, but it is of type {type_}"
+            self.code.error(Code.TYPE_MISMATCH, message, node.value.span, "leave out the type")
+        return self.code.pattern(node.pattern, type_)
 
     def _for(self, node: tree.For) -> checked.Statement:
         pattern: checked.Pattern

@@ -165,6 +165,20 @@ RESULTS = {
         ],
         6,
     ),
+    "locals with types": (
+        [
+            "let found: option int = none",
+            "let seen: set int = {}",
+            "let extra: map int to int = {}",
+            "for i in [0, 2]:",
+            "    let answer: option int = await Store.get(i)",
+            "    seen += i",
+            "    extra[i] += 1",
+            "    if answer is some: found := answer",
+            "if found is some: output Out(found + size(seen) + extra[2])",
+        ],
+        5,
+    ),
     "fresh in procedures": (["make(false)", "make_two()", "output Out(size(ids))"], 2),
 }
 
@@ -214,6 +228,9 @@ FOUND = "if next is some id: output Out(rows[id].n)"
 REFUSED = {
     "an index that varies": (["output Out(pair[pair[0]])"], "a constant from 0 to 1"),
     "an index beyond the end": (["output Out(pair[2])"], "a constant from 0 to 1"),
+    "another type": (["let n: bool = 1"], "should be of type bool"),
+    "another type of answer": (["let n: int = await Store.get(1)"], "should be of type int"),
+    "another fresh type": (["let n: int = fresh Id"], "should be of type int"),
     "no test": (["output Out(number)"], "E201"),
     "a variable after an await": (
         ["if number is none: return", "await sleep(1)", "output Out(number)"],

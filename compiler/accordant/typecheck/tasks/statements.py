@@ -103,7 +103,7 @@ class Sequential(Statements):
             case tree.Await(value=value):
                 return self._await(value, lambda _: None)
             case tree.Let(value=tree.AwaitExpression() as value):
-                return self._await(value, lambda type_: self._result(node.pattern, value, type_))
+                return self._await(value, lambda type_: self._result(node, value, type_))
             case tree.Return(value=tree.AwaitExpression() | tree.FreshExpression()):
                 return self.by_way_of_let(node)
             case (
@@ -160,12 +160,12 @@ class Sequential(Statements):
     # --- await ---
 
     def _result(
-        self, pattern: tree.Pattern, node: tree.AwaitExpression, type_: Type | None
+        self, let: tree.Let, node: tree.AwaitExpression, type_: Type | None
     ) -> checked.Pattern:
         if type_ is None:
             help_ = f"write `{node.span.text}` on a line of its own"
             self._fail(f"`{node.call.span.text}` returns nothing", node.span, help_)
-        return self.code.pattern(pattern, type_ or ERROR)
+        return self.result_pattern(let, type_ or ERROR)
 
     def _await(self, node: tree.AwaitExpression, bind: _Bind) -> checked.Statement:
         present = self.code.scope.known.in_any_state().present
