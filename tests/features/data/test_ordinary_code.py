@@ -10,7 +10,7 @@ import pytest
 from accordant.interpreter import Machine, Spec, search
 
 from tests.compiling import compile_text
-from tests.features.data.tools import error_of, validation, verified
+from tests.features.data.tools import code_of, error_of, validation, verified
 from tests.interpreter.test_meaning import source
 
 TASK = """opaque Id
@@ -219,6 +219,12 @@ def test_so_do_the_model_and_the_code(name, tmp_path):
     scenario = f"scenario once:\n    Node: request Go\n    ...\n    expect output Out({result})\n"
     assert verified(spec(lines) + scenario, tmp_path, only=["once"]).ok
     assert validation(spec(lines)) == "validated"
+
+
+def test_no_literal_is_tested_again_after_an_await():
+    text = spec(["let n = some 1", "await sleep(1)", "output Out(n)"])
+    assert "1 is not None" not in code_of(text)
+    assert validation(text) == "validated"
 
 
 USE = "output Out(n)"

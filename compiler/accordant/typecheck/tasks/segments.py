@@ -431,7 +431,9 @@ def _retested(site: Site, locals_: Locals, segment: _Block) -> _Block:
 
     awaits = (site.node, *(frame.owner for frame in site.frames))
     present = {one for node in awaits if isinstance(node, control.Waiting) for one in node.present}
-    options = [option for option in present if all(map(is_read, walk.everything(option)))]
+    # Python would warn of the test of a literal, `1 is not None`.
+    unclear = (option for option in present if not isinstance(option, checked.SomeValue))
+    options = [option for option in unclear if all(map(is_read, walk.everything(option)))]
     if not options:
         return segment
     options.sort(key=lambda option: (len([*walk.everything(option)]), repr(option)))  # outer first
