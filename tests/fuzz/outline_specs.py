@@ -5,6 +5,8 @@ Most hold at their line, since a walk takes no step in which one does not.
 
 from __future__ import annotations
 
+from random import Random
+
 from tests.fuzz.service_specs import Place, ServiceSpec, Stuck
 
 
@@ -13,6 +15,7 @@ class OutlinedSpec(ServiceSpec):
 
     def __init__(self, random):
         self.stored: dict[str, str] = {}  # the variables of services, with their types
+        self.endings = Random(str(random.getstate()))  # so that they change nothing else
         super().__init__(random)
 
     def about(self, variables, prefix):
@@ -27,7 +30,9 @@ class OutlinedSpec(ServiceSpec):
         return self.outline(place, 0.2) + super().output(place)
 
     def wait(self, place, calls=False):
-        return self.outline(place, 0.45) + super().wait(place, calls)
+        is_ended = place.kind != "operation" and self.endings.random() < 0.2
+        end = ["end invariant"] if is_ended else []
+        return end + self.outline(place, 0.45) + super().wait(place, calls)
 
     def loop(self, place):
         return self.outline(place, 0.3) + super().loop(place)

@@ -265,7 +265,7 @@ def test_declarations_without_a_keyword_are_known():
     """Each is a migration, a claim, code, a history, or a default of a shared constant."""
     grammar = files("accordant.syntax").joinpath("grammar.lark").read_text("utf-8")
     assert re.search(r"(?m)^%declare _DEFAULT (.*)$", grammar)[1].split() == [
-        *("_HISTORY", "_ON_UPGRADE", "_UPGRADE", "_UPGRADES", "PATH")
+        *("_END_OUTLINES", "_HISTORY", "_ON_UPGRADE", "_UPGRADE", "_UPGRADES", "PATH")
     ]
 
 

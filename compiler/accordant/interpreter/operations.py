@@ -151,7 +151,10 @@ def output(spec: Spec, state: State, name: str, row: Row) -> None:
 
 
 def mark(spec: Spec, frame: Frame, operation: Code | None) -> None:
-    """Run `linearize`: apply an operation to the ghost object, if it is invoked."""
+    """Run `linearize`: apply an operation to the ghost object, if it is invoked.
+
+    In a parallel loop it applies only a read.
+    """
     assert frame.activation is not None
     state, row = frame.state, frame.activation.row
     for claim in () if state.mixed else claims(spec):
@@ -165,6 +168,8 @@ def mark(spec: Spec, frame: Frame, operation: Code | None) -> None:
             handled = frame.activation.request
             key = claim.key(handled, row) if handled in claim.handlers else None
         for name in claim.handlers:
+            if frame.activation.parallel and name not in claim.reads:
+                continue
             for invoked in state.events.get(("invoked", name), ()):
                 if claim.key(name, invoked.row) == key:
                     variables, asked = state.variables[claim.object], (name, *invoked.row[2:])

@@ -184,6 +184,7 @@ class Activation:
     assuming: bool = True  # if not, `assume` is skipped, as generated code does
     answers: dict[object, Value] = field(default_factory=dict)
     loops: tuple[tuple[object, int], ...] = ()
+    parallel: bool = False  # within a loop that does not await, also over a list
     stack: list[Position] = field(default_factory=list)
     answer: Value = None
     unknown: bool = False

@@ -70,6 +70,7 @@ class Suspended(Exception):
         self.stack: list[Position] = []
         self.visible: dict[str, Value] = {}
         self.outlines: list[Outline] = []
+        self.uncovered = False  # an `end invariant` hides the outlines of the enclosing blocks
 
 
 class Failed(Exception):
@@ -88,8 +89,11 @@ def _block(body: Sequence[tree.Statement], scope: Scope) -> Effect:
     """Return a block with the names that its `let`s bind."""
     runs, bound = list[Run](), dict[str, Type]()
     outlines: list[tuple[int, int, Run]] = []  # each with its index and its line
+    ends: list[int] = []  # the index of each `end invariant`
     for statement in body:
-        if isinstance(statement, tree.Assert) and statement.outline:
+        if isinstance(statement, tree.Assert) and statement.ends:
+            ends.append(len(runs))
+        elif isinstance(statement, tree.Assert) and statement.outline:
             formula = _as_formula(scope).condition(statement.condition)
             outlines.append((len(runs), statement.span.line, formula.run))
         run, names = effect(statement, scope)
@@ -104,11 +108,15 @@ def _block(body: Sequence[tree.Statement], scope: Scope) -> Effect:
                 enter(runs[index], frame, index == resumed)
             except Suspended as waiting:
                 waiting.stack.append((run_all, index))
+                if waiting.uncovered:
+                    raise
+                passed = [end for end in ends if end < index]
                 waiting.outlines += (
                     Outline(line, holds, dict(frame.names))
                     for earlier, line, holds in outlines
-                    if earlier < index
+                    if max(passed, default=0) <= earlier < index
                 )
+                waiting.uncovered = bool(passed)
                 raise
 
     return run_all, bound
@@ -373,12 +381,15 @@ def _for(node: tree.For, scope: Scope) -> Effect:
     def run(frame: Frame) -> None:
         assert frame.activation is not None
         outer, this = frame.activation.loops, object()
+        was_parallel = frame.activation.parallel
+        frame.activation.parallel = True
         for number, element in enumerate(domain.run(frame)):
             if domain.type.kind == "set":
                 frame.activation.loops = (*outer, (this, number))
             match_(element, frame.names)
             _pass(body, frame)
         frame.activation.loops = outer
+        frame.activation.parallel = was_parallel
 
     return run, {}
 

@@ -149,6 +149,8 @@ class HandlerScope(StepScope):
             case checked.Assume(condition=condition):
                 holds = implication(path, self.formula(condition))
                 self.assume(holds, None if statement.implied else condition.span)
+            case checked.Assert(ends=True):
+                pass
             case checked.Assert(condition=condition, span=span):
                 # An outline computes no neighbour, since that would add to the guard.
                 with self.binding() if statement.outline else nullcontext():

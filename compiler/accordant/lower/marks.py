@@ -10,6 +10,10 @@ leaves `invoked` with its mark, so it is applied once; a read-only operation col
 that it could have had. The first output of an operation is among those of the marks so far, so one
 of these marks lies between its request and its answer. Ordering the operations by these marks, with
 the unanswered updates that were marked, gives an execution of the object that respects real time.
+
+**A mark in a loop** acts only on reads. Such a mark changes neither the object nor `invoked`, and
+only adds to `linearized`, which the checker lets no iteration read. So these marks commute, and
+making them all at once equals making them one by one, in any order. The argument above applies.
 """
 
 from __future__ import annotations
@@ -24,6 +28,7 @@ from msgspec.structs import replace
 
 from accordant.typecheck import checked, types, walk
 from accordant.typecheck.checked import Expression, Statement
+from accordant.typecheck.objects import is_read
 
 _T = TypeVar("_T")
 _Signature: TypeAlias = checked.Request | checked.Output
@@ -143,8 +148,7 @@ class Marks:
     # --- the ghosts ----------------------------------------------------------------------------
 
     def _reads_only(self, request: checked.Request) -> bool:
-        body = walk.all_statements(self._handlers[request.name].body)
-        return not any(isinstance(one, checked.Assign | checked.Clear) for one in body)
+        return is_read(self._handlers[request.name])
 
     def _answers(self, request: checked.Request) -> set[str]:
         body = walk.all_statements(self._handlers[request.name].body)
@@ -403,6 +407,8 @@ class Marks:
         key, branches = self._local("key", key_type), []
         for table in self._tables(key_type, "invoked"):
             request, row = cast(checked.Request, table.subject), self._locals(table)
+            if mark.in_loop and not self._reads_only(request):
+                continue
             handler = self._handlers[request.name]
             assert isinstance(handler.event, checked.RequestEvent)
             if not row:

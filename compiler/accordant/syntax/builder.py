@@ -809,6 +809,10 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     def outline(self, meta: Meta, _word: Token, condition: tree.Expression) -> tree.Assert:
         return tree.Assert(condition, self._span(meta), ghost=True, outline=True)
 
+    def outline_end(self, meta: Meta, word: Token) -> tree.Assert:
+        claim = self.true(meta, word)
+        return tree.Assert(claim, self._span(meta), ghost=True, outline=True, ends=True)
+
     def unreachable(self, meta: Meta, word: Token) -> tree.Assert:
         return tree.Assert(self.false(meta, word), self._span(meta), ghost=True)
 

@@ -15,7 +15,7 @@ from lark import Token
 
 from accordant.diagnostics import Source
 from accordant.syntax.parser import tokens_of
-from accordant.syntax.words import WORD_TYPES, is_name_here, words
+from accordant.syntax.words import WORD_TYPES, is_name_here, phrase_at, words
 
 _CLAIMS: Final = frozenset(
     {"SAFETY", "INVARIANT", "FACT", "POSSIBLE", "EVENTUALLY", "SCENARIO", "ASSUME"}
@@ -77,6 +77,8 @@ def _unhaunted(tokens: Sequence[Token]) -> Iterator[Token]:
     for index, token in enumerate(tokens):
         if not line and token.type == "INVARIANT" and token.column != 1:
             is_outline = not is_name_here(tokens, index)
+        elif not line and phrase_at(tokens, index) == "_END_OUTLINES":
+            is_outline = True
         line.append(token)
         if token.type in _LAYOUT:
             if not is_outline:

@@ -617,12 +617,14 @@ class Assert(Struct, frozen=True):
     """`assert e`: a proof obligation. `unreachable` is a `ghost` one, of `false`: never code.
 
     So is an `outline`, `invariant e`, which also holds at the later awaits of its block.
+    `end invariant` is an outline that claims nothing, and `ends` the earlier ones.
     """
 
     condition: Expression
     span: Span
     ghost: bool = False
     outline: bool = False
+    ends: bool = False
 
 
 class Assume(Struct, frozen=True):

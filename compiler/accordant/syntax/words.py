@@ -227,6 +227,7 @@ def _rest_of_line(tokens: Sequence[Token], index: int) -> list[str]:
 
 PHRASES = {
     ("default",): "_DEFAULT",
+    ("end", "invariant"): "_END_OUTLINES",
     ("history",): "_HISTORY",
     ("on", "upgrade", ":"): "_ON_UPGRADE",
     ("upgrade", "invariant"): "_UPGRADE",

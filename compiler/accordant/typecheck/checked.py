@@ -1375,17 +1375,20 @@ class Assert(Placed, frozen=True):
     """`assert e`; a formula may stand here, and then it is not in the generated code.
 
     `executable` says whether the condition could be code. An `outline` is `invariant e` at its
-    line; `Outline` has the rest of its meaning.
+    line; `Outline` has the rest of its meaning. One that `ends` the earlier ones claims nothing.
     """
 
     condition: Expression
     executable: bool
     span: Span
     outline: bool = False
+    ends: bool = False
 
     @property
     def keyword(self) -> str:
         """The word that the spec uses: `unreachable` stands for an assertion of `false`."""
+        if self.ends:
+            return "end invariant"
         if self.outline:
             return "invariant"
         if self.span.text.startswith("pick"):  # in a step that can't be refused
@@ -1421,12 +1424,13 @@ class Linearize(Placed, frozen=True):
     """`linearize e`: a linearization point of the `Linearizable` named `claim`; a ghost statement.
 
     `operation` is the identifier if the claim has `by`, and otherwise the node. The checker fills
-    it in for a bare `linearize`.
+    it in for a bare `linearize`. One `in_loop` marks only a read, since updates need an order.
     """
 
     claim: str
     operation: Expression
     span: Span
+    in_loop: bool = False
 
 
 class Control(Placed, frozen=True):

@@ -172,6 +172,7 @@ def _loop(loop: checked.For, diagnostics: Diagnostics) -> None:
     for group in by_variable.values():
         _writes_agree(group, diagnostics)
     _no_history(loop, diagnostics)
+    _no_results(loop, diagnostics)
     reads: list[tuple[checked.Expression, Span]] = []
     for statement in walk.all_statements(loop.body):
         for expression in walk.own_expressions(statement):
@@ -216,6 +217,24 @@ def _no_history(loop: checked.For, diagnostics: Diagnostics) -> None:
                         part.span,
                         _OLD_VALUE,
                     )
+
+
+def _no_results(loop: checked.For, diagnostics: Diagnostics) -> None:
+    """Report `linearized` in a loop whose own marks change it. Marks of reads keep `invoked`."""
+    statements = walk.all_statements(loop.body)
+    marked = {one.claim for one in statements if isinstance(one, checked.Linearize)}
+    if not marked:
+        return
+    for part in checked.walk(loop.body):
+        if not isinstance(part, checked.Operation) or part.claim not in marked:
+            continue
+        if isinstance(part.subject, checked.Output):
+            _report(
+                diagnostics,
+                "the marks of this loop change what is `linearized`",
+                part.span,
+                "a read can be marked repeatedly, so mark it without this test",
+            )
 
 
 def check_timers(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> None:
@@ -290,7 +309,7 @@ def _forbid(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> No
             case checked.Assume():
                 what = "`assume`"
                 help_ = _for_all("assume")
-            case checked.Linearize():
+            case checked.Linearize(in_loop=False):  # in the passes that a task skips
                 what = "`linearize`"
                 help_ = "iterations run in parallel, and points need an order: mark one per step"
             case checked.PickFrom() | checked.PickAbove():
@@ -307,6 +326,7 @@ def _forbid(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> No
                 | checked.Emit()
                 | checked.Arm()
                 | checked.Disarm()
+                | checked.Linearize()
                 | checked.Control()  # reported where it was checked
             ):
                 pass

@@ -239,12 +239,38 @@ def _check_identifier(
         return
 
 
+def is_read(handler: checked.Handler) -> bool:
+    """Whether an operation of an object changes nothing."""
+    body = walk.all_statements(handler.body)
+    return not any(isinstance(one, checked.Assign | checked.Clear) for one in body)
+
+
+def _can_name_a_read(protocol: checked.Protocol, mark: checked.Linearize) -> bool:
+    claim = next(one for one in protocol.linearizables if one.name == mark.claim)
+    objects = (one for one in protocol.objects if one.type == claim.object)
+    events = (handler.event for one in objects for handler in one.handlers if is_read(handler))
+    reads = {event.request.name for event in events if isinstance(event, checked.RequestEvent)}
+    return any(
+        request.name in reads and (claim.by is not None or mark.operation.type in request.roles)
+        for request in claim.requests
+    )
+
+
 def check_marked(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
-    """Report formulas about an object that no `linearize` ever changes."""
+    """Report marks that never apply, and formulas about an object that no mark ever changes."""
     if not protocol.objects:
         return
     found = list(checked.walk(replace(protocol, objects=())))
-    marked = {node.claim for node in found if isinstance(node, checked.Linearize)}
+    marks = [node for node in found if isinstance(node, checked.Linearize)]
+    for mark in marks:
+        if mark.in_loop and not _can_name_a_read(protocol, mark):
+            diagnostics.error(
+                Code.LOOP_DEPENDENCE,
+                "a loop can mark only reads, and this operation changes the object",
+                mark.span,
+                "iterations run in parallel, and updates need an order: mark each outside a loop",
+            )
+    marked = {mark.claim for mark in marks}
     tracked = {claim.object for claim in protocol.linearizables if claim.name in marked}
     idle = {object_.type for object_ in protocol.objects} - tracked
     for node in found:

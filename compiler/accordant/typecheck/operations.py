@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from accordant.diagnostics import Code, Label
 from accordant.syntax import tree
-from accordant.typecheck import checked, events
+from accordant.typecheck import checked, events, walk
 from accordant.typecheck.context import Context
 from accordant.typecheck.declarations import is_object
 from accordant.typecheck.error_type import ERROR, broken, failure
@@ -143,6 +145,23 @@ def _mark(
             "identify the operations of each object by a field of its own type, with `by FIELD`",
         )
     return checked.Linearize(claims[0].name, value, node.span)
+
+
+def with_marks_of_reads(body: tuple[checked.Statement, ...]) -> tuple[checked.Statement, ...]:
+    """Return the body of a parallel loop, whose marks know that they are in one."""
+
+    def changed(one: checked.Statement) -> checked.Statement:
+        if isinstance(one, checked.Linearize):
+            return replace(one, in_loop=True)
+        if isinstance(one, checked.Perform):
+            return replace(one, body=with_marks_of_reads(one.body))
+        if isinstance(one, checked.If):
+            branches = tuple(replace(b, body=with_marks_of_reads(b.body)) for b in one.branches)
+            return checked.If(branches, with_marks_of_reads(one.otherwise), one.span)
+        return one
+
+    has_mark = any(isinstance(one, checked.Linearize) for one in walk.all_statements(body))
+    return tuple(map(changed, body)) if has_mark else body
 
 
 def operation(place: Context, node: tree.SentExpression) -> checked.Expression:

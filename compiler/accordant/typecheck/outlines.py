@@ -19,10 +19,10 @@ from accordant.typecheck.types import BOOL
 
 
 def outline(place: Context, node: tree.Assert) -> checked.Assert:
-    """Check `invariant F`."""
+    """Check `invariant F` or `end invariant`."""
     formula = _with_named_neighbours(place, place.as_formula().check(node.condition, BOOL))
     check_formula_counting(formula, place.diagnostics)
-    return checked.Assert(formula, False, node.span, outline=True)
+    return checked.Assert(formula, False, node.span, outline=True, ends=node.ends)
 
 
 def _with_named_neighbours(place: Context, formula: Expression) -> Expression:
@@ -129,7 +129,7 @@ def provided(premises: Sequence[Expression], body: tuple[Statement, ...]) -> tup
 def scopes(body: tuple[Statement, ...]) -> Iterator[tuple[checked.Assert, tuple[Statement, ...]]]:
     """Yield each outline of written code, also in the procedures that it calls, with its scope."""
     for index, statement in enumerate(body):
-        if isinstance(statement, checked.Assert) and statement.outline:
+        if isinstance(statement, checked.Assert) and statement.outline and not statement.ends:
             yield statement, body[index + 1 :]
         for block in walk.inner_blocks(statement):
             yield from scopes(block)
@@ -137,5 +137,12 @@ def scopes(body: tuple[Statement, ...]) -> Iterator[tuple[checked.Assert, tuple[
 
 def sends_in(scope: tuple[Statement, ...]) -> tuple[checked.Send | checked.Broadcast, ...]:
     """Return the statements of a scope that send a message."""
-    statements = walk.all_statements(scope)
-    return tuple(one for one in statements if isinstance(one, checked.Send | checked.Broadcast))
+    found: list[checked.Send | checked.Broadcast] = []
+    for one in scope:
+        if isinstance(one, checked.Assert) and one.ends:
+            break
+        if isinstance(one, checked.Send | checked.Broadcast):
+            found.append(one)
+        for block in walk.inner_blocks(one):
+            found += sends_in(block)
+    return tuple(found)

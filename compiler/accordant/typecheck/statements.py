@@ -316,7 +316,7 @@ class Statements:
         if any(map(skips.is_continue, control.controls(body))):
             skip = self.skip_of(body, node)
             body = (control.Broken((), node.span),) if skip is None else skip.body
-        return checked.For(pattern, domain, body, node.span)
+        return checked.For(pattern, domain, operations.with_marks_of_reads(body), node.span)
 
     def skip_of(self, body: tuple[checked.Statement, ...], loop: tree.For) -> skips.Skip | None:
         """Return the passes of a loop that do not await, if it has any and is not too large."""

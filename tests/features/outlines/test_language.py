@@ -74,6 +74,23 @@ SCOPES = {
         "await twice(mine)\ninvariant true\nawait twice(mine)",
         [["Db.read_2", "sleep_2"]],
     ),
+    "nothing after its end": (
+        "invariant true\nawait Db.read()\nend invariant\nawait Db.add(id)",
+        [["Db.read"]],
+    ),
+    "nothing, if it ends at once": ("invariant true\nend invariant\nawait Db.read()", [[]]),
+    "what follows an earlier end": (
+        "invariant true\nend invariant\ninvariant true\nawait Db.read()",
+        [[], ["Db.read"]],
+    ),
+    "what follows the block of an end": (
+        "invariant true\nif mine = 0:\n    end invariant\n    await Db.read()\nawait Db.add(id)",
+        [["Db.add"]],
+    ),
+    "nothing, if an inner block ends it": (
+        "invariant true\nif mine = 0:\n    end invariant\n    await Db.read()",
+        [[]],
+    ),
 }
 
 
@@ -81,6 +98,15 @@ SCOPES = {
 def test_an_outline_covers(name):
     body, awaits = SCOPES[name]
     assert covered(body) == awaits
+    spec = compile_text(text_of(body))
+    claimed = {claim.name for claim in Machine(spec_of(spec)).claims()}
+    own = [one for one in spec.protocol.outlines if one.span.line > HEAD.count("\n")]
+    assert [one.waiting in claimed for one in own] == [bool(one) for one in awaits]
+
+
+def test_end_is_still_a_name():
+    body = "let end = mine\ninvariant end = end\nend invariant\nmine := end"
+    assert covered(body) == [[]]
 
 
 def test_the_outline_of_a_procedure_is_one_claim_about_all_its_calls():
@@ -117,6 +143,7 @@ UNCHANGED = {
     "a procedure that only claims": "let seq = await Db.read()\nawait sleep(1)\nnote(seq)",
     "before a fresh value": "invariant mine >= 0\nlet other = fresh Id\nawait Db.add(other)",
     "before a question": "await Db.read()\ninvariant mine >= 0\nif ask allowed(): mine := 0",
+    "its end": "invariant mine >= 0\nawait sleep(1)\nend invariant\nawait Db.add(id)",
     "the next value of a counter": "invariant is_past(mine + 1)\nawait sleep(1)",
 }
 
@@ -124,7 +151,7 @@ UNCHANGED = {
 @pytest.mark.parametrize("name", UNCHANGED)
 def test_an_outline_changes_no_code_and_no_guard(name):
     body = UNCHANGED[name]
-    bare = re.sub(r"^( *)(.*invariant |note\().*", r"\1# nothing", body, flags=re.M)
+    bare = re.sub(r"^( *)(.*invariant |end invariant|note\().*", r"\1# nothing", body, flags=re.M)
     outlined, plain = (compile_text(text_of(one)) for one in (body, bare))
     assert len(outlined.model.outlines) > len(plain.model.outlines)
     assert spec_hash(outlined.protocol) == spec_hash(plain.protocol)

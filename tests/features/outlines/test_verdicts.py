@@ -220,3 +220,49 @@ def test_derived_lemmas_are_not_reported_as_claims_of_the_spec(tmp_path):
     assert [one["name"] for one in data["properties"] if one["name"] not in data["inferred"]] == [
         "honest"
     ]
+
+
+CLEANUP = """protocol Upload
+
+opaque File
+request Go
+
+service Store:
+    files: set File
+    head: option File
+    operation put(file: File): files += file
+    operation delete(file: File): files -= file
+    operation commit(file: File): bool:
+        if head != none: return false
+        head := some file
+        return true
+
+role Worker:
+    async on request Go:
+        let file = fresh File
+        await Store.put(file)
+        invariant file in Store.files
+        let won = await Store.commit(file)
+        if not won:
+            end invariant
+            invariant Store.head != some file
+            await Store.delete(file)
+
+safety head_exists: forall f: File: Store.head = some f implies f in Store.files
+"""
+
+
+def test_an_ended_outline_need_not_hold_during_the_cleanup():
+    def violation(text):
+        return search(Machine(spec_of(compile_text(text))), work=60_000).violation
+
+    assert violation(CLEANUP) is None
+    unended = edited(CLEANUP, ("end invariant", "pass"))
+    assert violation(unended).claim == "invariant at line 20 while waiting"
+
+
+@pytest.mark.slow
+def test_a_task_with_a_cleanup_is_proved_and_has_a_certificate():
+    assert verified(CLEANUP, certificate="p.cert").status == "proved"
+    assert accordant.check_proof("p.cert", spec="p.accord", jobs=1).exit_code == 0
+    assert verified(edited(CLEANUP, ("if not won:", "if won:")), search=8).status == "refuted"

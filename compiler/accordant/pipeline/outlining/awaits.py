@@ -15,6 +15,7 @@ from accordant.typecheck.mentions import mentions, nodes
 from accordant.typecheck.tasks.names import task_names
 from accordant.typecheck.types import Type
 
+_END = re.compile(r"\bend\s+invariant\b")
 _STATEMENT = re.compile(
     r"(?P<head> *(?:\S.*: +)?)"
     r"(?:let (?P<pattern>.+) = |(?P<target>\S+) := |(?P<other>return |match |if (?:not )?))?"
@@ -168,7 +169,9 @@ def without_repetitions(text: str, outlines: Iterable[Outline]) -> list[Outline]
         if first.position.head.strip():
             return first.position == later.position
         between = lines[first.position.line - 1 : later.position.line]
-        code = (line for line in between if line.partition("#")[0].strip())
+        code = [line for line in between if line.partition("#")[0].strip()]
+        if any(_END.search(line.partition("#")[0]) for line in code):
+            return False
         return all(line.startswith(first.position.head) for line in code)
 
     for outline in sorted(set(outlines)):

@@ -7,6 +7,9 @@ procedures that they call. Its claim about them is an ordinary state invariant:
 
 `F` then reads each local from the variable that keeps it. If that is an option, the claim is about
 its content. A local is always kept while it is in scope, so this loses no reachable state.
+
+No earlier outline covers the awaits that follow `end invariant` in its block. That only removes
+claims: a proof assumes of a waiting task exactly the invariant that it also shows.
 """
 
 from __future__ import annotations
@@ -30,7 +33,7 @@ def covering(
     for one in body:
         here = (*calls, (one.span.line, one.span.column))
         if isinstance(one, checked.Assert) and one.outline:
-            outlines = (*outlines, one)
+            outlines = () if one.ends else (*outlines, one)
         elif isinstance(one, control.Call | control.Sleep):
             yield here, outlines
         for inner in walk.inner_blocks(one):
