@@ -75,7 +75,7 @@ def changed(analysis: Analysis, edits: list[types.TextEdit]) -> str:
 
 @pytest.mark.slow_cases("*")
 @pytest.mark.parametrize("path", SPECS)
-@pytest.mark.default_cases("all_*", "seats")
+@pytest.mark.default_cases("all_*", "seats*")
 def test_a_spec_means_the_same_with_all_its_names_changed(path: Path) -> None:
     """So no use of a name is missed, and none is taken for another's."""
     analysis = known(path.read_text("utf-8"))
