@@ -46,6 +46,7 @@ def _whole_command(options: Namespace) -> AbstractContextManager[object]:
 
 def check(options: Namespace) -> int:
     """Run `accordant check`. The errors of one spec do not hide those of the next."""
+    from accordant.describe.spellings.advice import spelling_notes
     from accordant.diagnostics import SpecError
     from accordant.diagnostics.render import render
     from accordant.frontend import compile_file
@@ -59,7 +60,7 @@ def check(options: Namespace) -> int:
             continue
         if compiled.warnings:
             sys.stderr.write(render(compiled.warnings, color=color(sys.stderr)))
-        sys.stderr.write(compiled.scan_notes())
+        sys.stderr.write(compiled.scan_notes() + spelling_notes(compiled.protocol))
         print(f"{path}: no errors; its claims were not checked", flush=True)
     return code
 

@@ -11,6 +11,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
+from accordant.describe.spellings.advice import obstacles
+from accordant.describe.spellings.spelling import Spelling
 from accordant.diagnostics import Diagnostic, Diagnostics, Label, Span
 from accordant.editor.entities import Entity, entities, imported_entities
 from accordant.editor.text import Text
@@ -29,7 +31,8 @@ class Analysis:
 
     `protocol` is there only if the spec has no mistake. `layout` makes its text in the one layout,
     and is None if it has mistakes of form. `mentions` has all places of each entity's name, by the
-    place where it is declared, in the order of the text. `notes` are about scans.
+    place where it is declared, in the order of the text. `notes` are about scans,
+    and about spellings that hinder inference.
     """
 
     text: Text
@@ -40,7 +43,7 @@ class Analysis:
     entities: dict[Place, Entity] = field(default_factory=dict)
     mentions: dict[Place, list[Place]] = field(default_factory=dict)
     imported: dict[Span, Entity] = field(default_factory=dict)
-    notes: tuple[Note, ...] = ()
+    notes: tuple[Note | Spelling, ...] = ()
 
     def use_at(self, place: Place) -> Use | None:
         """Return the name that a place is in, or right behind."""
@@ -102,7 +105,7 @@ def analyse(
     layout = None if diagnostics.has_errors else partial(laid_out, text.source, tokens)
     shown = tuple(_in_this_file(d, text, declarations) for d in told.sorted())
     others = imported_entities(declarations)
-    notes = scans(protocol) if protocol else ()
+    notes: list[Note | Spelling] = [*scans(protocol), *obstacles(protocol)] if protocol else []
     own = tuple(note for note in notes if note.span.source.path == text.source.path)
     return Analysis(text, shown, protocol, declarations, layout, found, mentions, others, own)
 

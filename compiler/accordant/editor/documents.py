@@ -20,6 +20,7 @@ from typing import Any, Final, TypeVar
 
 from lsprotocol import types
 
+from accordant.describe.spellings.spelling import Spelling
 from accordant.diagnostics import Diagnostic, Span
 from accordant.editor.analysis import Analysis, analyse
 from accordant.editor.incremental import glance
@@ -158,7 +159,7 @@ class Document:
         text: Text,
         version: int | None,
         analyst: Analyst,
-        tell: Callable[[Document, Sequence[Diagnostic], Sequence[Note]], None],
+        tell: Callable[[Document, Sequence[Diagnostic], Sequence[Note | Spelling]], None],
         failed: Callable[[str], None],
     ) -> None:
         self.uri = uri

@@ -1,4 +1,4 @@
-"""Code actions: the edits that diagnostics carry."""
+"""Code actions: the edits that diagnostics carry, and those that respell a spec for its proof."""
 
 from __future__ import annotations
 
@@ -6,8 +6,11 @@ import re
 
 from lsprotocol import types
 
+from accordant.describe.spellings.owned_ballots import edits_for
+from accordant.describe.spellings.pairs import ballots_of
 from accordant.diagnostics import Edit
 from accordant.editor.text import Text
+from accordant.typecheck import checked
 
 
 def action(edit: Edit, fixed: types.Diagnostic, uri: str, text: Text) -> types.CodeAction:
@@ -27,3 +30,18 @@ def action(edit: Edit, fixed: types.Diagnostic, uri: str, text: Text) -> types.C
         is_preferred=True,
         edit=types.WorkspaceEdit({uri: [types.TextEdit(text.span(span), new)]}),
     )
+
+
+def respellings(
+    protocol: checked.Protocol, lines: range, uri: str, text: Text
+) -> list[types.CodeAction]:
+    """Return the quick fixes for the ballots that some of these lines build as pairs."""
+    found = []
+    for ballots in ballots_of(protocol):
+        is_here = any(pair.span.line in lines for pair in ballots.built)
+        if is_here and (edits := edits_for(protocol, ballots)):
+            changes = [types.TextEdit(text.span(edit.span), edit.text) for edit in edits]
+            title = f"Replace `{ballots.type}` with `{ballots.declaration}`"
+            edit = types.WorkspaceEdit({uri: changes})
+            found.append(types.CodeAction(title, types.CodeActionKind.QuickFix, edit=edit))
+    return found

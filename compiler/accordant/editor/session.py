@@ -18,6 +18,7 @@ from pygls.exceptions import JsonRpcException
 from pygls.lsp.server import LanguageServer
 from pygls.uris import from_fs_path, to_fs_path
 
+from accordant.describe.spellings.spelling import Spelling
 from accordant.diagnostics import Code, Diagnostic, Severity, Source
 from accordant.editor import fixes, highlighting, names
 from accordant.editor.capabilities import CANCEL, REPORT, SHOW, VERIFY
@@ -93,9 +94,12 @@ class Session:
             task.cancel()
 
     def tell(
-        self, document: Document, diagnostics: Sequence[Diagnostic], notes: Sequence[Note]
+        self,
+        document: Document,
+        diagnostics: Sequence[Diagnostic],
+        notes: Sequence[Note | Spelling],
     ) -> None:
-        """Publish the diagnostics of a document's text, and the notes on its scans."""
+        """Publish the diagnostics of a document's text, and its notes."""
         told = [_diagnostic(d, document.uri, document.text) for d in diagnostics[:_MOST]]
         told += (_note(note, document.text) for note in notes[:_MOST])
         self.server.text_document_publish_diagnostics(
@@ -187,7 +191,7 @@ class Session:
             return []
         analysis = (await document.current()).analysis
         text, first, last = analysis.text, params.range.start.line + 1, params.range.end.line + 1
-        return [
+        found = [
             fixes.action(one.edit, _diagnostic(one, uri, text), uri, text)
             for one in analysis.diagnostics[:_MOST]
             if one.edit is not None
@@ -195,6 +199,10 @@ class Session:
             and one.span.line <= last
             and first <= one.span.end_line
         ]
+        if (protocol := analysis.protocol) is not None:
+            lines = range(first, last + 1)
+            found += await self.helper.do(lambda: fixes.respellings(protocol, lines, uri, text))
+        return found
 
     async def outline(self, params: types.DocumentSymbolParams) -> list[types.DocumentSymbol]:
         """Tell what is in a document."""
@@ -424,7 +432,7 @@ def _refusal(message: str) -> JsonRpcException:
     return JsonRpcException(message, types.LSPErrorCodes.RequestFailed.value)
 
 
-def _note(note: Note, text: Text) -> types.Diagnostic:
+def _note(note: Note | Spelling, text: Text) -> types.Diagnostic:
     severity = types.DiagnosticSeverity.Information
     return types.Diagnostic(text.span(note.span), note.message, severity, source="accordant")
 

@@ -22,6 +22,7 @@ from accordant.api.calls import Callback, run
 from accordant.api.results import Progress, Result
 from accordant.deadline import OutOfTime
 from accordant.describe import common
+from accordant.describe.spellings.advice import spelling_notes
 from accordant.diagnostics import SpecError
 from accordant.diagnostics.render import render
 from accordant.document import schema
@@ -145,7 +146,7 @@ def _answer(job: tools.Job, jobs: int | None, progress: Callback) -> Answer:
             header = common.spec_header(one, "compiles")
             document = Compilation(**header, claims=common.claims(one.model))
             report = render(one.warnings, color=False) if one.warnings else ""
-            report += f"{one.scan_notes()}{spec}: no errors\n"
+            report += f"{one.scan_notes()}{spelling_notes(one.protocol)}{spec}: no errors\n"
             return Answer(document.status, reach(document), report, schema.encode(document))
     data = dict(result.data)
     if isinstance(job, tools.Verify) and not job.details:  # they would fill an agent's context

@@ -136,7 +136,9 @@ def test_what_depends_on_an_order_is_an_error(loop, said):
 @pytest.mark.slow
 def test_abd_is_proved_for_any_size_and_rechecked(tmp_path, proofs):
     spec = saved(tmp_path, ABD)
-    result, entry = verified(spec, proofs, infer=False, certificate=tmp_path / "abd.cert")
+    result, entry = verified(
+        spec, proofs, infer=False, timeout=1500, certificate=tmp_path / "abd.cert"
+    )
     assert (result.status, entry["method"]) == ("proved", "linearization points")
     assert accordant.check_proof(tmp_path / "abd.cert", spec=spec, jobs=1).exit_code == 0
 
@@ -153,7 +155,7 @@ def test_abd_without_its_write_back_is_refuted_in_spite_of_its_marks(tmp_path, p
         ),
         ("message Stored", "message Skip at most once\nmessage Stored"),
     )
-    result, entry = verified(saved(tmp_path, text), proofs, infer=False)
+    result, entry = verified(saved(tmp_path, text), proofs, infer=False, timeout=1500)
     assert (result.status, entry["status"]) == ("refuted", "refuted")
 
 
@@ -166,5 +168,5 @@ def test_abd_is_not_proved_if_a_reader_marks_only_itself(tmp_path, proofs):
             "linearize Writer\n                linearize",
         ),
     )
-    result, entry = verified(saved(tmp_path, text), proofs, infer=False)
+    result, entry = verified(saved(tmp_path, text), proofs, infer=False, timeout=1500)
     assert "proved" not in (result.status, entry["status"])

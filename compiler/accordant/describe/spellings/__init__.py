@@ -1,1 +1,1 @@
-"""Advice for a failed inference: code that the searches cannot read, and how to write it."""
+"""Code that inference cannot read, and how to write it."""

@@ -2,18 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
+from typing import TypeAlias
 
-from accordant.describe.spellings import numbers, offsets
+from accordant.describe.spellings import blind_spots, numbers, offsets, pairs
 from accordant.describe.spellings.spelling import Spelling
 from accordant.typecheck.checked import Protocol
 
-_FINDERS: tuple[Callable[[Protocol], Iterable[Spelling]], ...] = (
+_Finder: TypeAlias = Callable[[Protocol], Iterable[Spelling]]
+
+_OBSTACLES: tuple[_Finder, ...] = (
+    pairs.paired_ballots,
     numbers.counted_nodes,
     numbers.compared_sizes,
     numbers.packed_pairs,
     offsets.batched_lists,
 )
+"""Spellings of a protocol's central idea, for which there is a better one."""
+
+_SUSPECTS: tuple[_Finder, ...] = (
+    blind_spots.nested_sets,
+    blind_spots.idle_integers,
+    blind_spots.unread_expressions,
+)
+"""These often do not matter, so they are named only if no obstacle is found."""
 
 _MOST = 2
 """The most pieces of advice in one report."""
@@ -22,11 +34,34 @@ _MOST = 2
 def spelling_advice(protocol: Protocol) -> tuple[str, ...]:
     """Return sentences that name lines of the spec's own file, and the spelling that would help."""
     lines: dict[str, set[int]] = {}
-    for finder in _FINDERS:
-        for spelling in finder(protocol):
-            if spelling.span.source.path == protocol.source.path:
-                lines.setdefault(spelling.advice, set()).add(spelling.span.line)
+    for spelling in _found(protocol, _OBSTACLES) or _found(protocol, _SUSPECTS):
+        lines.setdefault(spelling.advice, set()).add(spelling.span.line)
     return tuple(f"In {_named(sorted(own))}, {advice}" for advice, own in lines.items())[:_MOST]
+
+
+def obstacles(protocol: Protocol) -> list[Spelling]:
+    """Return what to say before any proof is tried, each advice once.
+
+    It is for a spec that leaves its proof to inference: it has claims, and no invariant.
+    """
+    kinds = {claim.kind for claim in protocol.properties}
+    if "safety" not in kinds or "invariant" in kinds or protocol.outlines:
+        return []
+    first: dict[str, Spelling] = {}
+    for spelling in _found(protocol, _OBSTACLES):
+        first.setdefault(spelling.advice, spelling)
+    return list(first.values())
+
+
+def spelling_notes(protocol: Protocol) -> str:
+    """Return a line for each of the `obstacles`."""
+    path = protocol.source.path
+    return "".join(f"{path}:{one.span.line}: note: {one.message}\n" for one in obstacles(protocol))
+
+
+def _found(protocol: Protocol, finders: Sequence[_Finder]) -> list[Spelling]:
+    found = (spelling for finder in finders for spelling in finder(protocol))
+    return [one for one in found if one.span.source.path == protocol.source.path]
 
 
 def _named(lines: list[int]) -> str:

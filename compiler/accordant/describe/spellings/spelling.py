@@ -13,3 +13,8 @@ class Spelling:
 
     span: Span
     advice: str
+
+    @property
+    def message(self) -> str:
+        """The advice as a note, which says what it is good for."""
+        return f"for the proof: {self.advice}"
