@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from accordant.deadline import Deadline
-from accordant.inference.derived import fresh, rings
+from accordant.inference.derived import agreement, consumed, fresh, places, rings
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.late_calls import of_late_calls
@@ -20,7 +20,7 @@ def candidates(model: Model, deadline: Deadline, sent: Iterable[Candidate] = ())
     `sent` are those that outlines make for messages; see `messages`.
     """
     flow = Flow(model, deadline)
-    absences = [*fresh.lemmas(flow)]
+    absences = [*fresh.lemmas(flow, places.of_fresh(flow))]
     carried = [*dict.fromkeys((*of_late_calls(flow, model.properties), *sent))]
     late = of_late_calls(flow, absences)
     every = (*lemmas(flow), *absences, *carried, *late, *preconditions(flow, carried))
@@ -28,9 +28,15 @@ def candidates(model: Model, deadline: Deadline, sent: Iterable[Candidate] = ())
 
 
 def further(model: Model, deadline: Deadline, failed: Iterable[Candidate]) -> list[Candidate]:
-    """Return the candidates that may help some which have failed. Raises `OutOfTime`.
+    """Return the candidates for a proof that has failed with the first ones. Raises `OutOfTime`.
 
-    For all candidates these would be many, and compiling one costs more than most proofs.
+    Few proofs need them, and compiling one costs more than most proofs. Some are made for the
+    candidates that have `failed`.
     """
     goals = [candidate for candidate in failed if candidate.kind is Kind.PRECONDITION]
-    return [*dict.fromkeys(of_preconditions(Flow(model, deadline), goals))] if goals else []
+    flow = Flow(model, deadline)
+    numbered = [*places.of_variables(flow)]
+    found = [*of_preconditions(flow, goals), *fresh.lemmas(flow, numbered)]
+    for supply in (*places.of_fresh(flow), *numbered):
+        found += (*agreement.lemmas(flow, supply), *consumed.lemmas(flow, supply))
+    return [*dict.fromkeys(found)]

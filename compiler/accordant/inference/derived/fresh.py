@@ -1,188 +1,203 @@
-"""Escape analysis for `fresh`: where a task's new value cannot be yet while it waits at an await.
-
-A place is one column of a symbol. A step copies a value to a place if its guard has found that
-value in other places. A value that comes from anywhere else, as from a request, may be any value.
-"""
+"""Escape analysis: where a new value of a task cannot be yet while it waits at an await."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from accordant.inference.derived.candidate import Candidate, Kind, rule
 from accordant.inference.derived.flow import Flow
-from accordant.inference.derived.holders import Rows, TaskState, columns
+from accordant.inference.derived.holders import Rows, TaskState
+from accordant.inference.derived.literals import applications, substituted
 from accordant.inference.derived.paths import Path
+from accordant.inference.derived.places import Copy, Place, Supply, has_row, row_of, row_with
 from accordant.model.term import (
     BOOL,
+    FALSE,
     Apply,
-    Sort,
     Symbol,
     Term,
     Var,
     conjunction,
     equal,
+    free_variables,
     negation,
 )
 
 
-class _Place(NamedTuple):
-    symbol: Symbol
-    column: int
+class _Progress(NamedTuple):
+    """How far a call has come: the task's flags that are `unset`, and tests of its `answer`."""
+
+    unset: tuple[Symbol, ...]
+    answer: tuple[Term, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class _Copy:
-    """A `path` writes to the `target` a value that is in all `sources`, or that it has `drawn`."""
-
-    path: Path
-    target: _Place
-    sources: frozenset[_Place]
-    drawn: bool
-
-
-def lemmas(flow: Flow) -> Iterator[Candidate]:
-    """Yield for each local that holds only fresh values where else these are not."""
-    drawn = {v for path in flow.paths for v in _drawn(flow, path)}
-    for sort in sorted({variable.sort for variable in drawn}, key=str):
-        copies = [copy for path in flow.paths for copy in _copies(flow, path, sort)]
+def lemmas(flow: Flow, supplies: Iterable[Supply]) -> Iterator[Candidate]:
+    """Yield for each local or answer that holds only new values where else these are not."""
+    for supply in supplies:
+        drawn = dict.fromkeys(copy.target for copy in supply.copies if copy.drawn)
         for task in flow.tasks:
-            own = (copy.target for copy in copies if copy.drawn)
-            for place in dict.fromkeys(one for one in own if one.symbol in task.locals):
-                yield from _of_local(flow, task, place, copies)
+            for place in drawn:
+                if place.symbol in task.locals:
+                    yield from _Local(flow, task, supply, place, place).lemmas()
+                elif place.symbol in task.answers and place in supply.places:
+                    kept = (copy.target for copy in supply.copies if place in copy.sources)
+                    for local in dict.fromkeys((place, *kept)):
+                        if local.symbol in task.symbols and local in supply.places:
+                            yield from _Local(flow, task, supply, local, place).lemmas()
 
 
-def _drawn(flow: Flow, path: Path) -> list[Var]:
-    choices = (choice for choice in path.action.choices if choice.name in flow.model.draws)
-    return [variable for choice in choices for variable in choice.variables]
+class _Local:
+    """A `local` or an answer of a task, with a value that was drawn into the place `first`."""
+
+    def __init__(
+        self, flow: Flow, task: TaskState, supply: Supply, local: Place, first: Place
+    ) -> None:
+        self._flow, self._task, self._local, self._copies = flow, task, local, supply.copies
+        self._steps = flow.steps[task]
+        self._tests = {path: _tests_of_answer(task, path) for path in self._steps}
+        self._draws = {one.path for one in supply.copies if one.drawn and one.target == first}
+        self._labels = (task.locals | task.answers)[local.symbol]
+        self._asked = task.answers.get(first.symbol, ())
+        """The labels of the calls that answer with the value."""
+
+    def lemmas(self) -> Iterator[Candidate]:
+        """Yield where the value is not, then where else if the call has not come so far."""
+        flags, places = self._task.flags, _by_distance(self._copies)
+        open_ = {label: {*places} for label in self._labels}
+        for progress, labels in self._stages():
+            absent: dict[Place, list[str]] = {place: [] for place in places}
+            for label in labels:
+                for place in open_[label] - self._escaped(label, progress):
+                    absent[place].append(label)
+                    if not progress.answer:
+                        open_[label].remove(place)
+            given = [negation(Apply(flag, self._task.who)) for flag in progress.unset]
+            if progress.answer:
+                given = [Apply(flags[0], self._task.who), *progress.answer]
+            yield from self._absences(absent, given)
+
+    def _stages(self) -> Iterator[tuple[_Progress, Sequence[str]]]:
+        """Yield the states of a call, each with the labels at which the task can be in it."""
+        flags = (*self._task.flags,)
+        for unset in dict.fromkeys(((), flags[1:])):
+            yield _Progress(unset), self._labels
+        if self._local.symbol in self._task.answers:
+            return
+        tested = ((self._task.origin(path), tests) for path, tests in self._tests.items())
+        for label, tests in dict.fromkeys(tested):
+            if tests and label in self._labels:
+                yield _Progress(flags[1:], tests), [label]
+        yield _Progress(flags), self._labels
+
+    def _absences(
+        self, absent: Mapping[Place, Sequence[str]], given: Sequence[Term]
+    ) -> Iterator[Candidate]:
+        """Yield that the value is not in some places, at some labels, if the `given` holds."""
+        flow, task, local = self._flow, self._task, self._local
+        row, rows = row_of(flow.model, local.symbol), Rows(flow.model)
+        value, holds = row[local.column], [has_row(local.symbol, row)]
+        if local.symbol in task.answers:
+            holds.append(Apply(task.flags[0], task.who))
+        for place, labels in absent.items():
+            symbol = place.symbol
+            owners = [one for one in flow.tasks if symbol in one.symbols]
+            if not labels or not (symbol.result == BOOL or owners):
+                continue
+            other = row_with(flow.model, place, value, "other")
+            cases = rows.cases(Apply(symbol, other)) if symbol.result == BOOL else [other]
+            for case in (case for case in cases if case[place.column] == value):
+                found, entry = has_row(symbol, case), Apply(symbol, case[: len(symbol.arguments)])
+                premises: list[Term] = [task.at(labels), *given, *holds]
+                premises += (one.has_value(entry) for one in owners)
+                conclusion = negation(found)
+                if symbol in task.symbols:  # the task itself may have it there
+                    premises.append(found)
+                    conclusion = conjunction(map(equal, task.who, case))
+                yield Candidate(Kind.FACT, f"fresh {local.symbol.name}", rule(premises, conclusion))
+
+    def _before(self, label: str) -> set[str]:
+        """Return the labels at which the task may have waited with this value, up to a label."""
+        before = {label}
+        while (
+            more := {
+                self._task.origin(path)
+                for path, ends in self._steps.items()
+                if path not in self._draws and not before.difference(self._asked).isdisjoint(ends)
+            }.intersection((*self._labels, *self._asked)).difference(before)
+        ):
+            before |= more
+        return before
+
+    def _escaped(self, label: str, progress: _Progress) -> set[Place]:
+        """Return the places outside the task's own state that the value may have reached."""
+        task, draws, before = self._task, self._draws, self._before(label)
+        onward = [path for path, ends in self._steps.items() if not before.isdisjoint(ends)]
+
+        def can_be_past(flag: Symbol, call: Path) -> bool:
+            """Whether the task can have gone on from a step of its call that has set a flag."""
+            return any(
+                _can_answer(task, call, self._tests[path])
+                if flag == task.flags[0]
+                else task.flags[0] not in _found_symbols(path)
+                for path in onward
+                if task.origin(path) == task.origin(call)
+            )
+
+        def has_happened(path: Path) -> bool:
+            """Whether the run of the task that has drawn the value can have caused a step."""
+            if task.instance(path) is None or not (path in draws or task.origin(path) in before):
+                return False
+            if path in self._steps:
+                return path in onward
+            is_current = task.origin(path) == label and _can_answer(task, path, progress.answer)
+            return all(
+                (is_current and flag not in progress.unset) or can_be_past(flag, path)
+                for flag in task.flags
+                if path.gains.get(flag)
+            )
+
+        happened = set(filter(has_happened, {copy.path for copy in self._copies}))
+        own, escaped = set[Place](), set[Place]()
+        count = -1
+        while count != len(own) + len(escaped):
+            count = len(own) + len(escaped)
+            for copy in self._copies:
+                if not copy.drawn and copy.sources <= escaped:
+                    escaped.add(copy.target)
+                is_own = copy.path in draws if copy.drawn else copy.sources <= own | escaped
+                if is_own and copy.path in happened:
+                    (own if copy.target.symbol in task.symbols else escaped).add(copy.target)
+        return escaped
 
 
-def _copies(flow: Flow, path: Path, sort: Sort) -> Iterator[_Copy]:
-    blanks = {declaration.blank for declaration in flow.model.sorts}
-    for symbol, writes in path.gains.items():
-        for write in writes:
-            rows = [row for row in (*path.literals, *write.literals) if isinstance(row, Apply)]
-            for column, value in enumerate(write.row):
-                if value.sort != sort or (isinstance(value, Apply) and value.symbol in blanks):
-                    continue
-                sources = frozenset(
-                    _Place(row.symbol, number)
-                    for row in rows
-                    for number, argument in enumerate(row.arguments)
-                    if argument == value and row.symbol.mutable
-                )
-                yield _Copy(path, _Place(symbol, column), sources, value in _drawn(flow, path))
+def _tests_of_answer(task: TaskState, path: Path) -> tuple[Term, ...]:
+    """Return the conditions of a task's step that are about nothing but the answer."""
+    who = zip(task.instance(path) or (), task.who, strict=True)
+    names = {term: column for term, column in who if isinstance(term, Var)}
+    return tuple(
+        substituted(literal, names)
+        for literal in path.literals
+        if (read := {one.symbol for one in applications([literal])})
+        and read <= task.answers.keys()
+        and free_variables(literal) <= names.keys()
+    )
 
 
-def _of_local(
-    flow: Flow, task: TaskState, local: _Place, copies: Collection[_Copy]
-) -> Iterator[Candidate]:
-    """Yield where a value is not, then where else if the call is not delayed, or has not run."""
-    places = _by_distance(copies)
-    open_ = {label: {*places} for label in task.locals[local.symbol]}
-    for unset in dict.fromkeys(((), (*task.flags[1:],), (*task.flags,))):
-        absent: dict[_Place, list[str]] = {place: [] for place in places}
-        for label, own in open_.items():
-            for place in own - _escaped(flow, task, local, label, copies, unset):
-                absent[place].append(label)
-                own.remove(place)
-        given = [negation(Apply(flag, task.who)) for flag in unset]
-        yield from _absences(flow, task, local, absent, given)
-
-
-def _absences(
-    flow: Flow,
-    task: TaskState,
-    local: _Place,
-    absent: Mapping[_Place, Sequence[str]],
-    given: Sequence[Term],
-) -> Iterator[Candidate]:
-    """Yield that a local's value is not in some places, at some labels, if the `given` holds."""
-    row = Apply(local.symbol, columns(flow.model, local.symbol.arguments))
-    value, rows = row.arguments[local.column], Rows(flow.model)
-    for (symbol, column), labels in absent.items():
-        if not labels or symbol.result != BOOL:
-            continue
-        others = columns(flow.model, symbol.arguments, "other")
-        other = Apply(symbol, (*others[:column], value, *others[column + 1 :]))
-        for case in (case for case in rows.cases(other) if case[column] == value):
-            found = Apply(symbol, case)
-            premises: list[Term] = [task.at(labels), *given, row]
-            premises += (one.has_value(found) for one in flow.tasks if symbol in one.symbols)
-            conclusion = negation(found)
-            if symbol in task.symbols:  # the task itself may have it there
-                premises.append(found)
-                conclusion = conjunction(map(equal, task.who, case))
-            yield Candidate(Kind.FACT, f"fresh {local.symbol.name}", rule(premises, conclusion))
+def _can_answer(task: TaskState, call: Path, tests: Iterable[Term]) -> bool:
+    """Whether the answer that a step of a service gives may pass some tests."""
+    who = zip(task.who, task.instance(call) or (), strict=True)
+    names = {column: term for column, term in who if isinstance(column, Var)}
+    return all(call.after(substituted(test, names)) != FALSE for test in tests)
 
 
 def _found_symbols(path: Path) -> set[Symbol]:
     return {literal.symbol for literal in path.literals if isinstance(literal, Apply)}
 
 
-def _by_distance(copies: Collection[_Copy]) -> dict[_Place, None]:
+def _by_distance(copies: Collection[Copy]) -> dict[Place, None]:
     """Return the places, first those that the fewest copies lead to. Their proofs are shortest."""
     places = dict.fromkeys(copy.target for copy in copies if copy.drawn)
     while more := [c.target for c in copies if c.target not in places and c.sources <= {*places}]:
         places |= dict.fromkeys(more)
     return places | dict.fromkeys(copy.target for copy in copies)
-
-
-def _escaped(
-    flow: Flow,
-    task: TaskState,
-    local: _Place,
-    label: str,
-    copies: Collection[_Copy],
-    unset: Collection[Symbol],
-) -> set[_Place]:
-    """Return the places outside the task's own state that a value may have reached by a label.
-
-    The `unset` flags of the task say that its call there has no answer, or is not delayed.
-    """
-    steps = flow.steps[task]
-    draws = {copy.path for copy in copies if copy.drawn and copy.target == local}
-    before = {label}
-    while (
-        more := {
-            task.origin(path)
-            for path in steps
-            if path not in draws and not before.isdisjoint(steps[path])
-        }.intersection(task.locals[local.symbol]).difference(before)
-    ):
-        before |= more
-    onward = [path for path, ends in steps.items() if not before.isdisjoint(ends)]
-
-    def can_be_past(flag: Symbol, site: str) -> bool:
-        """Whether the task can have gone on from a call that has set one of its flags."""
-        return any(
-            flag == task.flags[0] or task.flags[0] not in _found_symbols(path)
-            for path in onward
-            if task.origin(path) == site
-        )
-
-    def has_happened(path: Path) -> bool:
-        """Whether the run of the task that has drawn the value can have caused a step by now."""
-        if task.instance(path) is None or not (path in draws or task.origin(path) in before):
-            return False
-        if path in steps:
-            return not before.isdisjoint(steps[path])
-        site = task.origin(path)
-        return all(
-            (site == label and flag not in unset) or can_be_past(flag, site)
-            for flag in task.flags
-            if path.gains.get(flag)
-        )
-
-    own, escaped = set[_Place](), set[_Place]()
-    count = -1
-    while count != len(own) + len(escaped):
-        count = len(own) + len(escaped)
-        for copy in copies:
-            if not copy.drawn and copy.sources <= escaped:
-                escaped.add(copy.target)
-            is_own = copy.path in draws if copy.drawn else copy.sources <= own | escaped
-            if is_own and has_happened(copy.path):
-                (own if copy.target.symbol in task.symbols else escaped).add(copy.target)
-    return escaped

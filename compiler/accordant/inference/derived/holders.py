@@ -61,15 +61,15 @@ class TaskState:
         self.who = columns(model, self.awaits.arguments)
         self.sites = {c.label: c for c in model.calls if (c.role, c.task) == (task.role, task.name)}
 
-    def at(self, labels: Sequence[str]) -> Term:
-        """Return that the task waits at one of some labels."""
-        return waits_at(Apply(self.awaits, self.who), labels, (self.idle, *self.labels))
+    def at(self, labels: Sequence[str], who: tuple[Term, ...] | None = None) -> Term:
+        """Return that the task, or that of a given node and keys, waits at one of some labels."""
+        return waits_at(Apply(self.awaits, who or self.who), labels, (self.idle, *self.labels))
 
     def has_value(self, applied: Apply) -> Term:
         """Return that a local is in scope, or that an answer has come."""
         who, symbol = applied.arguments[: len(self.who)], applied.symbol
         labels = self.locals.get(symbol) or self.answers[symbol]
-        there = waits_at(Apply(self.awaits, who), labels, (self.idle, *self.labels))
+        there = self.at(labels, who)
         return there if symbol in self.locals else conjunction((there, Apply(self.flags[0], who)))
 
     def instance(self, path: Path) -> tuple[Term, ...] | None:

@@ -34,6 +34,7 @@ from accordant.model.term import (
     is_larger,
     negation,
     subterms,
+    symbols_of,
 )
 
 _SIZE, _DEPTH = 1500, 40
@@ -54,6 +55,9 @@ class Writer:
 
     def plain(self, formula: Term) -> Term:
         """Return a formula without conditionals, and with a case for each tag of a union."""
+        is_about_links = any(symbol.kind == "pending" for symbol in symbols_of(formula))
+        if is_about_links and self.printer.can_express(formula):
+            return formula  # the printer would not recognize `pending` in another form
         return self._visit(canonical(lift_conditionals(formula)))
 
     def _visit(self, term: Term) -> Term:

@@ -81,11 +81,12 @@ def select(
     if not attempt.lemmas:
         return Selected(one)
     selection, needed = attempt.select(roots, options, deadline, advance)
-    failed = attempt.candidates_named(selection.dropped) if selection.failed else []
     more: list[Candidate] = []
-    with suppress(OutOfTime):
-        more = further(required, deadline.after_work(budget.derivation), failed)
-    if more:
+    if selection.failed:
+        failed = attempt.candidates_named(selection.dropped)
+        with suppress(OutOfTime):
+            more = further(required, deadline.after_work(budget.derivation), failed)
+    if not {*found}.issuperset(more):
         attempt = _Attempt(one, [*found, *more], optional, earlier)
         selection, needed = attempt.select(roots, options, deadline, advance)
     whole = attempt.whole
