@@ -175,7 +175,8 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "Verify each spec, recheck the proof independently, generate its Python module, and "
             "validate that against the model. "
             "Unproved specs are refused. If only a model-checked claim is undecided, the module is "
-            "written, its header names the claim, and the exit code is 3."
+            "written, its header names the claim, and the exit code is 3. So it is if the time "
+            "limit stops the proof checker or the validator."
         ),
         kinds=[settings.BuildSettings],
         html=False,

@@ -216,6 +216,10 @@ def _next(
     # `--only` infers nothing, and knows only the spec's own names.
     named = not gave_up and any(r.property.name == name for r in results_of(report))
     alone = ("verify", "--only", name) if named else ("verify",)
+    if not isinstance(chosen.verdict, Refuted) and "inference" in report.not_tried:
+        advice = "No claim is known to fail, and a run without `--quick` may prove what is open."
+        advice += " If it does not, state what those steps rely on in an invariant. First run:"
+        return advice, "verify"
     if not isinstance(chosen.verdict, Refuted):
         advice = "No claim is known to fail. Most undecided obligations lack an invariant: state"
         advice += " what their steps rely on, such as how two variables agree. If one is too hard,"

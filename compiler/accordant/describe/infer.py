@@ -17,6 +17,9 @@ from accordant.verdict import Report
 if TYPE_CHECKING:
     from accordant.inference.find import Found
 
+_LISTED = 5
+"""More names than so many only hide the sentence that they stand in."""
+
 
 def inference(one: Compiled, found: Found, failed: Report | None) -> Inference:
     """Return the document. `failed` is the report on the spec with lemmas that do not suffice."""
@@ -54,8 +57,9 @@ def postponed_notes(report: Report) -> tuple[str, ...]:
     names = [result.property.name for result in report.properties if result.status == "unknown"]
     if not names:
         return ()
+    listed = ", ".join(names) if len(names) <= _LISTED else f"the {len(names)} open claims"
     text = (
-        f"Inference stops when a claim is refuted, so {', '.join(names)} may still be provable. "
+        f"Inference stops when a claim is refuted, so {listed} may still be provable. "
         "Fix or remove what is refuted, and verify again."
     )
     return tuple(wrapped(text, 96))

@@ -53,6 +53,6 @@ def undecided(document: Build) -> dict[str, str]:
     if document.out_of_time and document.status == "written":
         found["time limit"] = (
             "the time limit was reached before the proof was rechecked and the code validated; "
-            "raise it with --timeout"
+            "raise it with --timeout. The module is written, but not confirmed"
         )
     return found
