@@ -10,7 +10,7 @@ goes into a width-based search with few tasks and faults (see `width.schedules`)
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
 from weakref import finalize
 
@@ -143,7 +143,7 @@ class EvaluatedSearch:
         return found
 
     def _width_violation(
-        self, width: WidthSearch, names: Sequence[str], work: float
+        self, width: WidthSearch, names: Collection[str], work: float
     ) -> Reachable | None:
         if (found := width.violation(names, work)) is None:
             return None

@@ -67,7 +67,9 @@ def assign(code: Expressions, node: tree.Assign) -> checked.Statement | None:
         value = _new_whole(values, node, depth)
     else:
         value = _new_value(values, node, place.type, None)
-    return value and checked.Assign(place.variable, place.keys, "set", value, node.span)
+    if value is None:
+        return None
+    return checked.Assign(place.variable, place.keys, "set", value, node.span)
 
 
 def local_of(code: Expressions, node: tree.Statement) -> checked.Binding | None:

@@ -52,7 +52,7 @@ def role_handlers(
     placed = [
         (handler, state, origin)
         for handler, state in handlers(role)
-        for origin in _origins(symbols, handler, type_) or [None]
+        for origin in _origins(symbols, handler, type_) or (None,)
     ]
     names = handler_names([(handler.event, state) for handler, state, _ in placed])
     taken = frozenset(mentions(role))

@@ -71,7 +71,7 @@ class ListValue(Sequence[Any]):
     def __reduce_ex__(self, protocol: object) -> tuple[Any, ...]:
         return tuple, (tuple(self),)
 
-    def index(self, value: Any, *bounds: int) -> int:  # type: ignore[override]
+    def index(self, value: Any, *bounds: int) -> int:
         """Return the first position of a value. The inherited method reads elements one by one."""
         return tuple(self).index(value, *bounds)
 

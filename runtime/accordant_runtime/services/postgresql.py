@@ -328,7 +328,8 @@ class _PostgreSQL:
         defaults = {"connect_timeout": 10, "fallback_application_name": "accordant"}
         fixed = {"client_encoding": "UTF8", "target_session_attrs": session}
         self._options: dict[str, Any] = defaults | options | fixed
-        self._given_schema: str | None = self._options.pop("schema", None)
+        self._options.pop("schema", None)
+        self._given_schema: str | None = options.get("schema")
         self._tables = tables
         self._schema: str | None = None  # chosen once, so that it never changes under a node
         self._connection: psycopg.Connection[Any] | None = None

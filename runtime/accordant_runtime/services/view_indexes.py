@@ -41,7 +41,7 @@ def plan_indexes(
         name for name, table in dialect.indexes(run) if name.startswith(_PREFIX) and table in own
     }
     plan = IndexPlan({}, [])
-    wanted = set()
+    wanted = set[str]()
     rows_left = MOST_ROWS
     for variable, table in tables_of(declaration, identity).items():
         columns = index_columns(declaration, table, identity.records_of(variable), dialect)

@@ -161,7 +161,7 @@ class Stepper:
             known = {v: values[self._rng.randrange(size_of(values))] for v, values in free.items()}
             for variables, rows in large:
                 known.update(zip(variables, rows.row(self._rng.randrange(rows.size)), strict=True))
-            yield known | far
+            yield {**known, **far}
 
     def _far_inputs(self, action: Action, state: Structure) -> Mapping[Var, Value]:
         """Return a value for each integer input whose guard rejects all integers of the instance.
