@@ -196,7 +196,9 @@ class Comparison:
         self.counts["steps of code that the interpreter takes"] += len(steps)
 
     def unchanged(self) -> None:
-        plain = compiled(re.sub(r"(?m)^( +)(invariant .*|end invariant)", r"\1pass", self.spec.source.text))
+        plain = compiled(
+            re.sub(r"(?m)^( +)(invariant .*|end invariant)", r"\1pass", self.spec.source.text)
+        )
         texts = [emit(one.protocol, spec_path="fuzz", proved=False) for one in (self.spec, plain)]
         ours, theirs = (re.sub("LEGACY_SHA256.*", "", text).splitlines() for text in texts)
         if ours != theirs:
