@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import cProfile
+import gc
 
 import pytest
 from accordant.frontend import compile_source
@@ -11,6 +12,7 @@ from benchmarks.compiling import KINDS, spec
 
 
 def calls(kind: str, handlers: int) -> dict[object, int]:
+    gc.collect()  # or the destructors of what other tests have left would be counted
     with cProfile.Profile() as profile:
         compile_source(spec(kind, handlers))
     return {entry.code: entry.callcount for entry in profile.getstats()}
