@@ -88,6 +88,33 @@ def test_there_is_advice_but_no_rewrite_if_a_pair_is_taken_apart(edit):
     assert not fixes(text)
 
 
+OWN_ROUNDS = "safety own: forall a, b: Proposer: a.round = b.round implies a = b\n"
+INCREMENT = "        round += 1\n"
+PREPARE = "        broadcast Prepare((round, id)) to Acceptor\n"
+CHANGED_MEANINGS = {
+    "a false claim about rounds": PAIRS + OWN_ROUNDS,
+    "the first round is sent": edited(COUNTED, (INCREMENT, ""), (PREPARE, PREPARE + INCREMENT)),
+    "two increments": edited(COUNTED, (INCREMENT, 2 * INCREMENT)),
+    "a pair that is no ballot": edited(
+        INTEGERS,
+        ("output Chosen(value", "request Move(place: (int, int))\noutput Chosen(value"),
+        ("role Learner:\n", "role Learner:\n    on request Move(_): pass\n"),
+    ),
+}
+
+
+@pytest.mark.parametrize("name", CHANGED_MEANINGS)
+def test_there_is_no_rewrite_that_would_compile_but_mean_something_else(name):
+    text = CHANGED_MEANINGS[name]
+    assert obstacles(compile_text(text).protocol)
+    assert not fixes(text)
+
+
+def test_an_assumption_that_says_more_is_kept():
+    more = "assume unique_ids: (exists a, b: Acceptor: a != b) and forall"
+    assert more in respelled(edited(PAIRS, ("assume unique_ids: forall", more)))
+
+
 def test_a_spec_with_a_written_proof_gets_no_note():
     assert not obstacles(compile_text(PAIRS + "invariant known: true\n").protocol)
 

@@ -1,13 +1,15 @@
 """The edits that turn ballots from pairs into an owned ordered type.
 
 They are a proposal: the result is another spec, which is verified like any other. They are made
-only if each round is the node's own, and offered only if the result compiles.
+only if each round is the node's own, and offered only if the result compiles. That it compiles does
+not show that its claims and inputs mean the same, so those are checked first.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 
 from accordant.describe.spellings.pairs import Ballots, unused
 from accordant.diagnostics import Edit, Source, Span, SpecError
@@ -23,6 +25,8 @@ class _Irregular(Exception):
 def edits_for(protocol: Protocol, ballots: Ballots) -> tuple[Edit, ...]:
     """Return edits that do not overlap, in the order of the text; none if they would not work."""
     source = protocol.source
+    if _compares_rounds(protocol, ballots) or _takes_pairs(protocol, ballots):
+        return ()
     try:
         edits = {*_types(protocol, ballots), *_rounds(protocol, ballots)}
         edits.update(Edit(pair.span, pair.parts[0].span.text) for pair in ballots.built)
@@ -46,6 +50,28 @@ def applied(text: str, edits: Sequence[Edit]) -> str:
         start, end = _offsets(edit.span)
         text = text[:start] + edit.text + text[end:]
     return text
+
+
+def _compares_rounds(protocol: Protocol, ballots: Ballots) -> bool:
+    """Whether a formula reads the round of some node. Two can share a round, but not a ballot."""
+    rounds = ballots.rounds
+    return any(
+        read.variable in rounds and not isinstance(read.node, checked.SelfNode)
+        for read in _reads(protocol)
+    )
+
+
+def _takes_pairs(protocol: Protocol, ballots: Ballots) -> bool:
+    """Whether the application supplies values of the pair's type, which need not be ballots."""
+    variables = (one for one in checked.walk(protocol) if isinstance(one, checked.Variable))
+    given = [variable.type for variable in variables if variable.kind == "const"]
+    given += (field.type for request in protocol.requests for field in request.fields)
+    given += (one.type for one in checked.walk(protocol) if isinstance(one, checked.AskValue))
+    return any(ballots.type in types.components(type_) for type_ in given)
+
+
+def _reads(node: object) -> list[checked.Read]:
+    return [one for one in checked.walk(node) if isinstance(one, checked.Read)]
 
 
 def _types(protocol: Protocol, ballots: Ballots) -> Iterator[Edit]:
@@ -111,6 +137,9 @@ def _picked_instead(protocol: Protocol, ballots: Ballots, step: checked.Assign) 
     block = next((own for own in blocks if any(one is step for one in own)), None)
     if block is None:
         raise _Irregular
+    before = tuple(takewhile(lambda one: one is not step, block))
+    if any(read.variable == step.variable for read in _reads(before)):
+        raise _Irregular  # the first round is the node's own, but the first ballot is nobody's
     start = next(one for one in block if not _is_decision(one)).span
     margin = start.source.line(start.line)[: start.column - 1]
     if margin.strip():
@@ -130,15 +159,18 @@ def _is_decision(statement: Statement) -> bool:
 
 def _without_identifier(protocol: Protocol, ballots: Ballots) -> Iterator[Edit]:
     """Yield the removal of the identifier and of what is assumed of it, if it has no other use."""
-
-    def reads(node: object) -> list[checked.Read]:
-        return [one for one in checked.walk(node) if isinstance(one, checked.Read)]
-
     own = ballots.identifier
-    assumed = [one for one in protocol.assumptions if {r.variable for r in reads(one)} == {own}]
-    gone = {read.span for node in (*assumed, *ballots.built) for read in reads(node)}
-    if all(read.span in gone for read in reads(protocol) if read.variable == own):
+    assumed = [one for one in protocol.assumptions if _is_only_about(own, one)]
+    gone = {read.span for node in (*assumed, *ballots.built) for read in _reads(node)}
+    if all(read.span in gone for read in _reads(protocol) if read.variable == own):
         yield from (Edit(_lines(one.span), "") for one in (own, *assumed))
+
+
+def _is_only_about(variable: checked.Variable, assumption: object) -> bool:
+    """Whether an assumption reads just one variable, and has no `and` that could add to it."""
+    connectives = (one for one in checked.walk(assumption) if isinstance(one, checked.Logical))
+    is_single = all(one.operator != "and" for one in connectives)
+    return is_single and {read.variable for read in _reads(assumption)} == {variable}
 
 
 def _declaration(protocol: Protocol, ballots: Ballots, edits: Sequence[Edit]) -> Edit:
