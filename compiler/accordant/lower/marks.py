@@ -12,8 +12,9 @@ of these marks lies between its request and its answer. Ordering the operations 
 the unanswered updates that were marked, gives an execution of the object that respects real time.
 
 **A mark in a loop** acts only on reads. Such a mark changes neither the object nor `invoked`, and
-only adds to `linearized`, which the checker lets no iteration read. So these marks commute, and
-making them all at once equals making them one by one, in any order. The argument above applies.
+only adds to `linearized`, which the checker lets no iteration read, or change by an answer. So
+these marks commute, and making them all at once equals making them one by one, in any order. The
+argument above applies.
 """
 
 from __future__ import annotations

@@ -303,6 +303,8 @@ def _forbid(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> No
             case checked.Require():
                 what = "`require`"
                 help_ = _for_all("require")
+            case checked.Assert(ends=True):
+                what = "`end invariant`"
             case checked.Assert():
                 what = f"`{statement.keyword}`"
                 help_ = _for_all(statement.keyword)

@@ -256,6 +256,22 @@ def _can_name_a_read(protocol: checked.Protocol, mark: checked.Linearize) -> boo
     )
 
 
+def _check_answers(protocol: checked.Protocol, loop: checked.For, diagnostics: Diagnostics) -> None:
+    """Report an answer in a loop with marks. Without `by`, it ends the operation that they mark."""
+    body = tuple(walk.all_statements(loop.body))
+    marked = {one.claim for one in body if isinstance(one, checked.Linearize)}
+    claims = (one for one in protocol.linearizables if one.name in marked and one.by is None)
+    answers = {output.name for claim in claims for output in claim.outputs}
+    for one in body:
+        if isinstance(one, checked.Emit) and one.output.name in answers:
+            diagnostics.error(
+                Code.LOOP_DEPENDENCE,
+                "this output ends an operation that another iteration may mark",
+                one.span,
+                "iterations run in parallel: mark in one loop, and answer after it",
+            )
+
+
 def check_marked(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
     """Report marks that never apply, and formulas about an object that no mark ever changes."""
     if not protocol.objects:
@@ -270,6 +286,9 @@ def check_marked(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
                 mark.span,
                 "iterations run in parallel, and updates need an order: mark each outside a loop",
             )
+    for node in found:
+        if isinstance(node, checked.For):
+            _check_answers(protocol, node, diagnostics)
     marked = {mark.claim for mark in marks}
     tracked = {claim.object for claim in protocol.linearizables if claim.name in marked}
     idle = {object_.type for object_ in protocol.objects} - tracked

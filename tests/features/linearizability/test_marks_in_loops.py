@@ -126,6 +126,10 @@ def test_a_loop_marks_reads_and_no_update_in_the_model_and_in_the_interpreter(lo
             "for reader in Reader:\n            if not linearized Found(_): linearize reader",
             "the marks of this loop change what is `linearized`",
         ),
+        (
+            "for reader in Reader:\n            linearize reader\n            output Written",
+            "ends an operation that another iteration may mark",
+        ),
     ],
 )
 def test_what_depends_on_an_order_is_an_error(loop, said):

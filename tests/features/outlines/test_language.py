@@ -3,6 +3,7 @@
 import re
 
 import pytest
+from accordant.diagnostics import SpecError
 from accordant.emit import emit
 from accordant.emit.identity import spec_hash
 from accordant.interpreter import Machine
@@ -102,6 +103,12 @@ def test_an_outline_covers(name):
     claimed = {claim.name for claim in Machine(spec_of(spec)).claims()}
     own = [one for one in spec.protocol.outlines if one.span.line > HEAD.count("\n")]
     assert [one.waiting in claimed for one in own] == [bool(one) for one in awaits]
+
+
+def test_an_end_in_a_parallel_loop_gets_advice_that_compiles():
+    with pytest.raises(SpecError) as raised:
+        covered("for other in [id]: end invariant")
+    assert [one.help for one in raised.value.diagnostics] == ["move it out"]
 
 
 def test_end_is_still_a_name():
