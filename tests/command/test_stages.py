@@ -73,7 +73,7 @@ def test_a_stage_that_overruns_the_limit_leaves_the_report_of_the_earlier_ones(
     result = verify(tmp_path, POSITIVE, skip=["derived-lemmas", "first-inference"], search=0.1)
     assert "does not preserve never_negative" in result.text
     assert "the time limit was reached" in result.text
-    assert not result.ok
+    assert result.status == "unknown"
 
 
 def test_a_skipped_stage_does_not_run(tmp_path):

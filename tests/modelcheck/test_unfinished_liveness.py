@@ -173,7 +173,7 @@ def test_a_first_look_survives_the_time_limit_of_a_later_stage(tmp_path, monkeyp
     late_with(monkeypatch, 3)
     monkeypatch.setitem(STAGES, Stage.INFERENCE, overrun)
     code, found = verified(tmp_path, ECHO + OPEN + EVENTUALLY, *WITHOUT_LEMMAS)
-    assert (code, found["status"]) == (1, "unknown")  # the step that breaks safety survives too
+    assert (code, found["status"]) == (3, "unknown")
     assert [one["sizes"] for one in found["instances"]] == ["1 Node", "2 Node"]
 
 

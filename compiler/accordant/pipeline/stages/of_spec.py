@@ -26,7 +26,7 @@ from accordant.pipeline.stages.state import SpecState, Verdicts, run
 from accordant.pipeline.time_limit import report_in_time
 from accordant.pipeline.unfinished import beside_derived
 from accordant.prove.options import Progress, VerifyOptions
-from accordant.verdict import Inferred, Obligation, Report
+from accordant.verdict import TIME_RAN_OUT, Inferred, Obligation, Report
 
 STAGES: Final[Mapping[Stage, Callable[[SpecState], None]]] = {
     Stage.CACHED: guesses.cached_lemmas,
@@ -80,7 +80,13 @@ def verify_with_found(
 
     def so_far() -> Report | None:
         # A stage replaces the report as a whole, so an interrupted one leaves it consistent.
-        return None if state is None or state.report is None else _finished(state, state.report)
+        if state is None or (report := state.report) is None:
+            return None
+        if state.uses_inferred and not (options.quick or state.is_decided):
+            # A lemma that there was no time for may exclude the failing steps.
+            inferred = structs.replace(report.inferred, reason=TIME_RAN_OUT)
+            report = structs.replace(report, inferred=inferred)
+        return _finished(state, report)
 
     report = report_in_time(
         one.model, options.timeout, options.only, progress, on_verdict, work, so_far
