@@ -149,6 +149,6 @@ def test_the_filter_knows_names_with_a_hash(protocol, monkeypatch):
     include = alembic_filter(jobs, SimpleNamespace(PROTOCOL=protocol))
     for variable in ("", "requests", "indexes$", "Odd", "long" * 20):
         name = owned_table_name(protocol, "Store", variable)
-        assert not include(None, name, "table", True, None)
-        assert not include(None, name.removeprefix("_"), "table", True, None)
-    assert include(None, "orders", "table", True, None)
+        assert not include(name, "table", {})
+        assert not include(name.removeprefix("_"), "table", {})
+    assert include("orders", "table", {})

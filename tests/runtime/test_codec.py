@@ -82,5 +82,6 @@ def test_any_other_object_is_a_dict(data: Any) -> None:
 
 
 def test_numbers_that_json_has_no_word_for() -> None:
-    with pytest.raises(CodecError, match="has no encoding"):
-        CODEC.encode(float("inf"))
+    for number in (float("inf"), float("-inf")):
+        encoded = json.loads(json.dumps(CODEC.encode(number), allow_nan=False))
+        assert unpack(CODEC.decode(OpaqueShape("Value"), encoded)) == number

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
+from typing import Any, Final
 
 from accordant_runtime.load import ModuleLike, load
 from accordant_runtime.services.tables import owned_table_name
@@ -12,21 +12,23 @@ _KEPT: Final = 45
 """So many characters of a name are kept if it gets a hash."""
 
 
-def alembic_filter(module: ModuleLike, *others: ModuleLike) -> Callable[..., bool]:
-    """Return an `include_object` for Alembic, with which it drops no table of these protocols.
+def alembic_filter(
+    module: ModuleLike, *others: ModuleLike, metadata: Any = None
+) -> Callable[..., bool]:
+    """Return an `include_name` for Alembic, with which it drops no table of these protocols.
 
-    That covers the tables of their earlier versions. It never hides a table that your models have.
+    That covers the tables of their earlier versions. It hides no table that is in `metadata`.
     """
     protocols = [load(one, prefer_imported=True).PROTOCOL for one in (module, *others)]
     prefixes = tuple(prefix for protocol in protocols for prefix in _prefixes(protocol))
 
-    def include_object(
-        item: object, name: str | None, kind: str, reflected: bool, compare_to: object
-    ) -> bool:
-        would_be_dropped = kind == "table" and reflected and compare_to is None
-        return not (would_be_dropped and (name or "").startswith(prefixes))
+    # `include_object` would come after the reflection, which warns of the views' indexes.
+    def include_name(name: str | None, kind: str, parents: object) -> bool:
+        if kind != "table" or not (name or "").startswith(prefixes):
+            return True
+        return metadata is not None and any(one.name == name for one in metadata.tables.values())
 
-    return include_object
+    return include_name
 
 
 def _prefixes(protocol: str) -> tuple[str, str]:
