@@ -640,8 +640,9 @@ class Report(Struct, frozen=True):
         if "dead_action" in findings:
             return "unreachable handler"
         if any(isinstance(verdict, Refuted) for verdict in results):
-            # Inference that was cut short might have excluded the state.
-            return "unknown" if self.inferred.reason == TIME_RAN_OUT else "not inductive"
+            # A search for lemmas that was cut short might have excluded the state.
+            is_late = self.inferred.cut_short or self.inferred.reason == TIME_RAN_OUT
+            return "unknown" if is_late else "not inductive"
         if (
             "unknown" in statuses
             or any(result.is_open for result in self.eventualities)

@@ -148,8 +148,9 @@ def test_the_advice_after_a_timeout_is_not_only_more_time(drift: Drift, cut_shor
     assert "preserve" not in render.text(document)
 
 
-def test_the_steps_of_a_run_that_was_cut_short_are_provisional(drift: Drift) -> None:
-    inferred = replace(drift.report.inferred, reason=TIME_RAN_OUT)
+@pytest.mark.parametrize("cause", [{"reason": TIME_RAN_OUT}, {"cut_short": True}])
+def test_the_steps_of_a_run_that_was_cut_short_are_provisional(drift: Drift, cause) -> None:
+    inferred = replace(drift.report.inferred, **cause)
     document = verification(replace(drift.report, inferred=inferred), "drift.accord")
     assert document.status == "unknown"
     assert document.failure.provisional
