@@ -163,7 +163,8 @@ def _without_identifier(protocol: Protocol, ballots: Ballots) -> Iterator[Edit]:
     assumed = [one for one in protocol.assumptions if _is_only_about(own, one)]
     gone = {read.span for node in (*assumed, *ballots.built) for read in _reads(node)}
     if all(read.span in gone for read in _reads(protocol) if read.variable == own):
-        yield from (Edit(_lines(one.span), "") for one in (own, *assumed))
+        spans = (own.span, *(one.span for one in assumed))
+        yield from (Edit(_lines(span), "") for span in spans)
 
 
 def _is_only_about(variable: checked.Variable, assumption: object) -> bool:
