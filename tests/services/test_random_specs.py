@@ -35,7 +35,7 @@ MUTANTS = {
         "if stop.locals[number] is not restored.get(number):",
         "if origin is None:",
     ),
-    "an argument is read again": (Segments._wait, "if not all(", "if False and not all("),
+    "an argument is read again": (Segments._wait, "not of_locals or", "False or"),
     "a call is not repeated until answered": (Segments.unknown, "node.repeated", "False"),
     "the except block is skipped": (Segments.unknown, "(block, *rest)", "rest"),
     "keys share a mailbox": (TaskRewrite._received, "(ghost, own, keys)", "(ghost, own, ())"),
