@@ -267,7 +267,8 @@ class ServiceSpec:
     def let(self, place: Place) -> list[str]:
         name, (value, type_) = self.local(place), self.typed(place)
         place.names[name] = type_
-        return [f"let {name} = {value}"]
+        annotation = f": {type_}" if len(value) % 2 else ""  # a draw would change every seed's spec
+        return [f"let {name}{annotation} = {value}"]
 
     def fresh(self, place: Place) -> list[str]:
         name = self.local(place)
