@@ -83,7 +83,8 @@ class Writer:
             return term  # as in `x is some`
         for row in (part for part in subterms(term.body) if isinstance(part, Apply)):
             cases = [*self._instances(row, term.variables)]
-            if any(cases):
+            # A case that binds nothing, as when an outer quantifier has the tag, would recur.
+            if cases and all(cases):
                 bodies = (substituted(term.body, values) for values in cases)
                 each = (self._visit(quantified(term.kind, term.variables, body)) for body in bodies)
                 return conjunction(each) if term.kind == "forall" else disjunction(each)
