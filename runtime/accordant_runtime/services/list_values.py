@@ -28,7 +28,7 @@ class ListValue(Sequence[Any]):
         self._added = added
         self._count = len(added)
 
-    @property  # type: ignore[misc]
+    @property  # type: ignore[misc]  # read-only, unlike that of `object`
     def __class__(self) -> type:
         """Pass `isinstance`. A real subclass would look empty to C code, which refuses this."""
         return tuple
