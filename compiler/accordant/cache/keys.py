@@ -1,4 +1,12 @@
-"""Cache keys: digests of whole data structures, and of the program that computes with them."""
+"""Cache keys: digests of whole data structures, and of the program that computes with them.
+
+A key that omits something on which a proof depends would return `proved` for another problem. So no
+caller picks the fields that matter. A value's digest is made of its class's name and the digests of
+all its parts, and `program_key` covers the code that reads them.
+
+Only source locations are left out. Adding a comment above `on Vote` moves the handler, but keeps
+the key of its action. Changing its guard from `>` to `>=` changes the key.
+"""
 
 from __future__ import annotations
 

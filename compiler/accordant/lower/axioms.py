@@ -1,4 +1,10 @@
-"""The axioms of sorts: of orders, counters, single roles and quorums of a set."""
+"""The axioms of sorts: of orders, counters, single roles and quorums of a set.
+
+A proof holds in every structure that satisfies the axioms. So each axiom must be true of the values
+that running code uses, but the axioms need not say all that is true. Ballots, for example, are only
+known to be totally ordered, with a least one. All axioms here are universal, so they give the
+solver no new values to instantiate with.
+"""
 
 from __future__ import annotations
 

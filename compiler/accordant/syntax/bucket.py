@@ -1,4 +1,10 @@
-"""`service S: Bucket of K to V`: the declaration in `bucket.accord`, with the spec's types."""
+"""`service S: Bucket of K to V`: the declaration in `bucket.accord`, with the spec's types.
+
+The language has no generic services. Instead, `bucket.accord` declares an ordinary service over two
+opaque types. For `service Files: Bucket of Name to Data`, its variables and operations are copied
+into `Files`, with `Name` and `Data` in place of those types. The copy is made on the syntax tree,
+so it is checked and proved like a service that the user wrote.
+"""
 
 from __future__ import annotations
 

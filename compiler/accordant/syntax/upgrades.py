@@ -1,4 +1,10 @@
-"""Setting apart what a spec says about upgrades."""
+"""Setting apart what a spec says about upgrades.
+
+`on upgrade: limit := old(quota)` looks like a handler for a message, and is parsed as one. But it
+reads a variable of the previous version, so it cannot be checked with this spec alone. Such
+migrations, and the invariants of an upgrade, move to fields of their own in the tree.
+`upgrade/texts.py` checks them when both versions are known.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,17 @@
-"""Assignments. `x += 1`, `r.f := e` and `xs[i] := e` become assignments of the whole value."""
+"""Assignments. `x += 1`, `r.f := e` and `xs[i] := e` become assignments of the whole value.
+
+The checked tree assigns only a variable, or an entry of a map variable. Records, tuples and lists
+are values, so a change inside one builds a new value, from the inside out:
+
+    accounts[a].balance += n
+
+becomes
+
+    accounts[a] := Account(accounts[a].owner, accounts[a].balance + n)
+
+Lowering and code generation therefore need no rules for nested targets. `votes += voter` on a set
+variable stays an addition, so that a node need only store the new element.
+"""
 
 from __future__ import annotations
 

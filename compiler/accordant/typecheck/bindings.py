@@ -1,4 +1,12 @@
-"""Local names: what is bound where, and that no name hides another."""
+"""Local names: what is bound where, and that no name hides another.
+
+Each binding has a number of its own, and later passes identify a local by that number.
+
+A pattern inside an expression has no statement in which to bind its names. In `if voted is some c`,
+the name `c` is therefore an alias: each use is replaced by the content of `voted`. That would be
+wrong once the body has assigned `voted`, so `Scope.settle` turns the aliases into `let`s before
+statements run.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""Comparisons with `min` or `max` of a set in formulas, which become quantifiers."""
+"""Comparisons with `min` or `max` of a set in formulas, which become quantifiers.
+
+A handler can name the maximum of a set by a parameter of its step. A formula cannot, since the set
+may depend on a quantified variable. But a comparison does not need the value:
+
+    b <= max(n.seen)    becomes    exists y in n.seen: b <= y
+    b > max(n.seen)     becomes    the negation of that
+    b = max(n.seen)     becomes    both `<=` and `>=`
+
+`min` is the mirror image. A default adds a case for the empty set.
+"""
 
 from __future__ import annotations
 

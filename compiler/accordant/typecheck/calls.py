@@ -1,4 +1,12 @@
-"""Calls of functions and procedures, and uses of named constants."""
+"""Calls of functions and procedures, and uses of named constants.
+
+The model has no calls, while generated code keeps the spec's functions. So a checked call has both
+forms. With `function double(x: int): int = 2 * x`, the call `double(n)` holds the function and its
+argument for `emit`, and the value `2 * n` for `lower`.
+
+A procedure may assign what its arguments read. In `step_down(term + 1)`, the argument is therefore
+bound by a `let` before the inlined body, and keeps its value when the body changes `term`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Generators, `e for x in s where c`, and the sets, lists and maps that are built from them."""
+"""Generators, `e for x in s where c`, and the sets, lists and maps that are built from them.
+
+The result must not depend on the order of iteration, since the model's sets have none. That
+explains two rules. A list is built only from a list or a `range`. And the key of a map is the
+loop's own variable: `{o.customer: o for o in orders}` is refused, because two orders may have one
+customer, and the last would win.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Maps as values: those that differ from the default of their value type at finitely many keys."""
+"""Maps as values: those that differ from the default of their value type at finitely many keys.
+
+A map has an entry for every key, and a value holds only those that differ from the default. So
+`credit: map Account to int` can be sent or compared as a whole. If its entries began at 100, the
+same stored entries would mean another map to the receiver, who reads a missing one as 0. Such a
+variable, like a constant map, can only be used entry by entry.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,15 @@
-"""Passes of a `for` that end without an `await`, by `continue` or at the end of the body."""
+"""Passes of a `for` that end without an `await`, by `continue` or at the end of the body.
+
+A task is cut into steps at its awaits, so one step may have to pass over any number of elements:
+
+    for order in orders:
+        if order in done: continue
+        await Shop.ship(order)
+
+This module finds the paths through the body that do not wait, and the condition under which one is
+taken: here `order in done`. Names that the pass binds with `let` are replaced by their values, so
+the condition can be stated for any element. `tasks/iteration.py` builds the loop from the result.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""Formulas about more than one state: `old(e)`, `a before b`, `repeated(a)` and `leads to`."""
+"""Formulas about more than one state: `old(e)`, `a before b`, `repeated(a)` and `leads to`.
+
+`old` is pushed down to the reads of state. In `n.term >= old(n.term + 1)`, only the second read of
+`term` is marked, and `n` is the same node in both states. A name from a pattern stands for an
+expression, so it would silently change its value under `old`. It is refused there.
+
+A test of an option holds only in the state where it was made. So in `n.leader != none leads to Q`,
+the goal `Q` may not assume that `n.leader` has a value.
+
+`lower/temporal.py` adds the ghosts that remember the past.
+"""
 
 from __future__ import annotations
 

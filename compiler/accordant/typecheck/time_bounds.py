@@ -1,4 +1,10 @@
-"""The bounds `timers late …` and `messages within …`: what they exclude, and `age(…)`."""
+"""The bounds `timers late …` and `messages within …`: what they exclude, and `age(…)`.
+
+The model enforces a bound by not letting time pass while an event is overdue. If the event could
+not happen, time would stop, and a claim such as "two leases never overlap" could hold only because
+no lease ever expires. So this module refuses what could block such an event, for example an
+`assume` in `on timeout renew` under `timers late 10`. `lower/time_bounds.py` has the encoding.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""Differences between versions for which their composition has no sound meaning."""
+"""Differences between versions for which their composition has no sound meaning.
+
+The composition must have every execution of a real cluster of mixed versions. Suppose that an old
+handler assumes something of a ghost that the new version no longer updates. Once a node has
+upgraded, the ghost is stale, and the `assume` could exclude steps that really happen. The proof
+would then cover too little, so such a pair of versions is refused. So are versions that disagree on
+how a role fails, or on who sends a message.
+"""
 
 from __future__ import annotations
 

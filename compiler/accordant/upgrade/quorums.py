@@ -1,4 +1,10 @@
-"""How a quorum of one version stands in for a quorum of another, in proofs about both."""
+"""How a quorum of one version stands in for a quorum of another, in proofs about both.
+
+Suppose that an upgrade raises a threshold from a majority to two thirds. The two kinds of quorum
+are different sorts, and an old invariant says that some majority has voted. A new node preserves it
+only because its quorum includes a majority. Such inclusions are proposed in both directions, as
+facts that still need a proof.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""`due_before`: the order in which two timers fire on a stable network."""
+"""`due_before`: the order in which two timers fire on a stable network.
+
+Suppose that a leader's `beat` takes at most 50 ms, and a follower's `election` at least 150 ms. If
+the follower restarts its timer while `beat` is armed, then `beat` fires first. A proof writes that
+as `due_before(leader.beat, follower.election)`, and needs no arithmetic on time.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""Timers and deadlines: the events that the passing of time brings about."""
+"""Timers and deadlines: the events that the passing of time brings about.
+
+A proof that a client retries rests on `armed(c.retry)`: an armed timer fires in the end. One that a
+lease expires rests on `n.now <= expiry`: a clock passes every fixed value.
+
+The model for safety omits steps that change no variable, such as a timeout that no handler accepts.
+Those steps still disarm a timer, so they are added here. Without them, a proof could wait for a
+timer that is gone.
+"""
 
 from __future__ import annotations
 

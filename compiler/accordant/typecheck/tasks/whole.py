@@ -1,4 +1,15 @@
-"""Rewrites all services, tasks and uses of `fresh` in a spec."""
+"""Rewrites all services, tasks and uses of `fresh` in a spec.
+
+`rewrite.py` turns one task into plain handlers. This module runs it on every task, and adds what
+concerns a whole role or spec:
+
+- the requests, outputs, ghosts and enums that stand for calls and for the places where tasks wait
+- the arming of each `every` task's timer, when a node starts and when it recovers
+- ghost code that counts the values in clients' requests as used
+
+The last gives `fresh` its meaning. After a client has requested `Delete(file)`, no later
+`fresh File` returns that file.
+"""
 
 from __future__ import annotations
 
