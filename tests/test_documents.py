@@ -12,7 +12,17 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
-from accordant_runtime import load_module, load_schedule, read_history
+from accordant_runtime import (
+    Illegal,
+    KeyValue,
+    Recorder,
+    check_history,
+    draw_history,
+    load_module,
+    load_schedule,
+    read_history,
+    write_history,
+)
 
 from tests.manual import PAGES, ROOT, block, blocks, fenced, headings, read, shell_in
 
@@ -24,7 +34,7 @@ CLAIMS = {
     "tests/test_documents.py": {
         "docs/commands.md": "python",
         "docs/existing-code.md#client-histories": "python",
-        "docs/testing.md#the-simulator": "python sh=1",
+        "docs/testing.md#the-simulator": "sh=1",
     },
     "tests/test_readme.py": {
         "README.md": "console",
@@ -50,10 +60,10 @@ CLAIMS = {
     "tests/job_queue/test_running.py": {"docs/job-queue.md": "python=1"},
     "tests/cluster/test_membership_page.py": {"docs/operating.md#changing-the-members": "toml=2"},
     "tests/cluster/test_documentation.py": {
-        "docs/embedding.md#applications": "python=2 sh=1",
+        "docs/embedding.md#applications": "python=1 sh=1",
         "docs/kv.md": "sh=1",
         "docs/operating.md": "sh=11 toml=2",
-        "docs/testing.md": "python=2 sh=5 toml=1",
+        "docs/testing.md": "sh=5 toml=1",
     },
     "tests/command/test_documentation.py": {
         "docs/model-checking.md": "console sh",
@@ -66,17 +76,15 @@ CLAIMS = {
     "tests/embedding/test_submit.py": {"docs/web-applications.md": "python=3"},
     "tests/embedding/test_servers.py": {"docs/web-applications.md": "python=1"},
     "tests/embedding/test_database_urls.py": {"docs/web-applications.md": "python=1"},
-    "tests/emit/test_documentation.py": {"docs/generated-code.md": "python=2"},
+    "tests/emit/test_documentation.py": {"docs/generated-code.md": "python=1"},
     "tests/examples/test_documentation.py": {"docs/embedding.md#examples": "console"},
     "tests/examples/test_sharded_store.py": {"docs/sharding.md": "console"},
-    "tests/conformance/test_command.py": {"docs/existing-code.md#logs": "console python=2"},
+    "tests/conformance/test_command.py": {"docs/existing-code.md#logs": "console"},
     "tests/history/test_command.py": {"docs/existing-code.md#client-histories": "console"},
     "tests/conformance/test_etcd.py": {"docs/etcd.md": "console sh=1"},
-    "tests/kv/test_moving.py": {"docs/kv.md": "python=1"},
     "tests/testing/test_javascript.py": {"docs/existing-code.md#model-based-testing": "sh=1"},
-    "tests/testing/test_objects.py": {"docs/existing-code.md#model-based-testing": "python=1"},
     "tests/services/test_raft.py": {"docs/raft-services.md": "python=1 sh=2"},
-    "tests/replicated/test_documentation.py": {"docs/embedding.md#replicated-classes": "python=4"},
+    "tests/replicated/test_documentation.py": {"docs/embedding.md#replicated-classes": "python=2"},
     "tests/services/test_check_adapter.py": {"docs/adapters.md": "python=2"},
 }
 """For each test file: the pages or sections that it reads, and the kinds of block that it tests.
@@ -113,7 +121,8 @@ def test_the_programs_of_a_page_run(page: str, tmp_path: Path) -> None:
     """The Python blocks of a page or section form one program."""
     program = "\n".join(blocks(page, "python"))
     with shell_in(tmp_path) as shell:
-        assert shell.run(shlex.join(["python", "-c", program]))
+        printed = shell.run(shlex.join(["python", "-c", program]))
+    assert printed or read_history(tmp_path / "history.jsonl")
 
 
 @pytest.mark.slow
@@ -121,6 +130,18 @@ def test_the_simulator_example_runs(tmp_path: Path) -> None:
     (command,) = blocks("docs/testing.md#the-simulator", "sh")
     with shell_in(tmp_path) as shell:
         assert shell.run(f"{command.strip()} --seeds 3 --jobs 1")
+
+
+def test_a_recorded_history_is_checked_and_drawn(tmp_path: Path) -> None:
+    recorder = Recorder()
+    with recorder.operation("c1", "set", "k", "v") as operation:
+        operation.returned(True)
+    with recorder.operation("c1", "get", "k") as operation:
+        operation.returned("other")
+    write_history(tmp_path / "history.jsonl", recorder.operations())
+    verdict = check_history(KeyValue(), read_history(tmp_path / "history.jsonl"))
+    assert isinstance(verdict, Illegal)
+    assert "<svg" in draw_history(verdict.window, verdict.part)
 
 
 def test_the_examples_of_formats_can_be_read(tmp_path: Path) -> None:

@@ -26,6 +26,22 @@ KV = "docs/kv.md"
 STARTED = '"event": "started"'
 UP = "up: "
 DECIDED = "l1 Decided(value='tea')"
+ON_A_HOST = """\
+import asyncio
+from pathlib import Path
+
+from accordant_runtime import Host, load_module, read_config
+from printer import Printer
+
+
+async def main():
+    module, config = load_module("generated/paxos.py"), read_config(Path("cluster.toml"))
+    async with Host(module, "l1", config, Path("data/l1"), Printer()) as host:
+        await host.wait()
+
+
+asyncio.run(main())
+"""
 
 
 @pytest.fixture
@@ -44,10 +60,10 @@ def test_the_cluster_file_starts_with_tls_and_decides(shell: Shell) -> None:
     init, plain, certificates = blocks(f"{NODES}#deploying", "sh")
     members, tls = blocks(f"{NODES}#deploying", "toml")
     (with_application,) = blocks(APPLICATION, "sh")
-    printer, embedded = blocks(APPLICATION, "python")
+    (printer,) = blocks(APPLICATION, "python")
     shell.write("cluster.toml", with_free_ports(members))
     shell.write("printer.py", printer)
-    shell.write("embedded.py", embedded)
+    shell.write("embedded.py", ON_A_HOST)
     for node in tomllib.loads(members)["nodes"]:
         shell.run(init.replace("a1", node))
     shell.start(plain, STARTED).stop()
@@ -232,19 +248,6 @@ def test_constants_come_from_a_file(shell: Shell) -> None:
     config = tomllib.loads((shell.directory / ".accordant/cluster/cluster.toml").read_text("utf-8"))
     noops = [config["nodes"][node]["constants"]["noop"] for node in ("p1", "p2")]
     assert noops == ["nothing", "nothing at all"]
-
-
-@pytest.mark.slow
-def test_the_context_manager(shell: Shell) -> None:
-    shell.write("program.py", block(LOCAL, "python", "async with"))
-    shell.run("python -W error program.py")
-    assert (shell.directory / "data" / "cluster.toml").exists()
-
-
-@pytest.mark.slow
-def test_the_fixture(shell: Shell) -> None:
-    shell.write("test_paxos.py", block(LOCAL, "python", "def test_"))
-    assert "2 passed" in shell.run("python -m pytest -q -p no:cacheprovider test_paxos.py")
 
 
 @pytest.mark.slow

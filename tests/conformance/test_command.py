@@ -10,6 +10,7 @@ import shutil
 from itertools import islice
 from pathlib import Path
 
+import accordant
 import pytest
 
 from benchmarks.logs import ORDERS, orders
@@ -153,11 +154,26 @@ def test_a_mapped_last_line_that_may_be_cut_is_not_rejected() -> None:
 def test_the_page() -> None:
     page = "docs/existing-code.md#logs"
     Path("orders.log").write_text(block(page, "jsonl", "Shipped"))
-    Path("depot.log").write_text(block(page, "text", "INFO"))
-    Path("formats.py").write_text(block(page, "python", "def event"))
     for text in blocks(page, "console"):
         for command, shown in session(text):
             printed = run(*shlex.split(command)[1:]).out
             untimed = [re.sub(r" \([\d.]+ s\)", "", x) for x in (printed, "\n".join(shown))]
             assert untimed[0].strip() == untimed[1].strip()
-    exec(block(page, "python", "check_log"), {})
+
+
+def test_a_map_function_can_take_the_path() -> None:
+    Path("depot.log").write_text("a\nb\n")
+    Path("formats.py").write_text(
+        "def event(line, path):\n"
+        "    return {'node': path.stem, 'event': 'Shipped', 'order': line.strip()}\n"
+    )
+    result = run("check-trace", "depot.log", "--spec", "orders.accord", "--map", "formats.py:event")
+    assert result.code == 0
+    assert "Warehouse: depot" in result.out
+
+
+def test_events_can_be_given_in_python() -> None:
+    events = [{"node": "depot", "event": "Shipped", "order": "a"}] * 2
+    result = accordant.check_log(events, spec="orders.accord", nodes={"Shop": ["shop"]})
+    assert result.status == "deviates"
+    assert result.line == ("<events>", 2)

@@ -33,18 +33,21 @@ def check(logs: Path, **options):
 
 @pytest.mark.slow
 def test_the_page_on_recorded_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The page shows the report on them, and on the same with a second vote."""
+    """The page shows the report on them. With a second vote, the same command names the guard."""
     monkeypatch.chdir(tmp_path)
     shutil.copytree(EXAMPLE, "examples/etcd")
     shutil.copytree(RECORDED, "etcd-logs")
-    correct, wrong = (session(text)[0] for text in blocks(PAGE, "console"))
-    for command, shown in (correct, wrong):
-        printed = run(*shlex.split(command)[1:]).out
-        start = "\n".join(shown).removesuffix("…")
-        assert re.sub(SECONDS, "", printed).startswith(re.sub(SECONDS, "", start))
-        logs = Logs(RECORDED)
-        BUGS["two_votes_in_a_term"](logs)
-        logs.write(Path("etcd-logs"))
+    ((command, shown),) = session(blocks(PAGE, "console")[0])
+    arguments = shlex.split(command)[1:]
+    start = "\n".join(shown).removesuffix("…")
+    assert re.sub(SECONDS, "", run(*arguments).out).startswith(re.sub(SECONDS, "", start))
+
+    logs = Logs(RECORDED)
+    BUGS["two_votes_in_a_term"](logs)
+    logs.write(Path("etcd-logs"))
+    printed = run(*arguments, "--report", "etcd.html").out
+    assert "no execution of the spec explains etcd-logs/m1.log:38" in printed
+    assert "`worthy and (voted is none or voted = some candidate)` is false" in printed
 
 
 @pytest.mark.ci

@@ -5,7 +5,7 @@ import shlex
 import pytest
 from accordant_runtime import AccessDenied, connect_blocking, load_module
 
-from tests.manual import block, blocks, shell_in, with_free_ports
+from tests.manual import ROOT, block, blocks, shell_in, with_free_ports
 
 PAGE = "docs/embedding.md"
 
@@ -14,7 +14,7 @@ PAGE = "docs/embedding.md"
 def test_the_example(tmp_path):
     (prepare, nodes, *_), (embedded, client, *_) = blocks(PAGE, "sh"), blocks(PAGE, "python")
     with shell_in(tmp_path) as shell:
-        shell.write("orders.accord", block(PAGE, "accord", "protocol Orders"))
+        shell.write("orders.accord", (ROOT / "tests/conformance/orders.accord").read_text("utf-8"))
         shell.write("cluster.toml", with_free_ports(block(PAGE, "toml", "protocol")))
         shell.run(prepare)
         assert shell.run(shlex.join(["python", "-c", embedded])).splitlines() == [

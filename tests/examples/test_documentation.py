@@ -7,12 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.manual import ROOT, blocks, session, shell_in
+from tests.manual import blocks, session, shell_in
 
 SMALLER = {
     r"--transfers \d+": "--transfers 20",
     r"--kills \d+": "--kills 1",
-    r"--seconds \d+": "--seconds 1",
 }
 
 
@@ -21,7 +20,6 @@ SMALLER = {
     "text", blocks("docs/embedding.md#examples", "console"), ids=lambda text: text.split()[3]
 )
 def test_the_commands_succeed(text: str, tmp_path: Path) -> None:
-    (tmp_path / "docs").symlink_to(ROOT / "docs")
     with shell_in(tmp_path) as shell:
         for command, _ in session(text):
             smaller = command

@@ -245,10 +245,36 @@ def test_a_violation_is_drawn_and_located():
     assert (Path("h.svg").read_text(), Path("h.2.svg").read_text()) == ("mine", result.drawing)
 
 
+QUEUEING = """\
+protocol Queueing
+
+opaque Item
+
+request Enqueue(item: Item)
+request Dequeue
+output EnqueueOk
+output DequeueOk(item: Item)
+output Empty
+
+object Queue:
+    items: list Item
+
+    on request Enqueue(item):
+        items.append(item)
+        output EnqueueOk
+
+    on request Dequeue:
+        if items = []: output Empty
+        else:
+            output DequeueOk(items[0])
+            items := items[1:]
+"""
+
+
 def test_the_manual():
     page = "docs/existing-code.md#client-histories"
     Path("stale.jsonl").write_text(block(page, "jsonl", "invoke"))
-    Path("queue.accord").write_text(block(page, "accord", "object"))
+    Path("queue.accord").write_text(QUEUEING)
     ((command, expected),) = session(block(page, "console", "check-history"))
     printed = run(*shlex.split(command)[1:]).out
     assert re.sub(r"[\d.]+ s\n", "0.0 s\n", printed).splitlines() == expected

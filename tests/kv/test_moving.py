@@ -4,23 +4,39 @@ from __future__ import annotations
 
 import shutil
 from pathlib import Path
-from typing import Any
 
 import pytest
+import redis
 from accordant_runtime.cluster.plan import Layout
 from accordant_runtime.cluster.replacement import replace
 from accordant_runtime.host.config import dump_config
 
 from tests.kv.clients import connect
 from tests.kv.clusters import MODULE, Nodes
-from tests.manual import blocks
+
+CHUNK = 1024 * 1024  # the limit for one argument
+
+
+def copy(old: int, new: int) -> None:
+    """Copy all keys from the node at port `old` to the node at port `new`."""
+    for number in range(16):
+        source, target = redis.Redis(port=old, db=number), redis.Redis(port=new, db=number)
+        cursor = -1
+        while cursor != 0:
+            cursor, keys = source.scan(max(cursor, 0), count=100)
+            for key in keys:
+                value, deadline = source.get(key), source.pexpiretime(key)
+                if value is None:
+                    continue  # expired since the scan
+                target.set(key, value[:CHUNK])
+                for start in range(CHUNK, len(value), CHUNK):
+                    target.append(key, value[start : start + CHUNK])
+                if deadline > 0:
+                    target.pexpireat(key, deadline)
 
 
 @pytest.mark.ci
 def test_what_is_left_of_a_cluster_moves_to_a_new_one(tmp_path: Path) -> None:
-    program: dict[str, Any] = {}
-    (text,) = blocks("docs/kv.md", "python")
-    exec(text, program)
     large = bytes(range(256)) * 8192
     with Nodes(tmp_path / "old") as old, Nodes(tmp_path / "new") as new:
         leader = old.wait_for_leader()
@@ -33,7 +49,7 @@ def test_what_is_left_of_a_cluster_moves_to_a_new_one(tmp_path: Path) -> None:
             third.set("short", 1, ex=1000)
             for start in range(0, len(large), 2**20):
                 third.append("large", large[start : start + 2**20])
-        program["copy"](*ports)
+        copy(*ports)
         with connect(port=ports[1]) as client, connect(port=ports[1], db=3) as third:
             assert (client.dbsize(), client.get("key:119"), client.ttl("key:1")) == (
                 120,

@@ -16,7 +16,22 @@ from accordant_runtime import replicated
 from tests.manual import blocks
 from tests.replicated.clusters import Replicas, addresses, run, until
 
-PROGRAM, CHECK, VERSIONS, LOCKS = blocks("docs/embedding.md#replicated-classes", "python")
+PROGRAM, VERSIONS = blocks("docs/embedding.md#replicated-classes", "python")
+
+
+async def work(proxy, storage):
+    async with replicated.Lock(proxy, "report", ttl=10) as lease:
+        await storage.write("report", fencing_token=lease.token)
+
+
+async def lead(proxy, schedule):
+    while True:
+        async with replicated.Election(proxy, "scheduler") as term:
+            task = asyncio.create_task(schedule(term.token))
+            try:
+                await term.lost.wait()
+            finally:
+                task.cancel()
 
 
 @pytest.mark.ci
@@ -35,8 +50,8 @@ def test_ten_lines_run_as_three_processes_and_their_data_is_upgraded(tmp_path: P
             print(1, file=process.stdin, flush=True)
             assert process.stdout.readline() == f"{total}\n"
     assert [process.returncode for process in processes] == [0, 0, 0]
-    names: dict[str, Any] = {"asyncio": asyncio, "replicated": replicated}
-    exec(VERSIONS + LOCKS, names)
+    names: dict[str, Any] = {"replicated": replicated}
+    exec(VERSIONS, names)
 
     async def body(nodes: Replicas) -> None:
         nodes.config = cluster
@@ -48,8 +63,8 @@ def test_ten_lines_run_as_three_processes_and_their_data_is_upgraded(tmp_path: P
         async def note(token: object, fencing_token: int = 0) -> None:
             tokens.append(fencing_token or int(str(token)))
 
-        await names["work"](nodes["s1"], SimpleNamespace(write=note))
-        leading = asyncio.create_task(names["lead"](nodes["s2"], note))
+        await work(nodes["s1"], SimpleNamespace(write=note))
+        leading = asyncio.create_task(lead(nodes["s2"], note))
         await until(lambda: tokens == [1, 2])
         leading.cancel()
         await asyncio.wait([leading])

@@ -25,8 +25,24 @@ from hypothesis import strategies as st
 from structlog.testing import CapturingLogger
 
 from tests.replicated.clusters import Replicas, run
-from tests.replicated.test_documentation import CHECK
 from tests.replicated.test_mistakes import call
+
+SHOP_TEST = """\
+from accordant_runtime import replicated
+
+class Order:
+    last = 0
+
+class Shop:
+    def __init__(self): self.orders = {}
+    def place(self, item: str):
+        Order.last += 1
+        self.orders[Order.last] = item
+        return Order.last
+
+def test_shop():
+    replicated.check(Shop, [("place", "tea"), ("place", "milk")])
+"""
 
 IDS, NUMBERS, SEEN, LOG = (
     itertools.count(),
@@ -272,7 +288,7 @@ def test_bad_input_is_explained() -> None:
 
 @pytest.mark.slow
 def test_the_example_of_the_manual_also_runs_as_a_script(tmp_path: Path) -> None:
-    (tmp_path / "shop.py").write_text(f"{CHECK}\ntest_shop()\n")
+    (tmp_path / "shop.py").write_text(f"{SHOP_TEST}\ntest_shop()\n")
     done = subprocess.run([sys.executable, "shop.py"], cwd=tmp_path, capture_output=True, text=True)
     assert "CheckFailed: the original gives 2, and the copy 1" in done.stderr
     assert "`Order.last` is in no snapshot" in done.stderr

@@ -16,7 +16,6 @@ from accordant_runtime.step import Crash
 from examples.two_phase_commit.participant import Participant
 from tests.command.test_json import assert_valid
 from tests.compiling import runs_on_nodes
-from tests.manual import blocks
 from tests.testing.wrapped import Wrapped
 
 ROOT = Path(__file__).parents[2]
@@ -275,11 +274,21 @@ def test_the_fixture_fails_with_the_report(accordant_play):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("no_scenarios")
-def test_the_tests_of_the_manual_pass(accordant_play, accordant_simulator):
-    (code,) = blocks("docs/existing-code.md#model-based-testing", "python")
-    exec(code, names := {})
-    names["test_the_participant_conforms"](accordant_play)
-    names["test_it_commits_after_a_restart"](accordant_simulator)
+def test_the_participant_conforms(accordant_play):
+    accordant_play("two_phase_commit", {"Participant": Participant}, seeds=5)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("no_scenarios")
+def test_it_commits_after_a_restart(accordant_simulator):
+    async def body(cluster):
+        await cluster.request("c1", cluster.module.Begin("order"))
+        await cluster.until(lambda: cluster.outputs)
+        await cluster.restart("p1")
+        await cluster.until(lambda: any(told.node == "p1" for told in cluster.outputs))
+
+    play, answers = {"p1": Participant}, {"can_commit": True}
+    accordant_simulator("two_phase_commit", body, play=play, answers=answers)
 
 
 ACCESS = """protocol Access

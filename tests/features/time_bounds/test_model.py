@@ -20,7 +20,6 @@ from accordant.upgrade.result import Incompatible
 
 from tests.compiling import compile_text, model_of
 from tests.features.time_bounds.variants import FOLDER, text_of
-from tests.manual import read
 
 
 @pytest.mark.ci
@@ -164,7 +163,3 @@ def test_export_and_upgrades_refuse_a_bound_by_name():
         with pytest.raises(Incompatible) as error:
             compose([old], new, "rolling")
         assert "timers late" in error.value.diagnostics[0].message
-
-
-def test_the_manual_shows_the_proved_failure_detector():
-    assert text_of("heartbeat").partition('"""\n')[2] in read("docs/language.md")

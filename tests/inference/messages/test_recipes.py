@@ -10,6 +10,35 @@ from tests.upgrade.verified import edited
 
 PROOF_ONLY = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)
 RECIPES = {text.split()[1]: text for text in blocks("docs/proof-recipes.md", "accord")}
+RECIPES["Highest"] = """\
+protocol Highest
+
+request Start
+message Hello(id: int)
+
+assume unique: forall a, b: Node: a.id = b.id implies a = b
+
+role Node never crashes:
+    const id: int
+    heard: set Node
+    beaten: bool
+    leader: bool
+
+    on request Start:
+        send Hello(id) to Node - self
+
+    on Hello(other) from peer:
+        heard += peer
+        if other > id:
+            beaten := true
+        if size(heard) = size(Node) - 1 and not beaten:
+            leader := true
+
+safety one_leader: forall a, b: Node: a.leader and b.leader implies a = b
+
+invariant knows_higher: forall a, b: Node: b in a.heard and b.id > a.id implies a.beaten
+invariant leader_is_highest: forall a, b: Node: a.leader implies b.id <= a.id
+"""
 GUARDS = {
     "Ring": ("candidate > id", "candidate != id"),
     "Highest": (" and not beaten", ""),
