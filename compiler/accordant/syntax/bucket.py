@@ -25,7 +25,9 @@ def with_buckets(protocol: tree.Protocol, library: Callable[[], tree.Protocol]) 
             return declaration
         if len(declaration.arguments) != 2:  # the checker reports it
             return declaration
-        return instantiated(declaration, library(), _lists(protocol, declaration.name.text))
+        is_named = "next_key" in declaration.span.source.text  # else no walk is needed
+        lists = is_named and _lists(protocol, declaration.name.text)
+        return instantiated(declaration, library(), lists)
 
     return replace(protocol, declarations=tuple(map(filled, protocol.declarations)))
 

@@ -151,7 +151,7 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     """Builds the tree of one source."""
 
     def __init__(self, source: Source) -> None:
-        super().__init__()
+        super().__init__(visit_tokens=False)
         self.source = source
         for name, method in vars(Builder).items():
             if hasattr(method, "visit_wrapper"):

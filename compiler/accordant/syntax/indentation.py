@@ -1,6 +1,6 @@
 """Lines and columns to tokens: where a line ends, and where a block begins and ends.
 
-A postlex of Lark's lexer. The lexer drops all white space; what it meant is recovered here from
+A postlex, in Lark's terms. The lexer drops all white space; what it meant is recovered here from
 the places of the tokens. A *logical line* ends where a token begins a new physical line, except
 
 - where it plainly isn't finished, and the next one is further in: after `and` or `=`, before `or`

@@ -1,6 +1,6 @@
 """Parsing: a source to its syntax tree, or to diagnostics of all its mistakes of form.
 
-The way of a text: Lark's lexer, `Layout` (lines and blocks), `mend` (keywords and names told
+The way of a text: `Lexer`, `Layout` (lines and blocks), `mend` (keywords and names told
 apart; mistakes reported and put right or cut out), Lark's LALR parser, `Builder`. What reaches
 the parser is always a text without mistakes, so a file with several is parsed to its end, and
 its tree has everything but what could not be understood.
@@ -22,7 +22,8 @@ from accordant.syntax import tree
 from accordant.syntax.automaton import END, Automaton
 from accordant.syntax.bucket import with_buckets
 from accordant.syntax.builder import build, span_at
-from accordant.syntax.indentation import Problem
+from accordant.syntax.indentation import Layout, Problem
+from accordant.syntax.lexer import Lexer
 from accordant.syntax.parser_cache import load_parser, table_directories
 from accordant.syntax.recovery import keywords_at, mend
 from accordant.syntax.token_errors import span_of
@@ -151,8 +152,12 @@ def tokens_of(source: Source) -> list[Token]:
 @lru_cache(maxsize=2)
 def _lexed(text: str) -> tuple[Token, ...]:
     """Return the tokens of a text, which are needed to parse it and for its digest."""
-    lark, _ = _parser()
-    return tuple(lark.lex(text))
+    return tuple(Layout().process(_lexer().tokens(text)))
+
+
+@cache
+def _lexer() -> Lexer:
+    return Lexer(_parser()[0])
 
 
 def _begins_spec(token: Token) -> bool:
@@ -164,6 +169,11 @@ def _begins_spec(token: Token) -> bool:
 
 def _nested_too_deeply(parsed: Tree[Token]) -> Tree[Token] | None:
     """Return an innermost tree of more than `DEEPEST` levels, if there is one."""
+    level = [parsed]
+    for _ in range(DEEPEST):
+        level = [child for one in level for child in one.children if isinstance(child, Tree)]
+    if not level:
+        return None
     depths: dict[int, int] = {}
     for subtree in parsed.iter_subtrees():  # children come before their parents
         inner = [depths[id(child)] for child in subtree.children if isinstance(child, Tree)]
