@@ -151,8 +151,10 @@ def numbered(prefix: str, taken: Collection[str] = ()) -> Callable[[Var], Var]:
 
 def transform(term: Term, change: Callable[[Apply], Term]) -> Term:
     """Do `change` to every application in `term`, innermost first."""
+    if type(term) is Var:
+        return term
     rebuilt = rebuild(term, lambda child: transform(child, change))
-    return change(rebuilt) if isinstance(rebuilt, Apply) else rebuilt
+    return change(rebuilt) if type(rebuilt) is Apply else rebuilt
 
 
 def lift_conditionals(term: Term) -> Term:
@@ -181,12 +183,12 @@ def _integer_conditionals(term: Term) -> set[Term]:
 
 def _lift_atom(atom: Apply | Equal | AtMost | Operation) -> Term:
     for found in map(_first_formula, children(atom)):
+        if found is None:
+            continue
         if isinstance(found, Ite) and found.sort != BOOL:
             condition, then, otherwise = found.condition, found.then, found.otherwise
-        elif found is not None:
-            condition, then, otherwise = found, TRUE, FALSE
         else:
-            continue
+            condition, then, otherwise = found, TRUE, FALSE
         if len(_integer_conditionals(atom)) > _LIFTED:
             break
         return ite(
@@ -199,9 +201,9 @@ def _lift_atom(atom: Apply | Equal | AtMost | Operation) -> Term:
 
 def _first_formula(term: Term) -> Term | None:
     """Return an argument inside `term` (or itself) that is to be lifted."""
-    if isinstance(term, Sum | Join):
+    if type(term) in (Var, Truth, Element, Sum, Join):
         return None
-    if isinstance(term, Ite) or (term.sort == BOOL and not isinstance(term, (Var, Truth))):
+    if type(term) is Ite or term.sort == BOOL:
         return term
     return next((found for found in map(_first_formula, children(term)) if found is not None), None)
 
@@ -210,6 +212,8 @@ def replace(term: Term, mapping: Mapping[Term, Term]) -> Term:
     """Replace whole subterms. No variable free in a key or value may be bound in `term`."""
     if term in mapping:
         return mapping[term]
+    if type(term) is Var:
+        return term
     return rebuild(term, lambda child: replace(child, mapping))
 
 

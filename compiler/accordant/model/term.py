@@ -8,6 +8,7 @@ what was asked for in every structure.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import lru_cache
 from typing import Literal, TypeAlias, Union, assert_never, final
 
 from msgspec import Struct
@@ -331,6 +332,9 @@ FALSE = Truth(False)
 ZERO = Number(0)
 ONE = Number(1)
 
+_CACHED = 8192
+"""For how many terms an analysis keeps its result. Most passes ask about the same few again."""
+
 
 def conjunction(operands: Iterable[Term]) -> Term:
     """Return the conjunction of any number of formulas, flat."""
@@ -378,39 +382,27 @@ def disjunction(operands: Iterable[Term]) -> Term:
 
 def negation(operand: Term) -> Term:
     """Return the negation."""
-    match operand:
-        case Truth(value=value):
-            return Truth(not value)
-        case Not(operand=inner):
-            return inner
-        case _:
-            return Not(operand)
+    if type(operand) is Truth:
+        return Truth(not operand.value)
+    return operand.operand if type(operand) is Not else Not(operand)
 
 
 def implication(left: Term, right: Term) -> Term:
     """Return `left implies right`."""
-    match left, right:
-        case Truth(value=True), _:
-            return right
-        case Truth(value=False), _:
-            return TRUE
-        case _, Truth(value=True):
-            return TRUE
-        case _, Truth(value=False):
-            return negation(left)
-        case _:
-            return Implies(left, right)
+    if type(left) is Truth:
+        return right if left.value else TRUE
+    if type(right) is Truth:
+        return TRUE if right.value else negation(left)
+    return Implies(left, right)
 
 
 def equivalence(left: Term, right: Term) -> Term:
     """Return `left iff right`."""
-    match left, right:
-        case Truth(value=value), _:
-            return right if value else negation(right)
-        case _, Truth(value=value):
-            return left if value else negation(left)
-        case _:
-            return TRUE if left == right else Iff(left, right)
+    if type(left) is Truth:
+        return right if left.value else negation(right)
+    if type(right) is Truth:
+        return left if right.value else negation(left)
+    return TRUE if left == right else Iff(left, right)
 
 
 def equal(left: Term, right: Term) -> Term:
@@ -419,7 +411,7 @@ def equal(left: Term, right: Term) -> Term:
         return equivalence(left, right)
     if left == right:
         return TRUE
-    if type(left) is Var or type(right) is Var:  # the usual case, and `match` is slow
+    if type(left) in (Var, Apply) or type(right) in (Var, Apply):  # usual, and `match` is slow
         return Equal(left, right)
     match left, right:
         case (Element(), Element()) | (Number(), Number()):
@@ -494,10 +486,13 @@ def exists(variables: Iterable[Var], body: Term) -> Term:
 def _quantified(kind: Literal["forall", "exists"], variables: Iterable[Var], body: Term) -> Term:
     variables = tuple(variables)
     free = free_among(variables, body)
-    bound = tuple(dict.fromkeys(v for v in variables if v in free))
+    if len(free) == len(variables):
+        bound = variables
+    else:
+        bound = tuple(dict.fromkeys(v for v in variables if v in free))
     if not bound:
         return body
-    if isinstance(body, Quantified) and body.kind == kind and not set(bound) & set(body.variables):
+    if type(body) is Quantified and body.kind == kind and not set(bound) & set(body.variables):
         return Quantified(kind, bound + body.variables, body.body)
     return Quantified(kind, bound, body)
 
@@ -596,17 +591,21 @@ def subterms(term: Term) -> Iterator[Term]:
 
 def is_larger(term: Term, size: int, depth: int) -> bool:
     """Whether a term has more subterms, each counted where it occurs, or more levels than that."""
-    stack = [(term, 1)]
-    for _ in range(size):
-        if not stack:
-            return False
-        current, level = stack.pop()
-        if level > depth:
-            return True
-        stack.extend((child, level + 1) for child in children(current))
-    return bool(stack)
+    level = [term]
+    count = 1
+    for _ in range(depth):
+        below: list[Term] = []
+        for current in level:
+            if type(current) is not Var:
+                below += children(current)
+        count += len(below)
+        if count > size or not below:
+            return count > size
+        level = below
+    return True
 
 
+@lru_cache(_CACHED)
 def free_variables(term: Term) -> frozenset[Var]:
     """Return the variables that occur free."""
     found: set[Var] = set()
@@ -647,6 +646,7 @@ def free_among(variables: Iterable[Var], term: Term) -> set[Var]:
     return found
 
 
+@lru_cache(_CACHED)
 def symbols_of(term: Term) -> frozenset[Symbol]:
     """Return the symbols that occur."""
     terms = [term]

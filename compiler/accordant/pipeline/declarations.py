@@ -18,11 +18,12 @@ from accordant.inference.printing.spec_names import spec_words
 from accordant.model.history import invariant_name
 from accordant.model.system import Model
 
-_ONE = (
-    r"(#[^\r\n]*\n)?((invariant|fact) {name}:|(history|definition) {name}[(:]|quorum {name} of )"
-    r"[^\r\n]*\n( [^\r\n]*\n)*"
+_ONE = re.compile(
+    r"(?:#[^\r\n]*\n)?"
+    r"(?:(?:invariant|fact) (\w+):|(?:history|definition) (\w+)[(:]|quorum (\w+) of )"
+    r"[^\r\n]*\n(?: [^\r\n]*\n)*"
 )
-"""One declaration, and nothing else."""
+"""One declaration, and nothing else. The group that matches is its name."""
 
 _INFERRED = "inferred invariants"
 """What they are called in the cache."""
@@ -101,7 +102,8 @@ def claim_names(declarations: Sequence[Declaration]) -> tuple[str, ...]:
 
 def _check_single(invariants: Sequence[Declaration]) -> None:
     for declaration in invariants:
-        if not re.fullmatch(_ONE.format(name=re.escape(declaration.name)), declaration.text):
+        found = _ONE.fullmatch(declaration.text)
+        if found is None or declaration.name not in found.groups():
             raise ValueError(f"{declaration.name} is not one invariant")
 
 

@@ -6,6 +6,7 @@ In an ordered type a gap of one or more means `<`. Only a counter's successor gi
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import lru_cache
 from typing import NamedTuple, TypeAlias
 
 from accordant.model.operations import length
@@ -39,6 +40,7 @@ class Bound(NamedTuple):
     gap: int
 
 
+@lru_cache(50_000)
 def offset_of(term: Term) -> tuple[Term, int]:
     """Return a term without the literal that is added to it, and that literal."""
     match term:
@@ -109,6 +111,7 @@ class Orders:
 
     def __init__(self, model: Model) -> None:
         self._less, self._next = model.orders, {*model.counters.values()}
+        self._bounds: dict[Term, tuple[Bound, ...]] = {}
 
     def has(self, sort: Sort) -> bool:
         """Whether the values of a sort are ordered."""
@@ -116,11 +119,17 @@ class Orders:
 
     def is_comparison(self, literal: Term) -> bool:
         """Whether a literal says no more than its bounds."""
-        atom = literal.operand if isinstance(literal, Not) else literal
-        return isinstance(atom, AtMost) or (isinstance(atom, Apply) and atom.symbol.kind == "less")
+        atom = literal.operand if type(literal) is Not else literal
+        return type(atom) is AtMost or (type(atom) is Apply and atom.symbol.kind == "less")
 
-    def bounds(self, literal: Term) -> Iterator[Bound]:
-        """Yield the bounds that a literal states."""
+    def bounds(self, literal: Term) -> tuple[Bound, ...]:
+        """Return the bounds that a literal states."""
+        found = self._bounds.get(literal)
+        if found is None:
+            found = self._bounds[literal] = tuple(self._stated(literal))
+        return found
+
+    def _stated(self, literal: Term) -> Iterator[Bound]:
         match literal:
             case AtMost(left=low, right=high):
                 yield between(low, high, 0)

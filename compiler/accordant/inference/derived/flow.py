@@ -72,6 +72,8 @@ class Flow:
             self._about.setdefault(holder.row.symbol, []).append(holder)
         self._premises: dict[Term, list[_Premise]] = {}
         self._instances: dict[tuple[Facts, tuple[tuple[Var, Term], ...]], list[Term]] = {}
+        self._written: dict[int, list[Term]] = {}
+        self._subjects: dict[Apply, list[tuple[Holder, dict[Var, Term]]]] = {}
         self._creations = {holder: [*self._creations_of(holder)] for holder in self.holders}
         self.facts: dict[Holder, Facts] = {}
         self.cases: dict[Holder, list[Facts]] = {}
@@ -183,11 +185,9 @@ class Flow:
         """Return what is known before a creation; None if it needs a holder that nothing makes."""
         if any(holder not in self.facts for holder, _ in self._found(creation.literals)):
             return None
-        written = (
-            term for writes in creation.path.gains.values() for w in writes for term in w.row
-        )
-        read = [substituted(term, creation.values) for term in written if term.sort != BOOL]
-        known = self.known([*creation.literals, *read])
+        if id(creation) not in self._written:
+            self._written[id(creation)] = _written_values(creation)
+        known = self.known([*creation.literals, *self._written[id(creation)]])
         return None if is_contradictory({*known}) else known
 
     def known(self, terms: Sequence[Term], without: Holder | None = None) -> list[Term]:
@@ -205,11 +205,21 @@ class Flow:
         """Yield what always holds of the values of variables that some terms read."""
         free = set[Var]().union(*map(free_variables, terms))
         for applied in applications(terms):
-            for holder in self._about.get(applied.symbol, ()):
+            for holder, values in self._holders_of_value(applied):
                 if holder in self.always and free_variables(applied) <= free:
-                    own = matched(holder.row, applied, holder.variables)
-                    if own is not None:
-                        yield from self._instance(self.always[holder], own)
+                    yield from self._instance(self.always[holder], values)
+
+    def _holders_of_value(self, applied: Apply) -> list[tuple[Holder, dict[Var, Term]]]:
+        """Return the holders whose subject is an entry, with the values of their variables."""
+        found = self._subjects.get(applied)
+        if found is None:
+            found = self._subjects[applied] = [
+                (holder, values)
+                for holder in self._about.get(applied.symbol, ())
+                if holder.subject is not None
+                and (values := matched(holder.row, applied, holder.variables)) is not None
+            ]
+        return found
 
     def _instance(self, facts: Facts, values: dict[Var, Term]) -> list[Term]:
         if (key := (facts, (*values.items(),))) not in self._instances:
@@ -221,7 +231,7 @@ class Flow:
         known = {*literals}
         rows: dict[Symbol, list[Term]] = {}
         for literal in literals:
-            if isinstance(literal, Apply):
+            if type(literal) is Apply:
                 rows.setdefault(literal.symbol, []).append(literal)
         for literal in literals:
             if literal not in self._premises:
@@ -244,6 +254,13 @@ class Flow:
                         yield holder, values, premise
 
 
+def _written_values(creation: Creation) -> list[Term]:
+    """Return the keys and values in the rows that a creation's step writes."""
+    rows = (write.row for writes in creation.path.gains.values() for write in writes)
+    terms = (term for row in rows for term in row if term.sort != BOOL)
+    return [substituted(term, creation.values) for term in terms]
+
+
 def _completed(
     holder: Holder,
     values: dict[Var, Term],
@@ -255,7 +272,7 @@ def _completed(
 
     `rows` has the known atoms by their symbol, since only an atom gives values to variables.
     """
-    if not all(isinstance(part, Apply) or part in known for part in premise):
+    if not all(type(part) is Apply or part in known for part in premise):
         return
     found = {**values}
     unknown = [variable for variable in holder.variables if variable not in values]

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
-from itertools import islice, product
+from itertools import chain, islice, product
+from operator import attrgetter
 
 from accordant.model.forms import instantiate, lift_conditionals, quantified, rebuild
 from accordant.model.term import (
@@ -85,19 +86,24 @@ def is_bound(variable: Var) -> bool:
 
 def substituted(term: Term, values: Mapping[Var, Term]) -> Term:
     """Return a canonical term with values for some of its variables."""
-    used = tuple((one, values[one]) for one in _free(term) if one in values)
-    return _substituted(term, used) if used else canonical(term)
+    return _substituted(term, *map(values.get, _free(term)))
 
 
 @lru_cache(_CACHED)
 def _free(term: Term) -> tuple[Var, ...]:
-    return tuple(free_variables(term))
+    """Return the free variables, in an order that is the same whenever it is computed."""
+    return tuple(sorted(free_variables(term), key=attrgetter("name", "sort.name")))
 
 
 @lru_cache(_CACHED)
-def _substituted(term: Term, values: tuple[tuple[Var, Term], ...]) -> Term:
-    """The dataflow analysis restates the same facts with the same values in each of its rounds."""
-    return canonical(instantiate(term, dict(values)))
+def _substituted(term: Term, *values: Term | None) -> Term:
+    """Substitute a value for each of the `_free` variables; None leaves one as it is.
+
+    The dataflow analysis restates the same facts with the same values in each of its rounds.
+    """
+    pairs = zip(_free(term), values, strict=True)
+    used = {variable: value for variable, value in pairs if value is not None}
+    return canonical(instantiate(term, used) if used else term)
 
 
 def literals_of(formula: Term) -> Iterator[Term]:
@@ -122,13 +128,12 @@ def table_of(literals: Iterable[Term]) -> dict[Term, Term]:
     """Return the values that some canonical literals give to atoms, and to terms of an enum."""
     table: dict[Term, Term] = {}
     for literal in literals:
-        match literal:
-            case Not(operand=atom):
-                table[atom] = FALSE
-            case Equal(left=left, right=Element() as member):
-                table[left] = member
-            case _:
-                table[literal] = TRUE
+        if type(literal) is Not:
+            table[literal.operand] = FALSE
+        elif type(literal) is Equal and type(literal.right) is Element:
+            table[literal.left] = literal.right
+        else:
+            table[literal] = TRUE
     return table
 
 
@@ -136,13 +141,25 @@ def simplified(term: Term, table: Mapping[Term, Term]) -> Term:
     """Return a canonical term with the values of a table for its subterms."""
     if term in table:
         return table[term]
-    if not children(term):
+    if table.keys().isdisjoint(_parts(term)) and _is_folded(term):
         return term
     changed = rebuild(term, lambda child: simplified(child, table))
     if changed == term:
         return term
     changed = canonical(changed)
     return table.get(changed, changed)
+
+
+@lru_cache(_CACHED)
+def _parts(term: Term) -> frozenset[Term]:
+    """Return the proper subterms."""
+    return frozenset(children(term)).union(*map(_parts, children(term)))
+
+
+@lru_cache(_CACHED)
+def _is_folded(term: Term) -> bool:
+    """Whether `rebuild` finds nothing to fold in a term or its parts."""
+    return all(map(_is_folded, children(term))) and rebuild(term, lambda child: child) == term
 
 
 def solved(
@@ -159,18 +176,21 @@ def solved(
     return values, tuple(left)
 
 
-def _solutions(literal: Term) -> Iterator[tuple[Var, Term]]:
+@lru_cache(_CACHED)
+def _solutions(literal: Term) -> tuple[tuple[Var, Term], ...]:
     match literal:
         case Var():
-            yield literal, TRUE
+            return ((literal, TRUE),)
         case Not(operand=Var() as variable):
-            yield variable, FALSE
+            return ((variable, FALSE),)
         case Equal(left=left, right=right) | Iff(left=left, right=right):
-            for side, other in ((left, right), (right, left)):
-                if isinstance(side, Var) and side not in free_variables(other):
-                    yield side, other
+            return tuple(
+                (side, other)
+                for side, other in ((left, right), (right, left))
+                if isinstance(side, Var) and side not in free_variables(other)
+            )
         case _:
-            pass
+            return ()
 
 
 def same_contents(literals: Iterable[Term]) -> Iterator[Term]:
@@ -195,7 +215,8 @@ def isolated(variables: Collection[Var], literal: Term) -> Term:
     return literal
 
 
-def cases(formula: Term) -> list[tuple[Term, ...]]:
+@lru_cache(_CACHED)
+def cases(formula: Term) -> Sequence[tuple[Term, ...]]:
     """Return conjunctions of canonical literals whose disjunction is a formula."""
     whole = canonical(lift_conditionals(formula))
     found = _cases(whole)
@@ -230,10 +251,10 @@ def matched(pattern: Term, term: Term, variables: Collection[Var]) -> dict[Var, 
     values: dict[Var, Term] = {}
     pairs = [(pattern, term)]
     for one, other in pairs:
-        if isinstance(one, Var) and one in variables:
+        if type(one) is Var and one in variables:
             if one.sort != other.sort or values.setdefault(one, other) != other:
                 return None
-        elif isinstance(one, Apply) and isinstance(other, Apply) and one.symbol == other.symbol:
+        elif type(one) is Apply and type(other) is Apply and one.symbol == other.symbol:
             pairs += zip(one.arguments, other.arguments, strict=True)
         elif one != other:
             return None
@@ -242,17 +263,16 @@ def matched(pattern: Term, term: Term, variables: Collection[Var]) -> dict[Var, 
 
 def is_contradictory(literals: Collection[Term]) -> bool:
     """Whether one literal plainly denies another."""
-    for literal in literals:
-        match literal:
-            case Truth(value=False):
+    if FALSE in literals:
+        return True
+    for atom in [literal.operand for literal in literals if type(literal) is Not]:
+        if atom in literals:
+            return True
+        if type(atom) is Quantified and atom.kind == "exists" and type(atom.body) is Apply:
+            symbol = atom.body.symbol
+            rows = (one for one in literals if type(one) is Apply and one.symbol == symbol)
+            if any(matched(atom.body, row, atom.variables) is not None for row in rows):
                 return True
-            case Not(operand=atom) if atom in literals:
-                return True
-            case Not(operand=Quantified(kind="exists", variables=variables, body=Apply() as row)):
-                if any(matched(row, other, variables) is not None for other in literals):
-                    return True
-            case _:
-                pass
     return False
 
 
@@ -266,9 +286,10 @@ def is_set(row: Apply) -> Term:
 
 def applications(terms: Iterable[Term]) -> list[Apply]:
     """Return the applications of mutable symbols in some terms, each once."""
-    return [*dict.fromkeys(applied for term in terms for applied in _applications(term))]
+    return [*dict.fromkeys(chain.from_iterable(map(_applications, terms)))]
 
 
 @lru_cache(_CACHED)
 def _applications(term: Term) -> tuple[Apply, ...]:
-    return tuple(part for part in subterms(term) if isinstance(part, Apply) and part.symbol.mutable)
+    found = (part for part in subterms(term) if type(part) is Apply and part.symbol.mutable)
+    return tuple(dict.fromkeys(found))

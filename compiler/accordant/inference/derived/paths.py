@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import TypeAlias
 
 from accordant.deadline import spend
@@ -38,6 +38,7 @@ from accordant.model.term import (
     Not,
     Or,
     Quantified,
+    Sort,
     Sum,
     Symbol,
     Term,
@@ -53,6 +54,7 @@ from accordant.model.term import (
     ite,
     negation,
     subterms,
+    symbols_of,
 )
 
 _SPLITS, _SPLIT_WORK = 60, 20_000
@@ -79,14 +81,16 @@ class Write:
 
 def with_singles(model: Model, term: Term) -> Term:
     """Return a term that has the node of each single role in place of variables for it."""
-    singles = model.singles
+    return canonical(_with_nodes(term, tuple(model.singles.items())))
 
-    def visit(part: Term) -> Term:
-        if isinstance(part, Var) and part.sort in singles:
-            return Apply(singles[part.sort], ())
-        return rebuild(part, visit)
 
-    return canonical(visit(term) if singles else term)
+@lru_cache(50_000)
+def _with_nodes(term: Term, singles: tuple[tuple[Sort, Symbol], ...]) -> Term:
+    if not singles:
+        return term
+    if type(term) is Var:
+        return next((Apply(node, ()) for sort, node in singles if sort == term.sort), term)
+    return rebuild(term, lambda part: _with_nodes(part, singles))
 
 
 class Path:
@@ -105,6 +109,7 @@ class Path:
         self._values, self.literals = solved(step.parameters, known)
         self.table = table_of((*self.literals, *(substituted(one, self._values) for one in own)))
         self.node = self.read(self.action.node)
+        self._after: dict[Term, Term] = {}
         self.updates: dict[Symbol, Update] = {}
         for update, value in zip(self.action.updates, values, strict=True):
             value = simplified(substituted(value, self._values), self.table)
@@ -133,7 +138,11 @@ class Path:
                 update.value, dict(zip(update.formals, applied.arguments, strict=True))
             )
 
-        return simplified(canonical(transform(term, updated)), self.table)
+        if term not in self._after:
+            changes = not self.updates.keys().isdisjoint(symbols_of(term))
+            value = transform(term, updated) if changes else term
+            self._after[term] = simplified(canonical(value), self.table)
+        return self._after[term]
 
     def making(
         self, variables: Sequence[Var], premise: Sequence[Term], *, kept: bool = False
@@ -190,7 +199,8 @@ class _Step:
     """An action without the parameters that its guard defines."""
 
     def __init__(self, model: Model, action: Action) -> None:
-        self._model, self.action = model, action
+        self.action = action
+        self._singles = tuple(model.singles.items())
         self._values: dict[Var, Term] = {}
         self.parameters = action.parameters[::-1]  # the node is the last one to be replaced
         for variable, value in action.definitions.items():
@@ -222,7 +232,7 @@ class _Step:
 
     def translated(self, term: Term) -> Term:
         """Return a term of the action without the parameters that are replaced."""
-        return with_singles(self._model, instantiate(term, self._values))
+        return canonical(_with_nodes(instantiate(term, self._values), self._singles))
 
     def with_absent(self, known: Iterable[Term]) -> list[Term]:
         """Return some literals. Where one denies a content's formula, there is no content."""
@@ -262,9 +272,9 @@ class _Step:
 
 def _tests(term: Term, bound: Collection[Var]) -> Iterator[Term]:
     """Yield the atoms in the value of an update that are the same for all of its rows."""
-    is_connective = isinstance(term, And | Or | Not | Implies | Iff | Ite | Truth)
+    is_connective = type(term) in (And, Or, Not, Implies, Iff, Ite, Truth)
     is_atom = term.sort == BOOL and not is_connective
-    if not isinstance(term, Quantified | Sum | Join):
+    if type(term) not in (Quantified, Sum, Join):
         for child in (c for c in children(term) if is_connective or not isinstance(c, Var)):
             yield from _tests(child, bound)
     if is_atom and free_variables(term).isdisjoint(bound):

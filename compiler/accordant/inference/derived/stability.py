@@ -151,11 +151,12 @@ class Stability:
 
         Some `others` that hold with it may show that an entry which it reads is not written again.
         """
-        if (holder, fact) not in self._exposed:
-            self._exposed[holder, fact] = [*self._exposed_values(fact, holder)]
-        return all(
+        exposed = self._exposed.get((holder, fact))
+        if exposed is None:
+            exposed = self._exposed[holder, fact] = [*self._exposed_values(fact, holder)]
+        return not exposed or all(
             others and any(one in others for one in self._write_once.conditions(entry))
-            for entry in self._exposed[holder, fact]
+            for entry in exposed
         )
 
     def _exposed_values(self, fact: Term, holder: Holder | None) -> Iterator[Apply]:

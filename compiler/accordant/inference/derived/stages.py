@@ -23,6 +23,7 @@ from accordant.model.term import (
     conjunction,
     free_variables,
     negation,
+    symbols_of,
 )
 
 
@@ -35,6 +36,7 @@ class Stages:
             for symbol in model.symbols
             if symbol.mutable and symbol.result in model.enums and symbol not in ignored
         }
+        self._allowed: dict[tuple[Apply, Term], list[Element]] = {}
         self._earlier = {symbol: self._predecessors(symbol, paths) for symbol in self._members}
 
     def _predecessors(self, symbol: Symbol, paths: Sequence[Path]) -> list[tuple[Element, ...]]:
@@ -56,16 +58,20 @@ class Stages:
 
     def _possible(self, entry: Apply, literals: Iterable[Term]) -> list[Element]:
         """Return the members that an entry can have where some literals hold."""
-        about = [literal for literal in literals if entry in applications([literal])]
-        known = conjunction(about)
-        return [
-            member
-            for member in self._members[entry.symbol]
-            if simplified(known, table_of([Equal(entry, member)])) != FALSE
-        ]
+        near = (literal for literal in literals if entry.symbol in symbols_of(literal))
+        known = conjunction(literal for literal in near if entry in applications([literal]))
+        if (entry, known) not in self._allowed:
+            self._allowed[entry, known] = [
+                member
+                for member in self._members[entry.symbol]
+                if simplified(known, table_of([Equal(entry, member)])) != FALSE
+            ]
+        return self._allowed[entry, known]
 
     def passed(self, literals: Sequence[Term]) -> Iterator[Term]:
         """Yield which members some literals exclude for good."""
+        if not any(self._earlier.values()):
+            return
         for entry in applications(literals):
             earlier = self._earlier.get(entry.symbol)
             if earlier and not any(map(is_bound, free_variables(entry))):

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 from itertools import combinations, islice, permutations, product
 
 from msgspec import structs
@@ -57,6 +58,9 @@ from accordant.model.term import (
     symbols_of,
 )
 
+_CACHED = 50_000
+"""Each round of the analysis meets mostly the same terms, so functions of a term are cached."""
+
 _VARIANTS = 8
 """The most ways of writing one term."""
 
@@ -100,6 +104,52 @@ def made(variable: Var) -> Var:
     return Var(f"made {variable.name}", variable.sort)
 
 
+class _Step:
+    """What a path does to terms. That is the same for all of its creations, in every round."""
+
+    def __init__(self, path: Path, stability: Stability) -> None:
+        self._path = path
+        self._stability = stability
+        self._aged: dict[Term, tuple[Term, list[Apply]]] = {}
+        self._spared: dict[Term, bool] = {}
+        self.afterwards = [*afterwards(path, path.literals)]
+
+    def aged(self, term: Term) -> tuple[Term, list[Apply]]:
+        """Return a term of the state before as one that can stand beside the present state.
+
+        With it come the entries of functions that it reads and that the path may change.
+        """
+        found = self._aged.get(term)
+        if found is None:
+            found = self._aged[term] = self._with_earlier_symbols(term)
+        return found
+
+    def _with_earlier_symbols(self, term: Term) -> tuple[Term, list[Apply]]:
+        updated = self._path.updates.keys()
+        changed: list[Apply] = []
+
+        def age(applied: Apply) -> Term:
+            if applied.symbol not in updated:
+                return applied
+            if applied.sort != BOOL:
+                changed.append(applied)
+            return Apply(_earlier(applied.symbol), applied.arguments)
+
+        if not updated.isdisjoint(symbols_of(term)):
+            term = transform(term, age)
+        return term, changed
+
+    def spares(self, literal: Term) -> bool:
+        """Whether the path cannot make a literal false."""
+        found = self._spared.get(literal)
+        if found is None:
+            found = self._spared[literal] = not any(
+                self._stability.can_move(self._path, applied.symbol, move)
+                for applied, move in threats(literal)
+            )
+        return found
+
+
 class Transfer:
     """Computes the facts of creations."""
 
@@ -108,6 +158,7 @@ class Transfer:
         self._symbols = {*model.symbols}
         self._lists = {declaration.sort for declaration in model.sorts_of(ListSort)}
         self._blanks = {declaration.blank for declaration in model.sorts}
+        self._steps: dict[Path, _Step] = {}
 
     def facts(self, creation: Creation, known: Sequence[Term]) -> Facts:
         """Return the facts of a new holder, if some literals are `known` before the step."""
@@ -118,14 +169,14 @@ class Transfer:
         literals = dict.fromkeys(
             canonical(fact)
             for literal in after
-            if not self._orders.is_comparison(literal) and not is_larger(literal, _SIZE, _DEPTH)
+            if not self._orders.is_comparison(literal) and not _is_larger(literal, _SIZE, _DEPTH)
             for fact in self._restated(literal, naming)
         )
         literals |= dict.fromkeys(self._equations(naming))
         kept = (
             literal
             for literal in literals
-            if not isinstance(literal, Truth)
+            if type(literal) is not Truth
             and literal not in holder.premise
             and not self._is_about_blank(literal)
             and self._stability.is_stable(literal, holder, literals)
@@ -135,18 +186,17 @@ class Transfer:
     def _after(self, creation: Creation, known: Sequence[Term]) -> Iterator[Term]:
         """Yield literals that hold after the step."""
         path, values, table = creation.path, creation.values, table_of(known)
+        if path not in self._steps:
+            self._steps[path] = _Step(path, self._stability)
+        step = self._steps[path]
         earlier: list[Apply] = []
 
         def aged(term: Term) -> Term:
-            """Return a term of the state before as one that can stand beside the present state."""
-            return transform(substituted(term, values), age)
-
-        def age(applied: Apply) -> Term:
-            if applied.symbol not in path.updates:
-                return applied
-            if applied.sort != BOOL and applied not in earlier:
-                earlier.append(applied)
-            return Apply(_earlier(applied.symbol), applied.arguments)
+            found, changed = step.aged(substituted(term, values))
+            for applied in changed:
+                if applied not in earlier:
+                    earlier.append(applied)
+            return found
 
         def keyed(applied: Apply) -> Term:
             """Return the present entry at the key that it had before the step."""
@@ -155,15 +205,11 @@ class Transfer:
         def updated(term: Term) -> Term:
             return simplified(substituted(path.after(term), values), table)
 
-        def is_spared(literal: Term) -> bool:
-            moves = (self._stability.can_move(path, a.symbol, m) for a, m in threats(literal))
-            return not any(moves)
-
         for literal in known:
             yield aged(literal)
-            if is_spared(literal):
+            if step.spares(literal):
                 yield literal
-        for literal in afterwards(path, path.literals):
+        for literal in step.afterwards:
             yield substituted(literal, values)
         for literal in self._stability.stages.passed(known):
             yield transform(substituted(literal, values), keyed)
@@ -199,23 +245,18 @@ class Transfer:
 
     def _restated(self, literal: Term, naming: _Naming) -> Iterator[Term]:
         """Yield a literal in a holder's terms. A row may leave open the columns without a name."""
-        if isinstance(literal, Equal):
+        if type(literal) is Equal:
             return
         yield from naming.variants(literal)
-        if not isinstance(literal, Apply) or not literal.symbol.mutable:
+        if type(literal) is not Apply or not literal.symbol.mutable:
             return
         if literal.symbol not in self._symbols:
             return
         if literal.symbol.unique:
             yield from naming.variants(is_set(literal))
-        hidden = {
-            argument: Var(f"hidden {number}", argument.sort)
-            for number, argument in enumerate(literal.arguments)
-            if not naming.names(argument)
-        }
+        hidden = frozenset(one for one in literal.arguments if not naming.names(one))
         if hidden and (literal.symbol.is_history or literal.arguments[0] not in hidden):
-            row = Apply(literal.symbol, tuple(hidden.get(a, a) for a in literal.arguments))
-            yield from naming.variants(canonical(exists(hidden.values(), row)))
+            yield from naming.variants(_for_some(literal, hidden))
 
     def _equations(self, naming: _Naming) -> Iterator[Term]:
         for names in map(naming.names, naming.classes):
@@ -225,6 +266,8 @@ class Transfer:
                     yield operation("prefix", pair, BOOL, 0)
 
     def _is_about_blank(self, literal: Term) -> bool:
+        if self._blanks.isdisjoint(symbols_of(literal)):
+            return False
         equations = (part for part in subterms(literal) if isinstance(part, Equal))
         sides = (side for equation in equations for side in children(equation))
         return any(isinstance(side, Apply) and side.symbol in self._blanks for side in sides)
@@ -254,11 +297,33 @@ class Transfer:
         return found
 
 
+_is_larger = lru_cache(_CACHED)(is_larger)
+
+
+@lru_cache(_CACHED)
+def _for_some(row: Apply, hidden: frozenset[Term]) -> Term:
+    """Return that there is a row like this one, with any values for the `hidden` arguments."""
+    variables = {
+        argument: Var(f"hidden {number}", argument.sort)
+        for number, argument in enumerate(row.arguments)
+        if argument in hidden
+    }
+    arguments = tuple(variables.get(argument, argument) for argument in row.arguments)
+    return canonical(exists(variables.values(), Apply(row.symbol, arguments)))
+
+
+@lru_cache(_CACHED)
+def _with_children(term: Term, chosen: tuple[Term, ...]) -> Term:
+    return rebuild(term, dict(zip(children(term), chosen, strict=True)).__getitem__)
+
+
+@lru_cache(_CACHED)
 def _earlier(symbol: Symbol) -> Symbol:
     """Return a symbol for the value that another had before the step."""
     return structs.replace(symbol, name=f"earlier {symbol.name}", mutable=False, kind="other")
 
 
+@lru_cache(_CACHED)
 def _equated(literal: Term) -> tuple[Term, ...]:
     """Return the two values that a literal says are equal, if it does."""
     match literal:
@@ -288,14 +353,16 @@ class _Naming:
 
     def names(self, term: Term) -> list[Term]:
         """Return the ways to write a term or one that equals it."""
+        if (known := self._names.get(term)) is not None:
+            return known
         members = self._equal.get(term, [term])
-        if members[0] not in self._names:
-            plain = [name for one in members if not children(one) for name in self.variants(one)]
-            self._names[members[0]] = plain  # for terms that contain an equal one
-            found = dict.fromkeys(name for one in members for name in self.variants(one))
-            small = (name for name in found if not is_larger(name, _SIZE // 4, _DEPTH // 3))
-            self._names[members[0]] = sorted(small, key=rank)[:_VARIANTS]
-        return self._names[members[0]]
+        plain = [name for one in members if not children(one) for name in self.variants(one)]
+        self._names |= dict.fromkeys(members, plain)  # for terms that contain an equal one
+        found = {name for one in members for name in self.variants(one)}
+        small = [name for name in found if not _is_larger(name, _SIZE // 4, _DEPTH // 3)]
+        names = sorted(small, key=rank)[:_VARIANTS]
+        self._names |= dict.fromkeys(members, names)
+        return names
 
     def bases(self, term: Term) -> Iterator[Term]:
         """Yield the names of a term that are not sums with a literal; gaps say that."""
@@ -303,21 +370,18 @@ class _Naming:
 
     def variants(self, term: Term) -> list[Term]:
         """Return the ways to write a term with other names for its parts."""
-        if isinstance(term, Var):
+        if type(term) is Var:
             return [term] if is_bound(term) or term in self._holder.variables else []
-        if isinstance(term, Apply) and term.symbol not in self._symbols:
+        if type(term) is Apply and term.symbol not in self._symbols:
             return []
-        if isinstance(term, Sum | Join):
+        if type(term) is Sum or type(term) is Join:
             return [*self._of_sum(term)]
         parts = children(term)
-        are_values = isinstance(term, Apply)
+        are_values = type(term) is Apply
         choices = [
             self.names(p) if are_values or p.sort != BOOL else self.variants(p) for p in parts
         ]
-        found = []
-        for chosen in islice(product(*choices), _VARIANTS):
-            found.append(rebuild(term, dict(zip(parts, chosen, strict=True)).__getitem__))
-        return found
+        return [_with_children(term, chosen) for chosen in islice(product(*choices), _VARIANTS)]
 
     def _of_sum(self, term: Sum | Join) -> Iterator[Term]:
         free = {variable: self.names(variable) for variable in free_variables(term)}

@@ -30,6 +30,8 @@ class WriteOnce:
         symbol = entry.symbol
         if symbol not in self._conditions:
             self._conditions[symbol] = self._common(symbol)
+        if not self._conditions[symbol]:
+            return iter(())
         values = dict(zip(_key(symbol), entry.arguments, strict=False))
         return (substituted(condition, values) for condition in self._conditions[symbol])
 
