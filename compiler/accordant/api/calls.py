@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import os
 import threading
 from collections.abc import Callable, Iterator
@@ -13,8 +12,8 @@ from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
 
 from accordant_common.errors import AccordantError
 
+from accordant.api.process import check_cache_limit, rare_collections
 from accordant.api.results import Progress, Result, result_of
-from accordant.cache.store import size_limit
 from accordant.document.status import UNFINISHED
 from accordant.errors import InternalError, UsageError
 from accordant.native.build import using_cores
@@ -136,22 +135,3 @@ def calling(
                 os.environ["ACCORDANT_CACHE"] = before
             else:
                 os.environ.pop("ACCORDANT_CACHE", None)
-
-
-def check_cache_limit() -> None:
-    """Raise `UsageError` if `ACCORDANT_CACHE_MB` is not valid."""
-    try:
-        size_limit()
-    except ValueError as error:
-        raise UsageError(str(error)) from None
-
-
-@contextmanager
-def rare_collections() -> Iterator[None]:
-    """Let the cycle collector run seldom: terms are many, live long and have no cycles."""
-    thresholds = gc.get_threshold()
-    gc.set_threshold(200_000, *thresholds[1:])
-    try:
-        yield
-    finally:
-        gc.set_threshold(*thresholds)

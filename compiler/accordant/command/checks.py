@@ -13,8 +13,6 @@ from accordant_common.errors import without_passwords
 from accordant.api.calls import run
 from accordant.api.functions import verify_all
 from accordant.command.arguments import settings_of
-from accordant.command.console import color
-from accordant.command.main import report_errors
 from accordant.command.output import output
 from accordant.deadline import budget
 from accordant.errors import UsageError
@@ -42,27 +40,6 @@ def _run(
 def _whole_command(options: Namespace) -> AbstractContextManager[object]:
     """Let all files share a `--timeout` that is given. The default limit is for each of them."""
     return budget(getattr(options, "timeout", None))
-
-
-def check(options: Namespace) -> int:
-    """Run `accordant check`. The errors of one spec do not hide those of the next."""
-    from accordant.describe.spellings.advice import spelling_notes
-    from accordant.diagnostics import SpecError
-    from accordant.diagnostics.render import render
-    from accordant.frontend import compile_file
-
-    code = 0
-    for path in options.files:
-        try:
-            compiled = compile_file(path)
-        except SpecError as error:
-            code = report_errors(error)
-            continue
-        if compiled.warnings:
-            sys.stderr.write(render(compiled.warnings, color=color(sys.stderr)))
-        sys.stderr.write(compiled.scan_notes() + spelling_notes(compiled.protocol))
-        print(f"{path}: no errors; its claims were not checked", flush=True)
-    return code
 
 
 def verify(options: Namespace) -> int:

@@ -51,7 +51,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         # With arguments we run inside another program, whose process is not ours to end.
         with whole_process() if arguments is None else nullcontext():
-            from accordant.api.calls import rare_collections
+            from accordant.api.process import rare_collections
             from accordant.deadline import last_resort
 
             with rare_collections(), last_resort(_give_up if arguments is None else None):
@@ -94,7 +94,7 @@ def report_errors(error: SpecError) -> int:
 
 
 def _run(arguments: Sequence[str] | None) -> int:
-    from accordant.api.calls import check_cache_limit
+    from accordant.api.process import check_cache_limit
     from accordant.command.options import command_line
     from accordant.command.publish import run_published
     from accordant.deadline import OutOfTime

@@ -122,7 +122,7 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         description="Parse and type-check specs. Exit code 0: no errors; 2: invalid input.",
     )
     check.add_argument("files", nargs="+", type=library.spec, metavar="SPEC")
-    check.set_defaults(run=lazily("checks", "check"))
+    check.set_defaults(run=lazily("compile_only"))
     add(
         "verify",
         help="prove the claims of a spec for any number of nodes, or show a counterexample",

@@ -5,9 +5,7 @@ what such a module looks like and how it is driven. The text is formatted as it 
 nothing here runs a formatter, reads a file or a clock, or depends on the order of hashes.
 """
 
-from accordant.emit.module import emit
-from accordant.emit.names import module_name
-from accordant.emit.output import write_module
-from accordant.emit.upgrades import Previous
+from accordant_common.lazy import lazy_exports
 
-__all__ = ["Previous", "emit", "module_name", "write_module"]
+# `check` and `verify` need only `scans`.
+__getattr__, __dir__ = lazy_exports(__name__)

@@ -7,7 +7,7 @@ the code, and no verdict depends on them.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, Protocol, TypeVar
 
 from msgspec.structs import replace
 
@@ -15,7 +15,7 @@ from accordant.diagnostics import Span
 from accordant.emit import scan_advice
 from accordant.emit.copies import is_used_after_write, without_copies
 from accordant.emit.index_terms import NoIndex, stored_entry, written
-from accordant.emit.scopes import Names, build_names
+from accordant.emit.scopes import Buffer, Names, build_names
 from accordant.emit.searches import Node, Search, search_of
 from accordant.emit.simplify import (
     Statements,
@@ -53,12 +53,32 @@ class Note(NamedTuple):
     message: str
 
 
+class Buffers(Protocol):
+    """The part of a module's `Names` on which scans depend."""
+
+    def buffer(self, variable: checked.Variable) -> Buffer | None:
+        """Return the buffer of a list that is appended to."""
+
+
+class _LazyNames:
+    """Names a module only if a buffer is asked for, since that takes longer than finding scans."""
+
+    def __init__(self, protocol: checked.Protocol) -> None:
+        self._protocol = protocol
+        self._names: Names | None = None
+
+    def buffer(self, variable: checked.Variable) -> Buffer | None:
+        if self._names is None:
+            self._names = build_names(self._protocol)
+        return self._names.buffer(variable)
+
+
 def scans(protocol: checked.Protocol) -> Iterator[Note]:
     """Yield one note per operation and variable."""
     services = [role for role in protocol.roles if role.service]
     if not services:
         return
-    names = build_names(protocol)
+    names = _LazyNames(protocol)
     for role in services:
         service = role.type.name
         operations = {site.operation for site in protocol.calls if site.service == service}
@@ -76,19 +96,19 @@ def scans(protocol: checked.Protocol) -> Iterator[Note]:
                 yield Note(service, name, place, f"{what}, so its cost grows with that; {advice}")
 
 
-def searches_in(role: checked.Role, names: Names) -> Iterator[Search]:
+def searches_in(role: checked.Role, names: Buffers) -> Iterator[Search]:
     """Yield the searches of a service that an index answers."""
     for one in called(role)[1]:
         reads = _reads(names, *service_code(names, executable(one.body)))
         yield from (read for read in reads if isinstance(read, Search))
 
 
-def has_search(names: Names, code: Sequence[Node]) -> bool:
+def has_search(names: Buffers, code: Sequence[Node]) -> bool:
     """Whether a service's code searches an index, also through its calls."""
     return any(isinstance(read, Search) for read in _reads(names, *code))
 
 
-def service_code(names: Names, node: _T) -> _T:
+def service_code(names: Buffers, node: _T) -> _T:
     """Return code without copies, in which a `let` of a set is inlined if that avoids a scan."""
 
     def inline(block: Any) -> Any:
@@ -100,7 +120,7 @@ def service_code(names: Names, node: _T) -> _T:
     return rewritten(without_copies(node), inline)
 
 
-def _inlined(names: Names, let: object, rest: Statements) -> Statements | None:
+def _inlined(names: Buffers, let: object, rest: Statements) -> Statements | None:
     if not (
         isinstance(let, checked.Let)
         and isinstance(let.pattern, checked.BindPattern)
@@ -119,7 +139,7 @@ def _inlined(names: Names, let: object, rest: Statements) -> Statements | None:
     return inlined if scanned(*inlined) < scanned(let, *rest) else None
 
 
-def _with_lists_at_their_uses(names: Names, code: _T) -> _T:
+def _with_lists_at_their_uses(names: Buffers, code: _T) -> _T:
     """Return code in which a stored list replaces each name for it, since naming it reads nothing.
 
     The result is only for finding scans: the list may have changed before a use.
@@ -166,7 +186,7 @@ def _is_extended(binding: checked.Binding, code: Statements) -> bool:
 
 
 def _reads(
-    names: Names, *nodes: Node, use: Node | NoIndex | None = None
+    names: Buffers, *nodes: Node, use: Node | NoIndex | None = None
 ) -> Iterator[Scan | Search]:
     """Yield the searches and scans in some code. `use` takes the collections among the nodes."""
     for node in nodes:
@@ -192,7 +212,7 @@ def _reads(
 
 
 def _unindexed(
-    names: Names, node: Node, use: Node | NoIndex | None, use_of_parts: Node | NoIndex | None
+    names: Buffers, node: Node, use: Node | NoIndex | None, use_of_parts: Node | NoIndex | None
 ) -> Iterator[Scan | Search]:
     inner: list[Node] = list(parts(node))
     searched: checked.Expression | None = None  # only some of its elements are read
@@ -262,6 +282,6 @@ def _is_read_by_position(node: checked.Expression) -> bool:
     return entry is not None and scan_advice.starts_empty(entry.variable)
 
 
-def _is_buffer(names: Names, node: checked.Expression) -> bool:
+def _is_buffer(names: Buffers, node: checked.Expression) -> bool:
     """Whether this is a whole variable that is appended to. Code copies it for any other use."""
     return isinstance(node, checked.Read) and names.buffer(node.variable) is not None

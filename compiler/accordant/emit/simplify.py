@@ -79,6 +79,8 @@ def _if(statement: checked.If) -> Statements:
 
 def _used_only(statements: Statements) -> Statements:
     """Drop each `let` of which nothing is used by the statements after it."""
+    if not any(type(statement) is checked.Let for statement in statements):
+        return statements
     kept: list[checked.Statement] = []
     used: set[int] = set()
     for statement in reversed(statements):
