@@ -68,4 +68,33 @@ def preorder(root: object, once: Container[type] = ()) -> Iterator[Struct]:
             waiting += astuple(part)[::-1]
 
 
+def distinct(root: object) -> list[Struct]:
+    """Return what `preorder` yields, but each object only at its first occurrence."""
+    found: dict[int, Struct] = {}
+    waiting: list[Any] = [root]
+    while waiting:
+        part = waiting.pop()
+        if type(part) in _LEAVES or id(part) in found:
+            continue
+        if isinstance(part, tuple):
+            waiting += part[::-1]
+        elif isinstance(part, Struct):
+            found[id(part)] = part
+            waiting += astuple(part)[::-1]
+    return list(found.values())
+
+
+class Same:
+    """A key that is equal only for the same object. Nodes are equal whatever their locations."""
+
+    def __init__(self, node: object) -> None:
+        self.node = node
+
+    def __hash__(self) -> int:
+        return id(self.node)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Same) and self.node is other.node
+
+
 _LEAVES: Final = frozenset({str, bool, int, type(None), Span})

@@ -74,14 +74,14 @@ from accordant.model.term import (
     ite,
     negation,
 )
-from accordant.typecheck import checked, types
+from accordant.typecheck import checked, search, types
 
 
 def with_clocks(storage: Storage, protocol: checked.Protocol, model: Model) -> Model:
     """Return the model with clocks, ticks and deadlines, if the protocol declares clocks."""
     if protocol.clocks is None:
         return model
-    read = {node.node.type for node in checked.walk(protocol) if isinstance(node, checked.Now)}
+    read = {node.node.type for node in search.find(checked.Now, protocol)}
     roles = [role for role in protocol.roles if role.timers or role.type in read]
     if protocol.clocks.within:  # real time passes in ticks, and these need a clock
         roles = roles or list(protocol.roles[:1])

@@ -14,11 +14,12 @@ value is a conjunct around them, all of these become the variables of that test.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any, Final, NamedTuple, TypeVar, get_args
+from typing import Any, Final, NamedTuple, TypeVar, cast, get_args
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from accordant.diagnostics import Span
 from accordant.lower.shapes import Shapes
 from accordant.lower.values import Columns, Names, OptionValue, all_equal, is_present
 from accordant.model import forms
@@ -62,7 +63,7 @@ from accordant.model.term import (
 
 _Node = TypeVar("_Node")
 _TERMS: Final = get_args(Term)
-_WITHOUT_TERMS: Final = frozenset({str, int, bool, type(None), Sort, Symbol})
+_WITHOUT_TERMS: Final = frozenset({str, int, bool, type(None), Sort, Symbol, Span, Leaf})
 
 
 def described(
@@ -111,12 +112,17 @@ class _Eliminator:
         self._shapes = shapes
         # A handler's path conditions recur in all of its updates and effects.
         self._rewritten: dict[tuple[Term, bool], Term] = {}
+        self._describing: dict[Term, bool] = {}
 
     def node(self, node: _Node) -> _Node:
         """Return any part of a model with its terms rewritten."""
         if type(node) in _WITHOUT_TERMS:
             return node
         found: Any = node
+        if type(found) is tuple:
+            return cast("_Node", tuple(map(self.node, found)))
+        if type(found) in _TERMS:
+            return cast("_Node", self._whole(found))
         if isinstance(found, Effect):
             columns = [c for field in found.fields if isinstance(field, tuple) for c in field]
             columns += [found.receiver] if isinstance(found.receiver, _TERMS) else []
@@ -136,11 +142,6 @@ class _Eliminator:
                 )
         if isinstance(found, Content) and found.value is not None:
             found = Content.defining(found.variables[0], self.node(found.value))
-        elif isinstance(found, _TERMS):
-            found = self._term(found, True)
-            for part in subterms(found):
-                if part.sort in self._shapes.descriptions:
-                    self._shapes.sorts[part.sort] = self._shapes.descriptions[part.sort]
         elif isinstance(found, tuple):
             found = tuple(map(self.node, found))
         elif isinstance(found, Struct):
@@ -149,6 +150,23 @@ class _Eliminator:
         result: _Node = found
         return result
 
+    def _whole(self, term: Term) -> Term:
+        """Rewrite a term of the model, and declare the sorts of the descriptions that remain."""
+        found = self._term(term, True)
+        if self._has_description(found):
+            for part in subterms(found):
+                if part.sort in self._shapes.descriptions:
+                    self._shapes.sorts[part.sort] = self._shapes.descriptions[part.sort]
+        return found
+
+    def _has_description(self, term: Term) -> bool:
+        found = self._describing.get(term)
+        if found is None:
+            is_one = term.sort in self._shapes.descriptions
+            found = is_one or any(map(self._has_description, children(term)))
+            self._describing[term] = found
+        return found
+
     def _term(self, term: Term, positive: bool) -> Term:
         if (known := self._rewritten.get((term, positive))) is None:
             known = self._rewritten[term, positive] = self._rewrite(term, positive)
@@ -156,6 +174,8 @@ class _Eliminator:
 
     def _rewrite(self, term: Term, positive: bool) -> Term:
         """Descriptions are unique, so either quantifier can bind them; see `recorded`."""
+        if not self._has_description(term):
+            return forms.rebuild(term, lambda child: self._term(child, True))
         if self._shapes.implicit_descriptions and (named := self._at_tests(term)) is not None:
             return self._term(named, positive)
         if isinstance(term, Not):
@@ -267,6 +287,8 @@ class _Eliminator:
 
     def _within(self, term: Term) -> Iterator[Join]:
         """Yield the descriptions in a term that depend on nothing that it binds."""
+        if not self._has_description(term):
+            return
         if isinstance(term, Join) and term.sort in self._shapes.descriptions:
             yield term
             return

@@ -90,7 +90,7 @@ from accordant.model.term import (
     free_among,
     negation,
 )
-from accordant.typecheck import checked
+from accordant.typecheck import checked, search
 from accordant.typecheck.active_domain import with_guards
 from accordant.typecheck.questions import answer_keys
 
@@ -286,15 +286,14 @@ def _proof_step(
 def _spoken_of(protocol: checked.Protocol) -> frozenset[tuple[str, str]]:
     """Return the requests and outputs whose history some formula mentions."""
     found: set[tuple[str, str]] = set()
-    for node in checked.walk(protocol):
-        if isinstance(node, checked.Sent):
-            match node.subject:
-                case checked.Request(name=name):
-                    found.add(("request", name))
-                case checked.Output(name=name):
-                    found.add(("output", name))
-                case checked.Message():
-                    pass
+    for node in search.find(checked.Sent, protocol):
+        match node.subject:
+            case checked.Request(name=name):
+                found.add(("request", name))
+            case checked.Output(name=name):
+                found.add(("output", name))
+            case checked.Message():
+                pass
     return frozenset(found)
 
 

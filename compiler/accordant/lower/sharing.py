@@ -12,6 +12,7 @@ again with sharing if one of its terms exceeds `INLINE`.
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import lru_cache
 from math import prod
 from typing import Final
 
@@ -102,6 +103,7 @@ def expanded_size(term: Term) -> int:
     return _expanded(term)[1]
 
 
+@lru_cache(4096)  # a path condition recurs in all updates under it
 def _expanded(term: Term) -> tuple[int, int]:
     """Return into how many cases the term splits an atom that contains it, and its own size."""
     parts = [_expanded(child) for child in children(term)]

@@ -62,7 +62,7 @@ from accordant.model.sorts import (
     SortKind,
 )
 from accordant.model.term import BOOL, INT, Sort, Symbol, SymbolKind, Term, Var
-from accordant.typecheck import checked, types
+from accordant.typecheck import checked, search, types
 from accordant.typecheck.suggestions import snake_case
 
 PHASES = ("Fresh", "Down", "Up")
@@ -380,12 +380,12 @@ def relative_sort(quorum: types.QuorumType) -> Sort:
 def relative_quorums(protocol: checked.Protocol) -> list[checked.Quorum]:
     """Return the quorums that are used with `of`."""
     used = set[str]()
-    for node in checked.walk(protocol if protocol.quorums else ()):
-        if isinstance(node, checked.Includes) and node.base is not None:
-            used.add(node.quorum.name)
-        elif isinstance(node, checked.QuorumOf):
-            assert isinstance(node.quorum.type, types.QuorumType)
-            used.add(node.quorum.type.name)
+    for test in search.find(checked.Includes, protocol):
+        if test.base is not None:
+            used.add(test.quorum.name)
+    for node in search.find(checked.QuorumOf, protocol):
+        assert isinstance(node.quorum.type, types.QuorumType)
+        used.add(node.quorum.type.name)
     return [quorum for quorum in protocol.quorums if quorum.type.name in used]
 
 
@@ -410,14 +410,12 @@ def parameter_symbol(name: str) -> Symbol:
 def _integer_parameters(protocol: checked.Protocol) -> list[str]:
     """Return the parameters that are used as integers, and those that assumptions tie to them."""
 
-    def named(node: object) -> set[str]:
-        names = (part for part in checked.walk(node) if isinstance(part, checked.IntName))
+    def named(*roots: object) -> set[str]:
+        names = search.find(checked.IntName, *roots)
         return {name.name for name in names if name.kind == "parameter"}
 
     p = protocol
-    used = named(
-        (p.ghosts, p.roles, p.properties, p.assumptions, p.scenarios, _facts_about_sets(p))
-    )
+    used = named(p.ghosts, p.roles, p.properties, p.assumptions, p.scenarios, _facts_about_sets(p))
     tied = [named(parameter.assumption) for parameter in p.parameters]
     while more := {name for names in tied if names & used for name in names} - used:
         used |= more
@@ -427,16 +425,17 @@ def _integer_parameters(protocol: checked.Protocol) -> list[str]:
 def _set_types(protocol: checked.Protocol) -> tuple[types.SetType, ...]:
     """Return the types of the sets that are sent, asked for, told or quantified over."""
     found: dict[types.SetType, None] = {}
-    for node in checked.walk(protocol):
-        match node:
-            case checked.Message(fields=parts) | checked.Request(fields=parts):
-                typed = [part.type for part in parts]
-            case checked.Output(fields=parts):
-                typed = [part.type for part in parts]
-            case checked.Quantified(bindings=bindings) | checked.ProofStep(bindings=bindings):
-                typed = [binding.type for binding in bindings]
-            case _:
-                continue
+    for node in search.nodes(protocol):
+        if type(node) is checked.Quantified or type(node) is checked.ProofStep:
+            typed = [binding.type for binding in node.bindings]
+        elif (
+            type(node) is checked.Message
+            or type(node) is checked.Request
+            or type(node) is checked.Output
+        ):
+            typed = [part.type for part in node.fields]
+        else:
+            continue
         found.update(dict.fromkeys(t for t in typed if isinstance(t, types.SetType)))
     return tuple(filter(has_set_sort, found))
 

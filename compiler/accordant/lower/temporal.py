@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from itertools import combinations_with_replacement
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -46,7 +47,10 @@ from accordant.typecheck import checked
 def with_histories(storage: Storage, model: Model) -> Model:
     """Return the model with the hidden symbols that its properties need."""
     for symbol, node in storage.recalled.items():
-        updates = {a.name: _recall(storage, symbol, node, a) for a in model.actions}
+        general = _generalized(Scope(storage, Names()), node)
+        read = symbols_of(general.first) | symbols_of(general.last)
+        actions = (action for action in model.actions if not action.changed.isdisjoint(read))
+        updates = {action.name: _recall(storage, symbol, node, action) for action in actions}
         formals = tuple(Var(f"x{i}", sort) for i, sort in enumerate(symbol.arguments))
         model = _extended(model, Update(symbol, formals, FALSE), updates)
     for symbol, one in storage.declared_histories.items():  # each after those that it reads
@@ -65,7 +69,7 @@ def _extended(model: Model, initial: Update, updates: Mapping[str, Update | None
     actions = tuple(
         action if update is None else replace(action, updates=(*action.updates, update))
         for action in model.actions
-        for update in (updates[action.name],)
+        for update in (updates.get(action.name),)
     )
     symbols = (*model.symbols, initial.symbol)
     return replace(model, symbols=symbols, initial=(*model.initial, initial), actions=actions)
@@ -105,10 +109,20 @@ def _step(storage: Storage, held: Symbol, formula: Term, action: Action) -> Upda
     return Update(held, (), conjunction((Apply(held, ()), value)))
 
 
-def _recall(
-    storage: Storage, symbol: Symbol, node: checked.Recalled, action: Action
-) -> Update | None:
-    scope = Scope(storage, unused_names(action))
+class _Events(NamedTuple):
+    """The `events` of a `before` or `repeated`, with the `formals` in place of their arguments.
+
+    `first` and `last` say that these events have happened, and `valid` that the formals are values.
+    """
+
+    formals: list[Var]
+    valid: list[Term]
+    events: list[checked.Sent]
+    first: Term
+    last: Term
+
+
+def _generalized(scope: Scope, node: checked.Recalled) -> _Events:
     formals, valid, events = list[Var](), list[Term](), list[checked.Sent]()
 
     def general(part: checked.Expression | None) -> checked.Expression | None:
@@ -123,9 +137,12 @@ def _recall(
     for event in node.events:
         *given, sender, receiver = map(general, (*event.arguments, event.sender, event.receiver))
         events.append(checked.Sent(event.subject, tuple(given), sender, receiver, event.span))
-    first, last = scope.formula(events[0]), scope.formula(events[-1])
-    if action.changed.isdisjoint(symbols_of(first) | symbols_of(last)):
-        return None
+    return _Events(formals, valid, events, scope.formula(events[0]), scope.formula(events[-1]))
+
+
+def _recall(storage: Storage, symbol: Symbol, node: checked.Recalled, action: Action) -> Update:
+    scope = Scope(storage, unused_names(action))
+    formals, valid, events, first, last = _generalized(scope, node)
     # Code can't read histories, so without their earlier rows only this step's are left.
     now = transform(
         _after(last, action, scope.names), lambda atom: FALSE if atom.symbol.is_history else atom

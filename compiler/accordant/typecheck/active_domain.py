@@ -25,7 +25,7 @@ from typing import Any, Literal
 
 from msgspec.structs import replace
 
-from accordant.typecheck import checked, terms, undefined, walk
+from accordant.typecheck import checked, search, terms, undefined, walk
 from accordant.typecheck.checked import Binding, Expression
 from accordant.typecheck.finiteness import Analysis
 from accordant.typecheck.maps import variable_of
@@ -57,7 +57,7 @@ def with_guards(protocol: checked.Protocol) -> checked.Protocol:
     def rule(node: Any) -> object:
         return _guarded(node, analysis, strict) or node if lacks_guard(node) else node
 
-    needed = any(map(lacks_guard, checked.walk(protocol)))
+    needed = any(map(lacks_guard, search.find(checked.Quantified, protocol)))
     return walk.mapped(protocol, rule) if needed else protocol
 
 

@@ -21,7 +21,7 @@ from typing import ClassVar, Final, Literal, TypeAlias, Union, get_args
 from msgspec import Struct
 
 from accordant.diagnostics import Source, Span
-from accordant.diagnostics.placed import Placed, preorder
+from accordant.diagnostics.placed import Placed, Same, preorder
 from accordant.syntax.tree import StepKind
 from accordant.typecheck.types import (
     BOOL,
@@ -1762,23 +1762,10 @@ def walk(node: object) -> Iterator[object]:
     """
     if not isinstance(node, Protocol | Role):
         return preorder(node, _SHARED)
-    return iter(_all_nodes(_Same(node)))
-
-
-class _Same:
-    """A key that is equal only for the same object. Nodes are equal whatever their locations."""
-
-    def __init__(self, node: object) -> None:
-        self.node = node
-
-    def __hash__(self) -> int:
-        return id(self.node)
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, _Same) and self.node is other.node
+    return iter(_all_nodes(Same(node)))
 
 
 @lru_cache(maxsize=16)
-def _all_nodes(key: _Same) -> tuple[object, ...]:
+def _all_nodes(key: Same) -> tuple[object, ...]:
     """Dozens of passes walk the whole protocol, and nodes never change."""
     return tuple(preorder(key.node, _SHARED))

@@ -78,8 +78,9 @@ class Defaults:
             for field in fields:
                 if field.default is not None and (value := self.of_field(field)) is not None:
                     yield checked.Default(owner, field.name.text, value)
-        for part in nodes(declarations.protocol.declarations):
-            if isinstance(part, tree.Parameter) and part.default and id(part) not in self._checked:
+        written = declarations.protocol.declarations
+        for part in nodes(tuple(d for d in written if not isinstance(d, tree.PropertyDeclaration))):
+            if type(part) is tree.Parameter and part.default and id(part) not in self._checked:
                 self._symbols.diagnostics.error(
                     Code.BAD_INITIAL_VALUE,
                     f"`{part.name.text}` can't have a default",

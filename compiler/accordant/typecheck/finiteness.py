@@ -19,7 +19,7 @@ from itertools import product
 from typing import Final, TypeAlias
 
 from accordant.diagnostics import Code, Diagnostics, Span
-from accordant.typecheck import checked, undefined, walk
+from accordant.typecheck import checked, search, undefined, walk
 from accordant.typecheck.integers import constant
 from accordant.typecheck.maps import is_default, variable_of
 from accordant.typecheck.types import (
@@ -69,7 +69,7 @@ def uses_integers(protocol: checked.Protocol) -> bool:
     p = protocol
     declared = (p.records, p.messages, p.requests, p.outputs, p.questions, p.ghosts, p.roles)
     claimed = (p.definitions, p.properties, p.assumptions, p.scenarios)
-    nodes = checked.walk((p.unions, p.constants, p.objects, declared, claimed))
+    nodes = search.nodes(p.unions, p.constants, p.objects, *declared, *claimed)
     return p.clocks is not None or any(type(node) in (IntType, ListType) for node in nodes)
 
 

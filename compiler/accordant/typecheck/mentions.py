@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import lru_cache
 
 from msgspec import Struct
 
-from accordant.diagnostics.placed import preorder
+from accordant.diagnostics.placed import Same, preorder
 from accordant.syntax import tree
 
 
@@ -17,9 +18,17 @@ def mentions(node: object) -> Iterator[str]:
 
 def names(node: object) -> Iterator[tree.Name]:
     """Yield every name in a part of the syntax tree."""
-    return (part for part in nodes(node) if isinstance(part, tree.Name))
+    return (part for part in nodes(node) if type(part) is tree.Name)
 
 
 def nodes(node: object) -> Iterator[Struct]:
     """Yield every node in a part of the syntax tree, parents first."""
+    if isinstance(node, tree.Protocol):
+        return iter(_all_nodes(Same(node)))
     return preorder(node)
+
+
+@lru_cache(maxsize=1)
+def _all_nodes(protocol: Same) -> tuple[Struct, ...]:
+    """Several rules look at the whole spec, in each pass of the checker."""
+    return tuple(preorder(protocol.node))

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, get_args
 
 from msgspec import Struct
 from msgspec.structs import astuple
@@ -32,13 +32,15 @@ _Expanded: TypeAlias = (
     | tree.RecordDeclaration
     | tree.UnionDeclaration
 )
+_EXPANDED: Final = frozenset(get_args(_Expanded))
 
 
 def check_nesting(protocol: tree.Protocol, diagnostics: Diagnostics, most: int) -> None:
     """Report the first use of a name that leads more than `most` levels down."""
     uses = defaultdict[str, list[tuple[tree.Name, int]]](list)
     for node in nodes(protocol):
-        if isinstance(node, _Expanded):
+        if type(node) in _EXPANDED:
+            assert isinstance(node, _Expanded)
             uses[node.name.text] += _names_with_levels(node)
     depths = _depths(dict(uses))
     for name, level in _names_with_levels(protocol):
@@ -75,9 +77,9 @@ def _names_with_levels(root: Struct) -> Iterator[tuple[tree.Name, int]]:
     waiting: list[tuple[object, int]] = [(root, 0)]
     while waiting:
         part, level = waiting.pop()
-        if isinstance(part, tree.Name):
+        if type(part) is tree.Name:
             yield part, level
         elif isinstance(part, tuple):
-            waiting += ((element, level) for element in reversed(part))
-        elif isinstance(part, Struct) and not isinstance(part, Span):
-            waiting += ((field, level + 1) for field in reversed(astuple(part)))
+            waiting += [(element, level) for element in reversed(part)]
+        elif type(part) is not Span and isinstance(part, Struct):
+            waiting += [(field, level + 1) for field in reversed(astuple(part))]

@@ -2,7 +2,8 @@
 
 Types come first, then messages and the like, variables, definitions, handlers and properties.
 A message's channels are part of what it is, but are known only once all handlers are checked.
-So a spec is checked twice: first to see who sends what to whom, then for good.
+So a spec is checked twice: first to see who sends what to whom, then for good. One pass is enough
+for a spec without messages, unless its code or definitions speak of the variables of tasks.
 """
 
 from __future__ import annotations
@@ -116,17 +117,10 @@ def _surveyed(
     unresolved: Diagnostics,
     resolved: Resolved,
 ) -> tuple[checked.Protocol | None, Declarations]:
-    final = _ProtocolCheck(protocol, source, None)
-    result = final.run()
-    # A handler is copied for each role that sends to it, and each copy may send something new.
-    while final.symbols.shares_handlers and not final.diagnostics.has_errors:
-        if final.symbols.traffic == final.channels:
-            break
-        final = _ProtocolCheck(protocol, source, final.symbols.traffic, is_complete=False)
-        result = final.run()
-    if not final.diagnostics.has_errors:  # else nothing more would be found
-        final = _ProtocolCheck(protocol, source, final.symbols.traffic)
-        result = final.run(result)
+    final, result = _passes(protocol, source, postpone=True)
+    if final.diagnostics.has_errors and (final.has_postponed or not final.is_first):
+        # The errors to report are all those of the first pass that has any.
+        final, result = _passes(protocol, source, postpone=False)
     found = unresolved if unresolved.has_errors else final.diagnostics  # others follow from these
     final.declarations.files = resolved.files
     result = replace(result, imports=tuple(resolved.files))
@@ -146,6 +140,24 @@ def _surveyed(
     report_starvation(result, diagnostics)
     report_long_ranges(result, diagnostics)
     return result, final.declarations
+
+
+def _passes(
+    protocol: tree.Protocol, source: Source, *, postpone: bool
+) -> tuple[_ProtocolCheck, checked.Protocol]:
+    """Return the final pass and its result, or those of the first pass with an error."""
+    final = _ProtocolCheck(protocol, source, None)
+    result = final.run(postpone=postpone)
+    # A handler is copied for each role that sends to it, and each copy may send something new.
+    while final.symbols.shares_handlers and not final.diagnostics.has_errors:
+        if final.symbols.traffic == final.channels:
+            break
+        final = _ProtocolCheck(protocol, source, final.symbols.traffic, is_complete=False)
+        result = final.run(postpone=postpone)
+    if final.symbols.is_provisional and not final.diagnostics.has_errors:
+        final = _ProtocolCheck(protocol, source, final.symbols.traffic)
+        result = final.run(result)
+    return final, result
 
 
 def uses_in(fragment: tree.Protocol, source: Source, known: Declarations) -> Uses:
@@ -215,6 +227,8 @@ class _ProtocolCheck:
             traffic is not None and is_complete,
             senders(self.declarations.roles()),
         )
+        self.is_first = traffic is None
+        self.has_postponed = False
         self.channels = Traffic() if traffic is None else traffic
         self.symbols.definition = self._definition
         self._routines = Routines(self.symbols)
@@ -228,10 +242,13 @@ class _ProtocolCheck:
         """Check a property that need not be one of the spec's."""
         return self._property(declaration, {})
 
-    def run(self, earlier: checked.Protocol | None = None) -> checked.Protocol:
+    def run(
+        self, earlier: checked.Protocol | None = None, *, postpone: bool = False
+    ) -> checked.Protocol:
         """Check everything; the result means something only if no error was recorded.
 
-        The `earlier` pass has found the variables of tasks, which formulas can read.
+        The `earlier` pass has found the variables of tasks, which formulas can read. With
+        `postpone`, a pass that another must follow leaves out the properties, which send nothing.
         """
         check_declarations(self.declarations, self.diagnostics)
         named = self._types()
@@ -257,9 +274,11 @@ class _ProtocolCheck:
                 self._definition(declaration, declaration.name.span)
         rewrite = Rewrite(self.symbols, [self._role(role) for role in self.declarations.roles()])
         specifications = tuple(map(self._object, sequential))
+        if postpone and not self.diagnostics.has_errors:
+            self.has_postponed = self.symbols.is_provisional
         claims = dict[str, checked.Property]()
         for name, claim in self.declarations.properties.items():
-            if claim.kind != "linearizable":
+            if claim.kind != "linearizable" and not self.has_postponed:
                 claims[name] = self._property(claim, claims)
         properties = [*claims.values()]
         scenarios = [scenario(self.symbols, d) for d in self.declarations.scenarios.values()]

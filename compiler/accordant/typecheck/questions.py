@@ -16,7 +16,7 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked
+from accordant.typecheck import checked, search
 
 _Asked = tuple[checked.Handler, checked.AskValue]
 
@@ -26,6 +26,8 @@ def answer_keys(role: checked.Role) -> dict[str, dict[str, str]]:
 
     The key is the question's name if they are all the same, else `name#1`, `name#2` and so on.
     """
+    if not any(node.arguments for node in search.find(checked.AskValue, role)):
+        return {}
     groups = defaultdict[object, list[_Asked]](list)
     for handler in role.handlers:
         for node in checked.walk((handler.guard, handler.body)):

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, walk
+from accordant.typecheck import checked, search, walk
 from accordant.typecheck.context import Context
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.symbols import Symbols
@@ -71,6 +71,8 @@ def check_place(place: Context, value: checked.Expression, span: Span) -> None:
 
 def check_shared(role: checked.Role, diagnostics: Diagnostics) -> None:
     """Report the settings that a service or an object reads: it has no operator of its own."""
+    if not any(map(name_of, search.find(checked.Read, role))):
+        return
     reads = {one.span: one for handler in role.handlers for one in _reads(handler.body)}
     for span, one in reads.items():
         name = one.variable.name

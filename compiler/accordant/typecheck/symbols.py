@@ -40,6 +40,7 @@ class Symbols:
     senders: dict[str, list[str]]
     traffic: Traffic = field(default_factory=Traffic)
     shares_handlers: bool = False  # whether a handler is copied for the roles that send to it
+    lacks_ghost: bool = False  # whether a formula has named a ghost that tasks may add later
     messages: dict[str, checked.Message] = field(default_factory=dict)
     requests: dict[str, checked.Request] = field(default_factory=dict)
     outputs: dict[str, checked.Output] = field(default_factory=dict)
@@ -69,6 +70,15 @@ class Symbols:
     numbers: count[int] = field(default_factory=lambda: count(1))
     warnings: dict[str, Diagnostic] = field(default_factory=dict)
     _known_everywhere: dict[str, tuple[Span, str]] | None = None
+
+    @property
+    def is_provisional(self) -> bool:
+        """Whether what has been checked so far depends on something that only a later pass knows.
+
+        That is either the channels of a message, or a variable that the rewrite of tasks adds. The
+        names of these have dots, as in `n.Pay.awaits`, so only `tasks/formulas.py` looks them up.
+        """
+        return not self.channels_known and (bool(self.messages) or self.lacks_ghost)
 
     def warn(self, code: Code, message: str, span: Span, help_: str) -> None:
         """Hold a warning until the end: a tentative check takes any diagnostic for a failure."""

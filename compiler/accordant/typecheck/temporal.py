@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, narrowing, terms, walk
+from accordant.typecheck import checked, narrowing, search, terms, walk
 from accordant.typecheck.context import Context, all_of
 from accordant.typecheck.error_type import broken, failure
 from accordant.typecheck.mentions import names
@@ -154,7 +154,7 @@ def _event(place: Context, node: tree.Expression, counted: bool) -> checked.Sent
 
 def check_handlers(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
     """Report `before` and `repeated` in handlers: they are known only between steps."""
-    found = {n.span: None for n in checked.walk(protocol.roles) if isinstance(n, checked.Recalled)}
+    found = {n.span: None for n in search.find(checked.Recalled, protocol.roles)}
     for span in found:
         diagnostics.error(
             Code.BAD_TEMPORAL,

@@ -13,7 +13,23 @@ from accordant.typecheck import checked
 _T = TypeVar("_T")
 _EXPRESSIONS: Final = frozenset(get_args(checked.Expression))
 _CODE: Final = _EXPRESSIONS | {*get_args(checked.Statement), checked.Branch, checked.Range}
-_HOLDERS: Final = _EXPRESSIONS | {tuple, checked.Branch, checked.Range}
+_HOLDERS: Final = frozenset({tuple, checked.Branch, checked.Range})
+_REWRITTEN: Final = _CODE | {tuple}
+_PLAIN: Final = frozenset(
+    {
+        tuple,
+        checked.Local,
+        checked.Read,
+        checked.SelfNode,
+        checked.Lookup,
+        checked.FieldOf,
+        checked.Content,
+        checked.EnumValue,
+        checked.Compare,
+        checked.Logical,
+    }
+)
+"""The most frequent nodes. They bind nothing, which a `match` takes much longer to find out."""
 
 
 def parts(node: checked.Expression | checked.Statement) -> tuple[checked.Expression, ...]:
@@ -24,6 +40,8 @@ def parts(node: checked.Expression | checked.Statement) -> tuple[checked.Express
     """
     found = []
     for field in astuple(node):
+        if type(field) in _EXPRESSIONS:
+            found.append(field)
         if type(field) not in _HOLDERS:
             continue
         for part in field if type(field) is tuple else (field,):
@@ -120,7 +138,7 @@ def mapped(root: _T, rule: Callable[[Any], Any]) -> _T:
     def visit(node: Any) -> Any:
         if isinstance(node, tuple):
             return tuple(map(visit, node))
-        if not isinstance(node, Struct) or type(node).__module__ != checked.__name__:
+        if type(node).__module__ != checked.__name__ or not isinstance(node, Struct):
             return node
         if id(node) not in done:
             done[id(node)] = rule(with_fields(node, visit))
@@ -131,11 +149,16 @@ def mapped(root: _T, rule: Callable[[Any], Any]) -> _T:
 
 def rewritten(node: _T, rule: Callable[[Any], Any]) -> _T:
     """Apply a rule to each statement, block and expression, bottom up."""
-    if isinstance(node, tuple):
-        return cast(_T, rule(tuple(rewritten(part, rule) for part in node)))
-    if isinstance(node, Struct) and type(node) in _CODE:
-        return cast(_T, rule(with_fields(node, lambda part: rewritten(part, rule))))
-    return node
+    kind: Any = type(node)
+    if kind not in _REWRITTEN:
+        return node
+    old: Any = node
+    new = [
+        rewritten(part, rule) if type(part) in _REWRITTEN else part
+        for part in (old if kind is tuple else astuple(old))
+    ]
+    found: _T = rule(tuple(new) if kind is tuple else kind(*new))
+    return found
 
 
 def expanded(call: checked.CallDefinition) -> checked.Expression:
@@ -146,6 +169,8 @@ def expanded(call: checked.CallDefinition) -> checked.Expression:
 
 def binders(node: checked.Expression) -> tuple[checked.Binding, ...]:
     """Return the variables that an expression binds in its parts."""
+    if type(node) in _PLAIN:
+        return ()
     match node:
         case checked.Quantified() | checked.Comprehension() | checked.PendingSum():
             return node.bindings
@@ -169,7 +194,7 @@ def substituted(
     """
 
     def rule(part: Any) -> object:
-        if isinstance(part, checked.Local):
+        if type(part) is checked.Local:
             return given.get(part.binding.number, part)
         return self_ if self_ is not None and isinstance(part, checked.SelfNode) else part
 

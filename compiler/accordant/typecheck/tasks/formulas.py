@@ -76,6 +76,7 @@ def _ghost(place: Context, name: str, span: Span, help_: str) -> checked.Express
         return place.error(Code.FORMULA_IN_CODE, f"code can't read `{span.text}`", span, help_)
     if name in place.symbols.ghosts:
         return checked.Read(None, place.symbols.ghosts[name], span)
+    place.symbols.lacks_ghost = True
     if place.symbols.channels_known:
         place.error(Code.BAD_TASK, f"there is no `{span.text}`", span, help_)
     return failure(span)
