@@ -20,6 +20,7 @@ TESTED_ELSEWHERE = (
     "specs/previous/multi_paxos_1",
     "specs/previous/three_phase_commit_1",
     "specs/shard_transfer",
+    "specs/paxos",
 )
 """The tests in tests/inference/ prove these from their safety claims alone."""
 

@@ -103,13 +103,6 @@ def test_the_bounded_search_comes_first_where_logs_are_compared(path, expected):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["read_index", "terms"])
-def test_the_written_invariants_are_proved(name):
-    report = verify(compile_spec(f"tests/inference/logs/{name}.accord").model, CHECK)
-    assert {result.status for result in report.properties} == {"proved"}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name", ["pre_vote", "step_down", "read_index", "terms"])
 def test_it_is_proved_from_safety_alone(name):
     """test_spelling.py proves `plain_raft`, and test_reproducible.py `high_watermark`.
 

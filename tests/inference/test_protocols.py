@@ -48,6 +48,6 @@ def test_it_is_proved_from_safety_alone(name: str) -> None:
     ],
 )
 def test_a_spec_of_the_library_is_proved_without_its_invariants(name: str) -> None:
-    """test_reproducible.py proves `shard_transfer` and `consistent_hashing`."""
+    """test_reproducible.py proves `shard_transfer`."""
     one = bare(ROOT / f"specs/{name}.accord")
     assert verdict(one, infer(one.model)) == "proved"

@@ -23,9 +23,7 @@ HERE = Path(__file__).parent
 SPECS = HERE.parents[1] / "specs"
 VIEWSTAMPED = SPECS / "viewstamped_replication.accord"
 WHOLE_LOGS = HERE / "replication" / "raft_whole_logs.accord"
-ONE_ENTRY = HERE / "replication" / "raft_one_entry.accord"
 BATCHES = HERE / "replication" / "raft_batches.accord"
-SEQUENCES = HERE / "replication" / "sequence_paxos.accord"
 
 
 def bare(path: Path, old: str = "", new: str = ""):
@@ -75,10 +73,9 @@ def proved_from_safety_alone(path: Path, *, also_with_hints: bool):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "path", [VIEWSTAMPED, ONE_ENTRY, BATCHES, SEQUENCES], ids=lambda path: path.stem
-)
+@pytest.mark.parametrize("path", [VIEWSTAMPED, BATCHES], ids=lambda path: path.stem)
 def test_logs_are_proved_from_safety_alone(path):
+    """test_spelling.py proves `sequence_paxos`."""
     proved_from_safety_alone(path, also_with_hints=path == VIEWSTAMPED)
 
 

@@ -59,7 +59,6 @@ def questions(name, hash_seed, most=0):
     [
         ("tests/inference/protocols/handover", 1),
         ("specs/shard_transfer", 1),
-        ("specs/consistent_hashing", 0.25),
         ("tests/inference/logs/high_watermark", 0.25),
     ],
 )

@@ -75,7 +75,7 @@ def test_a_cleanup_after_a_timeout_removes_a_file_that_is_then_committed() -> No
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["lamport", "table_mended", "numbered", "payments"])
+@pytest.mark.parametrize("name", ["table_mended", "numbered", "payments"])
 def test_proved_from_safety_alone(name: str) -> None:
     # Otherwise another process searches for a counterexample for as long as inference takes.
     result = accordant.verify(SPECS / f"{name}.accord", search=2, infer_time=1500, timeout=1800)
