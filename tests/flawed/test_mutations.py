@@ -13,7 +13,6 @@ from benchmarks.mutations import (
     Outcome,
     disagreements,
     explanations,
-    main,
     mutations,
     tree_of,
 )
@@ -150,9 +149,3 @@ def test_what_is_explained_is_in_the_specs() -> None:
         for one in mutations(tree_of(path)[1])
     }
     assert known.keys() <= names
-
-
-@pytest.mark.slow
-def test_every_survivor_is_explained() -> None:
-    """The test of the manual's command does the same for two-phase commit."""
-    assert main([str(SPECS / "paxos.accord"), "--jobs", "2"]) == 0

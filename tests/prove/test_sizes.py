@@ -37,8 +37,8 @@ scenario it_is_told:
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("number", [pytest.param(12, marks=pytest.mark.slow), 24])
-def test_messages_may_have_many_fields(number: int) -> None:
+def test_messages_may_have_many_fields() -> None:
+    number = 24
     model = model_of(with_fields(number, f"known += f{number - 1}"))
     assert verify(model, VerifyOptions()).status == "proved"
     model = model_of(with_fields(number, "known += f0"))

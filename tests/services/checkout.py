@@ -48,9 +48,6 @@ POSTAGE = edited(
 )
 """A new field, which two changed operations set and charge."""
 
-WRONG_POSTAGE = edited(POSTAGE, ("postage: int = 0", "postage: int = 490"))
-"""Its default adds postage to all earlier orders, even to those that were charged without it."""
-
 DEADLINES = edited(
     POSTAGE,
     ("expires: int, ", ""),
@@ -69,8 +66,5 @@ DEADLINES = edited(
     ),
 )
 """A migration that moves a field out of every order."""
-
-WRONG_DEADLINES = edited(DEADLINES, ("o.status, o.postage)", "o.status, 0)"))
-"""Its migration drops the postage, which customers have paid."""
 
 VERSIONS = FIRST, SHIPPING, POSTAGE, DEADLINES

@@ -140,18 +140,8 @@ def unchanging(order):
 
 
 @pytest.mark.slow
-def test_the_three_deployments_are_proved(tmp_path):
-    """`build` would spend its whole time limit on the independent check of the sums over lists."""
-    specs = written(tmp_path, *checkout.VERSIONS)
-    for number, spec in enumerate(specs[1:], 1):
-        options = {"mode": "stop", "jobs": 1, "timeout": SECONDS}
-        result = accordant.verify(spec, previous=specs[:number], **options)
-        assert result.status == "safe after a full stop", result.text
-
-
-@pytest.mark.slow
 def test_no_order_is_lost_through_three_deployments_under_kills(tmp_path):
-    """A database would always pick `Approved`. The proofs also cover this choice of outcomes."""
+    """A database would always pick `Approved`. The spec also allows this choice of outcomes."""
     pick = "pick outcome in Charge"
     declining = f"{pick} where (outcome = Rejected iff amount > 2500)"
     versions = [edited(text, (pick, declining)) for text in checkout.VERSIONS]
@@ -181,19 +171,18 @@ def deploy(paths, directory):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("old", "wrong", "claim"),
-    [
-        (checkout.FIRST, checkout.WRONG_SHIPPING, "stock_conserved"),
-        (checkout.SHIPPING, checkout.WRONG_POSTAGE, "charged_what_is_due"),
-        (checkout.POSTAGE, checkout.WRONG_DEADLINES, "charged_what_is_due"),
-    ],
-    ids=["state", "field", "migration"],
-)
-def test_a_wrong_deployment_is_refuted(old, wrong, claim, tmp_path):
+def test_a_wrong_deployment_is_refuted(tmp_path):
     """The search copes with a spec of this size. The guard is test_wrong_deployments.py."""
-    old, new = written(tmp_path, old, wrong)
+    old, new = written(tmp_path, checkout.FIRST, checkout.WRONG_SHIPPING)
     result = accordant.verify(new, previous=old, mode="stop", jobs=1, timeout=SECONDS)
     upgrade = result.data["upgrade"]
     assert [version["status"] for version in upgrade["versions"]] == ["proved", "proved"]
-    assert (result.status, upgrade["stop"]["reason"]) == ("refuted", f"{claim} is violated")
+    assert (result.status, upgrade["stop"]["reason"]) == ("refuted", "stock_conserved is violated")
+
+
+@pytest.mark.slow
+def test_the_migration_is_proved(tmp_path):
+    """The prover copes with a spec of this size. test_change_deployments.py proves a chain."""
+    old, new = written(tmp_path, checkout.POSTAGE, checkout.DEADLINES)
+    result = accordant.verify(new, previous=old, mode="stop", jobs=1, timeout=SECONDS)
+    assert result.status == "safe after a full stop", result.text

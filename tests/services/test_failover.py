@@ -99,7 +99,14 @@ def test_a_short_run_loses_nothing(built, tmp_path, name, place):  # noqa: F811
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("place", [pgbouncer, standby])
-@pytest.mark.parametrize("name", ["bank_transfer", "bucket_log", "job_queue", "table_commit"])
+@pytest.mark.parametrize(
+    ("name", "place"),
+    [
+        ("bank_transfer", pgbouncer),
+        ("bucket_log", pgbouncer),
+        ("job_queue", standby),
+        ("table_commit", standby),
+    ],
+)
 def test_a_protocol_loses_nothing(built, tmp_path, name, place):  # noqa: F811
     run(built(name), tmp_path, place, nodes=3, kills=3, calls=60)

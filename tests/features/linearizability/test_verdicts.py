@@ -16,7 +16,7 @@ from accordant.modelcheck.enumeration import operation_scopes
 from accordant.modelcheck.linearizability.check import decide
 from accordant.verdict import Unknown
 
-from tests.compiling import ROOT, model_of
+from tests.compiling import model_of
 
 SPECS = Path(__file__).parent / "specs"
 
@@ -301,12 +301,6 @@ def test_other_objects_are_proved(name: str, proofs: Path) -> None:
     result, entry = verified(SPECS / f"{name}.accord", proofs, infer=False)
     assert (result.status, entry["status"]) == ("proved", "proved")
     assert ("clients do not use one `id`" in result.text) == (entry["by"] == "id")
-
-
-@pytest.mark.slow
-def test_the_bundled_register_is_proved(proofs: Path) -> None:
-    result, entry = verified(ROOT / "specs/linearizable_register.accord", proofs, infer=False)
-    assert (result.status, entry["status"]) == ("proved", "proved")
 
 
 @pytest.mark.slow

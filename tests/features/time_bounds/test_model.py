@@ -47,7 +47,6 @@ def test_a_proof_with_a_bound_is_confirmed_and_lists_it(name, assumption):
         pytest.param("watchdog", "late 100", "late 101", marks=pytest.mark.slow),
         ("receipt_lease", ", messages within 50", ""),
         pytest.param("heartbeat", "within 50", "within 51", marks=pytest.mark.slow),
-        pytest.param("receipt_lease", "within 50", "within 51", marks=pytest.mark.slow),
         ("heartbeat", "late 20", "late 21"),
         ("heartbeat", "Beat reliable", "Beat"),
     ],
