@@ -52,7 +52,6 @@ ARGUMENTS = {
     "python -m benchmarks.job_queue.endurance": "--seconds 1 --rate 10",
     "python -m benchmarks.ledger": "--size 100 --rounds 1",
     "python -m benchmarks.submit": "--rows 5 --rounds 1",
-    "python -m benchmarks.kv": "--seconds 0.2 --failovers 1",
     "python -m benchmarks.kv --profile": "--seconds 0.5",
     "nice -n -5 python -m benchmarks.kv.large": "20000 100",
     "python -m benchmarks.kv.image": "100000",
@@ -69,6 +68,8 @@ ARGUMENTS = {
     "python -m tests.conformance.syncobj": "1 5",
     "python -m benchmarks.validation": "pn_counter",
     "python -m benchmarks.validation_mutants --quick": "--count 10 pn_counter",
+    "python -m benchmarks.edits": "election",
+    "python -m benchmarks.sharding": "--keys 100",
     "python -m benchmarks.editor": "--names 2",
     "python -m benchmarks.refute": "limiter_broken",
     "python -m benchmarks.refute --flawed": "pn_counter_one_total",
@@ -88,6 +89,7 @@ VALUES = {
     "fuzz.run 2000 20000": "fuzz.run 2000 2",
     "fuzz.constructs 0 5000": "fuzz.constructs 0 2",
     "fuzz.services 1000 5000": "fuzz.services 1000 2",
+    "fuzz.migrations 0 100": "fuzz.migrations 0 2",
     "PATH_OF_ACCORDANT": ".",
     "accordant certs renew": (
         "accordant certs init certs && accordant certs node certs a1 a2 && "
@@ -99,10 +101,12 @@ VALUES = {
 
 ELSEWHERE = {
     "accordant cluster replace raft s3 --data repair": "tests/cluster/test_documentation.py",
+    "python -m benchmarks.kv": "tests/kv/test_benchmark.py",
+    "python -m docs.tooling.site": ".ci/run",
     "pytest --changed": "tests/test_changed.py",
     "python -m benchmarks.export tla2tools.jar": "tests/export/test_tla.py",
 }
-"""Commands that need files or a running cluster, and the test that has them."""
+"""Commands that another file runs, for example because they need a running cluster."""
 
 PROJECT = """\
 actionlint .github/workflows/*.yml

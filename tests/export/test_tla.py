@@ -57,7 +57,9 @@ def test_the_digest_of_each_bundled_spec(name: str) -> None:
     reason="needs Java, and the absolute path of tla2tools.jar in TLA2TOOLS",
 )
 def test_tlc_counts_the_same_states(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sys, "argv", ["export", os.environ["TLA2TOOLS"]])
+    """These have quorums, services, links, integers and lists. Digests pin the other exports."""
+    specs = ["raft_election", "table_commit", "safra", "vector_clocks"]
+    monkeypatch.setattr(sys, "argv", ["export", os.environ["TLA2TOOLS"], *specs])
     assert benchmark.main() == 0
 
 

@@ -45,6 +45,7 @@ def test_a_call_is_answered_by_a_message_and_trailers() -> None:
 
 @pytest.mark.slow
 def test_the_comparison_runs(tmp_path: Path) -> None:
+    """This is the manual's `python -m benchmarks.kv`."""
     table = tmp_path / "table.md"
     said = subprocess.run(
         [

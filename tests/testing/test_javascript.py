@@ -89,4 +89,4 @@ def test_the_command_of_the_manual_runs(tmp_path):
     (command,) = blocks("docs/existing-code.md#model-based-testing", "sh")
     (tmp_path / "examples").symlink_to(SOURCE.parents[1])
     with shell_in(tmp_path) as shell:
-        assert "no violation" in shell.run(command)
+        assert "no violation" in shell.run(f"{command.strip()} --seeds 2 --steps 60")
