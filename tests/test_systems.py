@@ -88,7 +88,7 @@ for package in ("accordant.api", "accordant.pipeline", "accordant.command"):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_only_commands_that_run_nodes_need_posix_modules() -> None:
     command = [sys.executable, "-c", WITHOUT_POSIX]
     failed = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()

@@ -6,11 +6,12 @@ verdict depends on these times.
 
 from __future__ import annotations
 
-import resource
+import os
 from collections.abc import Hashable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
+from time import process_time
 from typing import Final
 
 
@@ -33,8 +34,8 @@ _PART: Final[ContextVar[tuple[str, ...]]] = ContextVar("part", default=())
 
 def cpu_seconds() -> float:
     """Return the CPU time of this process and of its children that have ended."""
-    usages = map(resource.getrusage, (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
-    return sum(usage.ru_utime + usage.ru_stime for usage in usages)
+    times = os.times()  # too coarse for this process's own time
+    return process_time() + times.children_user + times.children_system
 
 
 @contextmanager
