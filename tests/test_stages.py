@@ -14,7 +14,7 @@ from tests.compiling import ROOT
 
 def ci(*arguments, root=ROOT, **variables):
     command = ["bash", root / ".ci/run", *arguments]
-    environment = os.environ | variables
+    environment = os.environ | {"ACCORDANT_PROGRAMS": str(root / "kept")} | variables
     return subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
 
 
@@ -107,6 +107,21 @@ def test_either_of_two_concurrent_stages_can_end_the_run(tmp_path, types, releas
     done = ci("types", "released", "lint", root=tmp_path)
     assert (done.returncode, summary(done)) == (code, rows)
     assert "survived" not in done.stdout
+
+
+def test_a_new_clone_gets_the_cache_of_the_last_mypy_that_passed(tmp_path):
+    def found_by(clone, code):
+        mypy = f"mkdir -p .mypy_cache; ls .mypy_cache > found; touch .mypy_cache/{clone}"
+        checkout(tmp_path / clone, mypy=f"{mypy}; exit {code}")
+        done = ci("types", root=tmp_path / clone, ACCORDANT_PROGRAMS=str(tmp_path))
+        assert done.returncode == code
+        return (tmp_path / clone / "found").read_text().split()
+
+    assert found_by("first", 0) == []
+    assert found_by("failing", 1) == ["first"]
+    assert found_by("third", 0) == ["first"]
+    (tmp_path / "mypy.tar").write_text("damaged")
+    assert found_by("fourth", 0) == []
 
 
 def test_guards_and_shards_share_one_run_of_pytest(tmp_path):
