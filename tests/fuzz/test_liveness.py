@@ -42,7 +42,7 @@ def test_a_wrong_rule_is_noticed(monkeypatch, rule):
     assert examine(seed, all_forms=False).findings == ["false proof"]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_no_edit_with_links_clocks_or_calls_is_proved_and_refuted():
     outcomes = [liveness_edits.examine(seed) for seed in range(24)]
     for outcome in outcomes:

@@ -121,7 +121,7 @@ def test_what_holds_only_in_the_samples_is_not_proved():
     assert found.open.step.action.name == "Clock.on_request_tick"
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_proofs_that_assumed_an_open_assertion_do_not_count():
     text = LONG.format("no_round: Clock.rounds = 0").replace(
         "        if ticks", "        assert ticks <= 50000\n        if ticks"

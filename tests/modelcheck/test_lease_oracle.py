@@ -120,6 +120,12 @@ def outcome(seed):
     return result.status
 
 
+@pytest.mark.ci
+@pytest.mark.parametrize(("seed", "expected"), [(0, "refuted"), (3, "holds")])
+def test_a_verdict_of_each_kind_is_that_of_the_search(seed, expected):
+    assert outcome(seed) == expected
+
+
 @pytest.mark.slow
 def test_no_verdict_contradicts_the_search():
     assert set(map(outcome, range(16))) >= {"holds", "refuted"}

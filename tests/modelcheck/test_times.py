@@ -22,7 +22,6 @@ SLOW = {
     "passed_once",
     "resent_reading",
     "same_question",
-    "short_lease",
     "two_resent_terms",
 }
 

@@ -213,7 +213,7 @@ def test_a_change_is_refused_before_any_proof(tmp_path, monkeypatch):
     assert (result.code, "needs a full stop" in result.err) == (2, True)
 
 
-@pytest.mark.slow
+@pytest.mark.ci_cases("0")
 @pytest.mark.parametrize("seed", range(12))
 def test_random_changes_agree_with_the_engines_and_sqlite(seed):
     outcome = service_changes.examine(seed)

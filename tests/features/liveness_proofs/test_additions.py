@@ -120,7 +120,29 @@ eventually ends: true leads to Node.done
         never Node.start.awaits = Db.get
 """
 
+SLOTS = """protocol Slots
+setting concurrency: 1 to 100 default 10
+service Db:
+    due: bool = true
+    operation any_due(): bool = due
+role Node single never crashes:
+    done: bool
+    timer work(slot: int) after 0 to 0
+    async on start:
+        if await Db.any_due() until answered:
+            for slot in range(concurrency): arm work(slot) if idle
+    on timeout work(slot): done := true
+eventually ends: true leads to Node.done
+    proof:
+        inductive Db.due
+        inductive Node is new or Node.done or Node.start.awaits != none or armed(Node.work(0))
+        never armed(Node.work(0))
+        never Node.start.awaits = Db.any_due
+"""
+"""The job queue's way to start its slots. Its false twin stalls only with the least setting."""
+
 PROVED = {
+    "slots": SLOTS,
     "sweep": SWEEP,
     "reads_back": READS_BACK,
     "polls": POLLS,
@@ -128,6 +150,7 @@ PROVED = {
     "handlers": HANDLERS,
 }
 FALSE = {
+    "slots": edited(SLOTS, "range(concurrency)", "range(concurrency - 1)"),
     "takes_nothing": edited(SWEEP, "return some item", "return none"),
     "reads_back": edited(READS_BACK, "bool = held", "bool = not held"),
     "polls": edited(POLLS, "bool = ready", "bool = not ready"),
