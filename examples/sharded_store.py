@@ -209,6 +209,10 @@ async def _next_line() -> bytes:
 
 
 async def _run(options: Namespace) -> int:
+    # The check needs a mover. It gets a client of its own, so that a reader keeps none running.
+    async with aclosing(_client(options)) as checking:
+        if checking.layout.groups:
+            await checking.check_slots()
     async with aclosing(_client(options)) as client:
         return await (_batch(client) if options.command == "batch" else _execute(client, options))
 
@@ -223,7 +227,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             message += f"Restore its database, or correct its URL in {FILE}"
         sys.stderr.write(f"error: {message}\n")
         return WRONG_INPUT
-    except HostError as error:
+    except (HostError, Unfinished) as error:
         sys.stderr.write(f"unknown: {without_passwords(str(error))}\n")
         return UNKNOWN
 

@@ -11,10 +11,10 @@ from random import uniform
 from time import monotonic
 from typing import Any, Final
 
-from accordant_runtime import EmbeddedNode, HostOptions, TaskEnded, start
+from accordant_runtime import ConfigError, EmbeddedNode, HostOptions, TaskEnded, start
 from accordant_runtime.cluster.services import absolute
 
-from examples.sharding.layout import Layout, read_layout
+from examples.sharding.layout import FILE, Layout, read_layout
 from examples.sharding.placement import slot_and_page
 from generated import sharded_store as spec
 
@@ -75,6 +75,20 @@ class Client:
             for group in layout.groups.keys() - self.layout.groups.keys():
                 await self.connect(group, layout.groups[group])
             self.layout = layout
+
+    async def check_slots(self) -> None:
+        """Raise `ConfigError` unless the directory has as many slots as the layout says.
+
+        With another number, names would hash to other keys, and their balances would seem to be 0.
+        """
+        slots = self.layout.slots
+        has_more = await self._route(spec.Locate(slots)) is not None
+        has_fewer = self.layout.is_ready and await self._route(spec.Locate(slots - 1)) is None
+        if has_more or has_fewer:
+            raise ConfigError(
+                f"{self.folder / FILE} says {slots} slots, but the store has "
+                f"{'more' if has_more else 'fewer'}; the number cannot change, so restore it"
+            )
 
     def key(self, name: str) -> spec.Key:
         """Return the key of a name."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -43,10 +44,10 @@ def new_layout(directory: str | None = None, slots: int | None = None) -> Layout
 def read_layout(folder: Path) -> Layout | None:
     """Return the layout in a folder, if it has one. Raises `ConfigError`."""
     try:
-        return msgspec.json.decode(read_data(folder / FILE), type=Layout)
+        return msgspec.convert(json.loads(read_data(folder / FILE)), Layout)
     except FileNotFoundError:
         return None
-    except (OSError, TextError, msgspec.MsgspecError) as error:
+    except (OSError, TextError, ValueError, RecursionError, msgspec.MsgspecError) as error:
         raise ConfigError(f"cannot read {folder / FILE}: {error}") from None
 
 

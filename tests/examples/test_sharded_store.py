@@ -96,6 +96,17 @@ def test_a_lost_group_is_to_be_restored(store, tmp_path):
     assert store("get ada") == "1"
 
 
+def test_an_edited_layout_hides_no_balance(store, tmp_path):
+    store("--slots 4 put ada 1")
+    file = tmp_path / "sharded-store/layout.json"
+    original = file.read_text()
+    for slots, message in {"3": "has more", "5": "has fewer", "4 // few": "line 3"}.items():
+        file.write_text(original.replace('"slots": 4', f'"slots": {slots}'))
+        assert message in store("put ada 2", 2)
+    file.write_text(original, "utf-16", newline="\r\n")
+    assert store("get ada") == "1"
+
+
 def test_a_write_to_a_group_that_is_down_is_unknown(store, tmp_path):
     store("--slots 1 put ada 1")
     file = tmp_path / "sharded-store/layout.json"
