@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-SHARD_COUNT = 32
+SHARD_COUNT = 16
 SHARDS = tuple(f"shard-{number}" for number in range(1, SHARD_COUNT + 1))
 STAGES = ("build", "tests", "guards", *SHARDS)
 
