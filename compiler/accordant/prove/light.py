@@ -12,14 +12,15 @@ Z3 is loaded only for a proof that is not in the cache.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline, meter
 from accordant.model.system import Action, Model, Update
-from accordant.model.term import Symbol, Term, Var
+from accordant.model.term import Quantified, Symbol, Term, Var, children, subterms
+from accordant.prove.breakage import Breakage
 from accordant.prove.columns import Columns
 from accordant.prove.goals import Goal, Hypothesis, Question
 from accordant.prove.light_encoding import Formula, LightEncoding, digest
@@ -103,6 +104,7 @@ class Light:
         self._encoding = LightEncoding(model)
         self._steps: dict[tuple[str, bool], _Step] = {}
         self._queries: dict[Goal, _Query] = {}
+        self._breakages: dict[Goal, _Query | None] = {}
         self._failures: dict[str, str] = {}
         self._credit = _CREDIT
         self._model_credit = _MODEL_CREDIT
@@ -171,7 +173,7 @@ class Light:
         begun = meter().done
         status = "unknown"
         for hypotheses in {len(some): some for some in choices}.values():
-            status, core = self._check(query, hypotheses, deadline, model_based=False)
+            status, core = self._by_matching(goal, hypotheses, deadline)
             if status in ("unsat", "unknown"):
                 break
         matching = meter().done - begun
@@ -183,9 +185,9 @@ class Light:
 
     def attempt(self, goal: Goal, usable: Set[str], deadline: Deadline) -> frozenset[str] | None:
         """Return a core if E-matching proves a goal with some properties at once."""
-        query, hypotheses = self._query(goal), self._hypotheses(goal, usable)
+        hypotheses = self._hypotheses(goal, usable)
         begun = meter().done
-        status, core = self._check(query, hypotheses, deadline, model_based=False)
+        status, core = self._by_matching(goal, hypotheses, deadline)
         if status == "unknown":
             self._credit -= meter().done - begun
         return core if status == "unsat" else None
@@ -196,7 +198,7 @@ class Light:
         hypotheses = self._hypotheses(goal, usable)
         if self._meaning_of_sat(query, hypotheses) == "unknown":
             return False
-        status, _ = self._check(query, hypotheses, deadline, model_based=False)
+        status, _ = self._by_matching(goal, hypotheses, deadline)
         return status in ("saturated", "sat")
 
     def distance(self, goal: Goal, name: str) -> int:
@@ -205,6 +207,17 @@ class Light:
             return 0
         variables = self._variables(self._properties[name].formula.reads)
         return len(variables - self._variables(self._query(goal).reads))
+
+    def _by_matching(
+        self, goal: Goal, hypotheses: Sequence[_Hypothesis], deadline: Deadline
+    ) -> tuple[str, frozenset[str]]:
+        """Try E-matching. The `breakage` of a property assumes it, so it is then in the core."""
+        name = goal.obligation.name
+        own = self._properties.get(name)
+        if any(one is own for one in hypotheses) and (query := self._breakage(goal)) is not None:
+            status, core = self._check(query, hypotheses, deadline, model_based=False)
+            return status, core | {name}
+        return self._check(self._query(goal), hypotheses, deadline, model_based=False)
 
     def _check(
         self,
@@ -339,6 +352,21 @@ class Light:
         reads = frozenset[Symbol]().union(*(part.reads for part in parts))
         return _Query(facts, digest("light", *facts), reads, all(part.is_exact for part in parts))
 
+    def _breakage(self, goal: Goal) -> _Query | None:
+        """Return the query that a step breaks a property, if that has nested quantifiers."""
+        if goal not in self._breakages:
+            self._breakages[goal] = None
+            question = goal.question
+            claim = self._columns.term(question.goal)
+            if question.goal == self._sources[goal.obligation.name] and _has_inner_quantifier(claim):
+                step = self._step(question.action, question.updates)
+                breakage = Breakage(step.updates)
+                macros = {breakage.primed[symbol]: macro for symbol, macro in step.updates.items()}
+                broken = self._encoding.formula(breakage.of(claim), step.names, macros)
+                plain = self._query(goal)
+                self._breakages[goal] = replace(plain, facts=(*plain.facts[:-1], broken.text))
+        return self._breakages[goal]
+
     def _step(self, action: Action | None, updates: Sequence[Update]) -> _Step:
         """Return a step with all updates of an action or of the start, or with none."""
         key = "" if action is None else action.name, bool(updates)
@@ -350,6 +378,11 @@ class Light:
             macros = {update.symbol: encoding.macro(update, names) for update in rewritten}
             self._steps[key] = _Step(names, guard, macros)
         return self._steps[key]
+
+
+def _has_inner_quantifier(formula: Term) -> bool:
+    parts = (part for child in children(formula) for part in subterms(child))
+    return any(type(part) is Quantified for part in parts)
 
 
 def _is_near(hypothesis: Set[Symbol], query: Set[Symbol]) -> bool:
