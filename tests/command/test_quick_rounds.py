@@ -6,12 +6,16 @@ from collections import Counter
 
 import accordant
 import pytest
+from accordant.inference.derived.flow import Flow
 from accordant.modelcheck import shallow
 from accordant.pipeline.stages.budget import Budget
 from accordant.prove import quick_round
-from accordant.prove.counterexample import CounterexampleFinder
+from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.engines import Engines, Outcome
 from accordant.prove.light import Light, Result
+from accordant.verdict import Obligation
+
+from tests.compiling import model_of
 
 DRIFT = """protocol Drift
 request Go
@@ -88,9 +92,29 @@ def test_the_search_is_repeated_only_for_new_open_obligations(verify, monkeypatc
     verify(text)
     assert len(looks) == 2
     verify(text)
+    assert len(looks) == 2
+    text = text.replace("n > 0", "n > 1")
+    verify(text)
     assert len(looks) == 3
     verify(text.replace("= 2 implies Node.b = 4", "= 3 implies Node.b = 6"))
-    assert len(looks) == 5
+    assert len(looks) == 4
+
+
+def test_a_false_invariant_is_refuted_in_code_that_was_searched_before(verify):
+    assert verify(DRIFT + WITH_A_LEMMA).status == "not inductive"
+    assert verify(DRIFT + WITH_A_LEMMA + "invariant low: Node.b < 6\n").status == "refuted"
+
+
+def test_the_code_is_analysed_again_only_if_it_has_changed(verify, monkeypatch):
+    analyses = counting(monkeypatch, Flow, "_solve")
+    text = DRIFT + WITH_A_LEMMA
+    verify(text)
+    analyses.clear()
+    text += "invariant twice: Node.b = 2 * Node.a\nsafety s: forall p: Peer: p.last >= 0\n"
+    assert verify(text).ok
+    assert not analyses
+    assert verify(text.replace("n > 0", "n > 1").replace("last >= 0", "last != 1")).ok
+    assert analyses
 
 
 def test_failed_attempts_are_not_repeated_and_do_not_bind_a_full_run(verify, monkeypatch):
@@ -113,3 +137,24 @@ def test_failed_attempts_are_not_repeated_and_do_not_bind_a_full_run(verify, mon
         assert {key[0] for key in attempts} > tasks
         assert set(attempts.values()) == {1}
     assert verify(text, quick=False).ok
+
+
+def test_a_shallow_search_for_a_step_leaves_out_only_unrelated_messages():
+    model = model_of(
+        DRIFT
+        + """message Range(low: int, high: int)
+role Peer:
+    width: int
+    on start: send Range(1, 2) to self
+    on Range(low, high): width := high - low
+invariant rising: forall low, high: int: sent Range(low, high) implies low < high
+safety narrow: forall p: Peer: p.width < 2
+"""
+    )
+    finder = CounterexampleFinder(Context(model, model.properties)).shallow()
+    actions = {action.name: action for action in model.actions}
+    (sent,) = (symbol for symbol in model.symbols if symbol.kind == "sent")
+    unrelated = finder.find(Obligation("preserved", "in_step", actions["Node.on_request_go"]))
+    assert not unrelated.before.relations[sent]
+    related = finder.find(Obligation("preserved", "narrow", actions["Peer.on_range"]))
+    assert related.before.relations[sent]

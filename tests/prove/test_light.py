@@ -222,7 +222,8 @@ def test_the_search_for_models_stops_where_it_is_in_vain(monkeypatch):
     for goal in work.goals:
         assert work.light.prove(goal, {"positive"}, Deadline(None)).status == "unknown"
     assert len(work.goals) > 5
-    assert 0 < sum(searches) <= 6
+    assert 0 < sum(searches) <= 9  # three turns, each with two small instances and the whole query
+    assert not searches[-1]
 
 
 def test_an_attempt_gets_no_more_steps_than_the_work_that_is_left(monkeypatch):

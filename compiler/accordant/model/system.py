@@ -625,6 +625,12 @@ class Model(Struct, frozen=True):
         return replace(self, scenarios=())
 
     @property
+    def without_claims(self) -> Model:
+        """The states and steps alone, for the keys of hints that outlast an edit of the claims."""
+        actions = tuple(replace(action, assertions=()) for action in self.actions)
+        return replace(self.without_instances, actions=actions, properties=(), outlines=())
+
+    @property
     def without_instances(self) -> Model:
         """The model without what is decided in small instances, and takes part in no proof."""
         return replace(self, possibilities=(), eventualities=(), scenarios=())

@@ -189,14 +189,16 @@ class Walks:
         missing = set(wanted - self.taken)
         last = 0
         for number in itertools.count(1):
-            begin = self._begin(deadline)
-            if begin is None or not missing or number > _PATIENCE * last + _WALKS:
+            begin = self._begin(deadline) if missing else None
+            if begin is None or number > _PATIENCE * last + _WALKS:
                 break
             for _, step, _ in self._walker.swarm(begin[1]):
                 self.taken.add(step.action.name)
                 if step.action.name in missing:
                     missing.remove(step.action.name)
                     last = number
+                if not missing:
+                    break
             if deadline.remaining <= 0:
                 break
         return wanted - missing

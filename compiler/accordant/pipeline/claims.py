@@ -235,13 +235,18 @@ class _Verification:
         action that only the abstraction is seen to take is a note.
         """
         real = self.induction
-        cache, notes, of = self.options.cache, self.options.search, real.abstraction or real
+        of = real.abstraction or real
+        cache = self.options.cache
+        is_hurried = self.options.is_hurried  # only errors are then looked for
+        notes = self.options.search and not is_hurried
         shown = self._shown() if covered is None else frozenset[str]()
         self.progress(1, 1, _VACUITY)  # again, after the scenarios
         own: tuple[Finding, ...] = ()
         if of is not real:
             usable = {*names_of(self.model)} if covered is None else covered
-            looked = "random executions with the real payloads" if covered is None else ""
+            looked = "random executions with the real payloads"
+            if covered is not None or is_hurried:
+                looked = ""
             own = vacuity_of_part(
                 real.work, real.search, usable, self.left, shown, "z3 only", looked
             )
@@ -258,7 +263,7 @@ class _Verification:
                 shown,
                 notes,
                 searched,
-                self.options.quick and not searched,
+                is_hurried or (self.options.quick and not searched),
             )
         else:
             found = vacuity_of_part(of.work, of.search, covered, self.left, shown)
@@ -367,12 +372,16 @@ class _Verification:
 
     @property
     def _claim_search(self) -> float:
-        """The most work for one claim. In a large quick round, only a new failing step earns it."""
+        """The most work for one claim.
+
+        In a large quick round, only a new failing step earns it, and the open claims share it.
+        """
         quick = self.options.round
         if quick is not None and quick.spare <= 0 and self.options.begun is not None:
             results = self.induction.answered.values()
             if quick.is_repeated or not any(isinstance(one.verdict, Refuted) for one in results):
                 return 0.0
+            return self.options.claim_search_seconds / len(unproved_in(results))
         return self.options.claim_search_seconds
 
     def _look(self, names: Sequence[str]) -> None:

@@ -88,6 +88,12 @@ _QUICK_STEPS: Final = 1.0
 _GLANCE: Final = 1.0
 """In a quick run, the looks that find no step for obligations that may be true share so much."""
 
+_ONE_GLANCE: Final = 0.5
+"""In a large quick round, one of these looks gets only so much, so that others get their turn."""
+
+_HURRIED_REPROOFS: Final = 0.3
+"""In a large quick round, the work for proofs that do without what has failed."""
+
 _FEW_CLAIMS: Final = 3
 """Up to so many open claims are tried as corollaries even if the patience is used up."""
 
@@ -378,6 +384,8 @@ class Induction:
         open_ = {one.obligation.name for one in answers if not isinstance(one.outcome, Proved)}
         is_cheap = effort == "quick" and len(open_) <= _FEW_CLAIMS and not self.options.brief
         is_wanted = self._patience > 0 or is_cheap
+        if len(open_) > 1 and self.options.round is not None and self.options.round.is_stuck:
+            effort = "glimpse"
         if has_integers(self.model) and not self.options.has_violation and is_wanted:
             refuted = {answers[i].obligation.name for i in found if isinstance(found[i], Refuted)}
             refuted.update(one.obligation.name for one in answers if one.outcome is SUSPECTED)
@@ -443,6 +451,8 @@ class Induction:
             if is_glance and glanced >= _GLANCE:
                 return
             work = min(_GLANCE, self._first_look) if is_glance else self._first_look
+            if is_glance and self.options.is_hurried:
+                work = min(work, _ONE_GLANCE)
             if answer.obligation.key not in self._looked_at:
                 begun = meter().done
                 if self._settle(answer, found, i, work):
@@ -499,7 +509,7 @@ class Induction:
         begun = meter().done
         with timed("failing steps"):
             for lemmas in dict.fromkeys(choices):
-                found = self._find(lemmas, obligation, min(work, self._limit.work_left))
+                found = self._find(lemmas, answer, min(work, self._limit.work_left))
                 if found is not None or (self.options.quick and meter().done - begun >= work):
                     break
         if found is None:
@@ -509,9 +519,12 @@ class Induction:
         return Refuted(found)
 
     def _find(
-        self, lemmas: tuple[Property, ...], obligation: Obligation, work: float
+        self, lemmas: tuple[Property, ...], answer: Answer, work: float
     ) -> Counterexample | None:
+        obligation = answer.obligation
         finder = self._finder_with(lemmas)
+        if self.options.is_hurried and not isinstance(answer.outcome, Failed):
+            finder = finder.shallow()
         if self._known_steps is None:
             return finder.find(obligation, work)
         return self._known_steps.find(finder, obligation, work)
@@ -548,7 +561,10 @@ class Induction:
 
             given = (*self.model.properties, *lemmas)
             model = structs.replace(self.model, properties=given) if lemmas else self.model
-            self._finders[lemmas] = CounterexampleFinder(Context(model, given, self.axioms))
+            context = Context(model, given, self.axioms)
+            self._finders[lemmas] = CounterexampleFinder(
+                context, is_hurried=self.options.is_hurried
+            )
         return self._finders[lemmas]
 
     def _of_the_spec(self, obligation: Obligation) -> bool:
@@ -591,6 +607,10 @@ class Induction:
         out = unproved_in(results)
         is_hurried = self.options.has_violation or self.options.quick
         most = _AFTER_VIOLATION if is_hurried else 2 * _AFTER_FAILURE
+        effort: Effort = "quick"
+        if self.options.is_hurried:
+            most = _HURRIED_REPROOFS
+            effort = "glimpse"
         until = self._limited(Deadline(None), most, _REPROOF_SHARE)
         while until.remaining > 0:
             again = [
@@ -618,7 +638,7 @@ class Induction:
                     jobs=self.options.jobs,
                     pool=self.options.pool,
                     cache=self.options.cache,
-                    effort="quick",
+                    effort=effort,
                     fails_once=True,
                     most=until.work_left,
                 )

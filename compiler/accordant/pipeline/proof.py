@@ -156,7 +156,9 @@ def _with_more(report: Report, options: VerifySettings, progress: Callable[[str]
         report = replace(report, obligations=tuple(results))
         left = max(_PROFILE_SECONDS, options.timeout - report.seconds)
         with suppress(OutOfTime):
-            again = partial(profile, report.model, report.obligations, left, options.seed)
+            again = partial(
+                profile, report.model, report.obligations, left, options.seed, quick=options.quick
+            )
             report = replace(report, profile=limited(left, again))
     if options.counterexamples > 1:
         from accordant.pipeline.alternatives import with_others

@@ -27,9 +27,10 @@ from accordant.finite.evaluate import evaluate
 from accordant.finite.integers import has_computed_values, is_keyed
 from accordant.finite.structure import Structure
 from accordant.finite.successors import machine
+from accordant.model.forms import transform
 from accordant.model.system import Action, Axiom, Model, Property
 from accordant.model.tags import padding_invariants
-from accordant.model.term import BOOL, Term, symbols_of
+from accordant.model.term import BOOL, FALSE, INT, Symbol, Term, symbols_of
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, Literal
 from accordant.modelcheck.bmc.transition import State, Transition
 from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
@@ -51,6 +52,11 @@ _Start: TypeAlias = typing.Literal["initial", "step", "state"]
 _SMALLER_WORK = 5.0
 """The least work for minimizing. Without it, a counterexample that was found late would have all
 that the solver happened to put there."""
+
+_HURRIED_WORK = 0.15
+
+_SHALLOW = 2
+"""The most elements of a sort in a shallow search."""
 
 _WIDE = 3
 """If a table has so many columns, Z3 gets all tables as `columns` writes them. A quantifier over
@@ -150,13 +156,26 @@ class CounterexampleFinder:
     The instances are shared between calls, so the first call on a model costs the most.
     """
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, *, is_hurried: bool = False) -> None:
+        """One that `is_hurried` spends little on smaller instances once it has a step."""
         self.context = context
         self._integers = has_computed_values(context.model)
         self._sums = self._integers and uses_sums(context.model)
         is_wide = any(symbol.unique >= _WIDE for symbol in context.model.symbols)
         self._columns = Columns(context.model, every=True) if is_wide and self._integers else None
         self._instances: dict[tuple[Scope, _Start, str], _Grounded | _Symbolic] = {}
+        self._is_shallow = False
+        self._is_hurried = is_hurried
+
+    def shallow(self) -> CounterexampleFinder:
+        """Return a finder that shares the instances of this one, and skips the costly questions.
+
+        With integers, an instance of three elements takes seconds to ground. That is too much for
+        each of many obligations that are probably true.
+        """
+        other = copy(self)
+        other._is_shallow = self._integers
+        return other
 
     def assuming(self, hypothesis: Property) -> CounterexampleFinder:
         """Return a finder with one more hypothesis, which shares the instances of this one."""
@@ -219,7 +238,10 @@ class CounterexampleFinder:
             for scope in uniform_scopes(model, 1):
                 sizes = tuple((name, max(size, needs.get(name, 1))) for name, size in scope.sizes)
                 yield from with_parameters(model, sizes, free_quorums=False)
-        yield from induction_scopes(model, self._sums)
+        for scope in induction_scopes(model, self._sums):
+            if self._is_shallow and any(size > _SHALLOW for _, size in scope.sizes):
+                return
+            yield scope
 
     def _finished(
         self, first: _Solved, obligation: Obligation, deadline: Deadline
@@ -227,6 +249,8 @@ class CounterexampleFinder:
         """Return the counterexample in an instance, or in a smaller one, minimised and checked."""
         model = self.context.model
         half = deadline.after_work(deadline.work_left / 2)
+        if self._is_hurried:
+            half = half.after_work(_HURRIED_WORK)
         scope, instance, assumptions = self._smallest(first, obligation, half)
         left = allowance(max(_SMALLER_WORK, deadline.work_left))
         found = replayed(model, obligation, *instance.minimised(obligation, assumptions, left))
@@ -262,9 +286,13 @@ class CounterexampleFinder:
         """Return the first of the scopes that has a counterexample."""
         hypotheses = self.context.hypotheses if obligation.action else ()
         goal = goal_of(self.context.model, obligation)
+        unsent = _unrelated_messages(self.context.model, obligation) if self._is_shallow else []
+        formulas = [_without_rows(p.formula, unsent) for p in hypotheses]
         for scope in scopes:
             instance = self._instance(scope, _start(obligation), deadline, obligation.action)
-            given = [instance.holds(p.formula) for p in hypotheses]
+            given = [*map(instance.holds, formulas)]
+            if isinstance(instance, _Symbolic):
+                given += instance.are_empty(unsent)
             given += instance.violation(obligation, goal)
             if instance.solve(given, deadline):
                 return _Solved(scope, instance, given)
@@ -273,11 +301,12 @@ class CounterexampleFinder:
     def _smallest(self, best: _Solved, obligation: Obligation, deadline: Deadline) -> _Solved:
         """Lower the sizes sort by sort as long as there is a counterexample, and work left."""
         model, before = self.context.model, None
+        needs = claim_needs(model, [obligation.name]).get(obligation.name, {})
         with suppress(OutOfTime):
             while best.scope != before:
                 before = best.scope
                 for name, size in before.sizes:
-                    if size > 1 and not is_single(model, name):
+                    if size > needs.get(name, 1) and not is_single(model, name):
                         smaller = resized_scopes(model, best.scope, name, size - 1)
                         best = self._first(smaller, obligation, deadline) or best
         return best
@@ -315,6 +344,26 @@ class _Solved(NamedTuple):
     scope: Scope
     instance: _Grounded | _Symbolic
     assumptions: list[Literal]
+
+
+def _unrelated_messages(model: Model, obligation: Obligation) -> list[Symbol]:
+    """Return the messages with several integers that neither a step nor its claim reads.
+
+    An invariant about Raft's `AppendEntries` is grounded for all combinations of these integers,
+    which takes longer than all other invariants together. It is trivial if none has been sent.
+    """
+    if obligation.action is None:
+        return []
+    read = symbols_of(obligation.action.guard) | symbols_of(goal_of(model, obligation))
+    sent = (symbol for symbol in model.symbols if symbol.kind == "sent" and symbol not in read)
+    return [symbol for symbol in sent if symbol.arguments.count(INT) > 1]
+
+
+def _without_rows(formula: Term, empty: Sequence[Symbol]) -> Term:
+    """Return what a formula says if some relations are empty."""
+    if not empty:
+        return formula
+    return transform(formula, lambda atom: FALSE if atom.symbol in empty else atom)
 
 
 def _may_lack_quorums(model: Model, scope: Scope) -> bool:
@@ -421,6 +470,11 @@ class _Symbolic:
     def holds(self, formula: Term) -> Literal:
         """Return the literal that a formula holds in the first state."""
         return self.unrolling.first.closed(formula)
+
+    def are_empty(self, relations: Iterable[Symbol]) -> list[Literal]:
+        """Return the literals that some relations, which are empty at first, still have no row."""
+        cells = (self.unrolling.first.free_cells(symbol).values() for symbol in relations)
+        return [-typing.cast(Literal, cell) for some in cells for cell in some]
 
     def violation(self, obligation: Obligation, goal: Term) -> list[Literal]:
         """Return the literals that say that the action is taken and the goal fails."""

@@ -46,10 +46,11 @@ _REWARD: Final = 0.03
 Beyond that, an obligation is only tried with its own property. That keeps the loss small where
 quantifiers alternate, as in Paxos."""
 
-_MODEL_CREDIT: Final = 0.4
+_SMALL_CREDIT: Final = 0.4
+_MODEL_CREDIT: Final = 0.2
 _MODEL_REWARD: Final = 0.1
-"""The same for the search for models. It pays where claims lack lemmas, since a model spares the
-prover all its attempts. Where they are true and hard, it ends after a few failures."""
+"""The same for the search for small models, and apart from it for model-based instantiation. A
+model spares the prover all its attempts. Where claims are true and hard, both end soon."""
 
 _HARD: Final = "proved by the other engines"
 """In the cache, a core with only this says that the proof is filed under the obligation's task."""
@@ -107,6 +108,7 @@ class Light:
         self._breakages: dict[Goal, _Query | None] = {}
         self._failures: dict[str, str] = {}
         self._credit = _CREDIT
+        self._small_credit = _SMALL_CREDIT
         self._model_credit = _MODEL_CREDIT
 
     # --- the cache ----------------------------------------------------------------------------
@@ -249,17 +251,20 @@ class Light:
         meaning = self._meaning_of_sat(query, hypotheses)
         if is_sat:
             return Result(meaning)
+        # Most such queries are satisfiable, and a small model is found soonest.
+        if meaning != "unknown" and self._small_credit > 0:
+            begun = meter().done
+            if self._has_small_model(query, hypotheses, deadline):
+                self._small_credit += _MODEL_REWARD
+                return Result(meaning)
+            self._small_credit -= meter().done - begun
         if self._model_credit <= 0:
             return Result("unknown")
         begun = meter().done
-        # Most such queries are satisfiable, and a small model is found soonest.
-        if meaning != "unknown" and self._has_small_model(query, hypotheses, deadline):
-            result = Result(meaning)
-        else:
-            status, core = self._check(query, hypotheses, deadline, model_based=True)
-            result = Result(meaning if status == "sat" else "unknown")
-            if status == "unsat":
-                result = Result("unsat", core)
+        status, core = self._check(query, hypotheses, deadline, model_based=True)
+        result = Result(meaning if status == "sat" else "unknown")
+        if status == "unsat":
+            result = Result("unsat", core)
         self._model_credit += begun - meter().done if result.status == "unknown" else _MODEL_REWARD
         return result
 
@@ -358,7 +363,9 @@ class Light:
             self._breakages[goal] = None
             question = goal.question
             claim = self._columns.term(question.goal)
-            if question.goal == self._sources[goal.obligation.name] and _has_inner_quantifier(claim):
+            if question.goal == self._sources[goal.obligation.name] and _has_inner_quantifier(
+                claim
+            ):
                 step = self._step(question.action, question.updates)
                 breakage = Breakage(step.updates)
                 macros = {breakage.primed[symbol]: macro for symbol, macro in step.updates.items()}

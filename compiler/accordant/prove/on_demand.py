@@ -28,6 +28,7 @@ from accordant.prove.fixpoint import Fixpoint
 from accordant.prove.goals import Goal
 from accordant.prove.obligations import total_digest
 from accordant.prove.options import VerifyOptions
+from accordant.prove.quick_round import QUICK_PATIENCE
 from accordant.prove.theory import Effort, Theory
 from accordant.stopwatch import note_proof
 from accordant.verdict import Obligation
@@ -47,13 +48,15 @@ _Result: TypeAlias = frozenset[str] | Literal["fails", "open"]
 _MANY: Final = 100
 """Among more candidates than this, no others are tried in place of those in a core."""
 
+_FEW_CLAIMS: Final = 6
+"""A quick round that is stuck still gives so many hard claims to the prover."""
+
 _AFTER_FAILURE: Final = 4.0
 """Once a required claim has failed, the prover's further failures may take as much work as was done
 before, and at least this. Light attempts cost so little that they all take place."""
 
 _QUICK_RESERVE: Final = 0.5
-"""In a quick round, failed attempts may take at least so much work, whatever came before. Once a
-required claim of a large spec has failed, they may take at most so much."""
+"""The same in a large quick round, in place of both."""
 
 
 class Pass(IntEnum):
@@ -111,7 +114,7 @@ class OnDemand(Fixpoint[str, Goal]):
     ) -> set[str]:
         """Prove some claims as far as possible; return the needed candidates that are proved."""
         start = meter().done
-        self._patience = max(self._options.patience, _QUICK_RESERVE)
+        self._patience = max(self._options.patience, QUICK_PATIENCE)
         is_stopped = False
 
         def attempt(claims: Sequence[str]) -> Iterator[tuple[str, Goal]]:
@@ -123,15 +126,15 @@ class OnDemand(Fixpoint[str, Goal]):
                 if name in self.dropped:
                     continue
                 progress("selecting the derived lemmas that the proof needs")
-                if due is not Pass.LIGHT and self._patience <= 0:
+                if due is not Pass.LIGHT and (self._patience <= 0 or self._is_hopeless(goals)):
                     is_stopped = True
                     return
                 begun = meter().done
-                seconds = time.monotonic()
+                seconds = time.process_time()
                 result = self._prove(goal, due, needed, deadline)
                 self._count(goal, due, result, meter().done - begun)
                 if isinstance(result, frozenset):
-                    note_proof(goal.obligation.key, time.monotonic() - seconds)
+                    note_proof(goal.obligation.key, time.process_time() - seconds)
                     self._uses[goal] = sorted(result)
                     needed |= result
                 elif deadline.remaining <= 0:  # it was cut short, so its failure means nothing
@@ -168,16 +171,14 @@ class OnDemand(Fixpoint[str, Goal]):
     def open_labels(self, roots: Sequence[str]) -> frozenset[str]:
         """Return digests of the goals of some claims that have failed or have no proof yet.
 
-        A goal that is merely hard goes by its name and claim, since an edit of its step that leaves
+        A goal that is merely hard goes by its claim alone, since an edit of a step that leaves
         it undecided is no sign of a new bug.
         """
         failed = {obligation.key for obligation in self.failed}
         goals = (goal for name in roots for goal in self._goals.get(name, ()))
         open_ = (goal for goal in goals if goal not in self._uses or goal.obligation.key in failed)
         return frozenset(
-            key_of(goal.obligation.key, goal.question.goal)
-            if goal in self._passes
-            else self._light.label(goal)
+            key_of(goal.question.goal) if goal in self._passes else self._light.label(goal)
             for goal in open_
         )
 
@@ -188,13 +189,14 @@ class OnDemand(Fixpoint[str, Goal]):
         if isinstance(result, frozenset):
             if self._round is not None:
                 self._round.refund(goal.obligation.key)
-                self._round.note_won(self._light.label(goal))
+                self._round.suspected.discard(self._light.label(goal))
                 if not self.failed:
                     self._patience = max(self._patience, self._round.patience)
         elif due is not Pass.LIGHT:
             self._patience -= work
             if self._round is not None:
-                self._round.charge(goal.obligation.key, work)
+                is_final = due is Pass.QUICK and goal.obligation.name not in self._candidates
+                self._round.charge(goal.obligation.key, work, is_long=is_final)
                 if due is Pass.QUICK and self._options.is_hurried:
                     self._round.too_hard.add(self._light.label(goal))
 
@@ -204,22 +206,25 @@ class OnDemand(Fixpoint[str, Goal]):
             return max(_AFTER_FAILURE, meter().done - start)
         return _QUICK_RESERVE if due is Pass.LIGHT else 0.0
 
+    def _is_hopeless(self, goals: Sequence[Goal]) -> bool:
+        """Whether a quick round is stuck, with too many hard claims to end in a proof."""
+        claims = {goal.obligation.name for goal in goals} - self._candidates.keys()
+        return self._round is not None and self._round.is_stuck and len(claims) > _FEW_CLAIMS
+
     def _was_too_hard(self, goal: Goal) -> bool:
         return self._round is not None and self._light.label(goal) in self._round.too_hard
 
-    def _was_lost(self, goal: Goal) -> bool:
-        return self._round is not None and self._round.was_lost(self._light.label(goal))
-
     def _may_guess(self, goal: Goal) -> bool:
-        """Whether a goal may fail without the search for a model, or without a long attempt.
+        """Whether a goal may fail without the search for a model, or without the prover.
 
         That is so in a large quick round that can no longer end in a proof. The first failure of
-        each claim is still confirmed, since the report shows it, and so is a reliable candidate's.
+        each claim is still confirmed, since the report shows it, and so is a reliable candidate's;
+        but not again if only its hypotheses have changed.
         """
-        if self._was_lost(goal):
-            return True
-        if not (self._options.is_hurried and self.failed):
+        if self._round is None or not (self._options.is_hurried and self.failed):
             return False
+        if self._round.was_suspected(self._light.label(goal)):
+            return True
         name = goal.obligation.name
         if name in self._candidates:
             return name not in next(iter(self._offers(goal.obligation)), ())
@@ -274,15 +279,14 @@ class OnDemand(Fixpoint[str, Goal]):
             result = self._lightly(goal, given, end)
         elif (stored := self._stored(goal, given)) is not None:
             result = stored
-        elif due is Pass.QUICK and (self._may_guess(goal) or self._was_too_hard(goal)):
+        elif self._may_guess(goal) or (due is Pass.QUICK and self._was_too_hard(goal)):
             result = "fails"
         else:
             result = self._by_prover(goal, given, due, end)
         if isinstance(result, frozenset):
             return (result & self._properties).union(goal.given)
-        if result == "fails" and end.remaining > 0 and self._round is not None:
-            self._round.note_lost(self._light.label(goal))
-        if result == "fails" and end.remaining > 0 and not self._may_guess(goal):
+        is_cut = self._may_guess(goal) or (due is Pass.QUICK and self._options.is_hurried)
+        if result == "fails" and end.remaining > 0 and not is_cut:
             usable = self._properties - self.dropped
             self._light.note_failure(goal, usable, self._cache, self._way(goal))
         return result
@@ -303,7 +307,8 @@ class OnDemand(Fixpoint[str, Goal]):
         if light.was_hard(goal, cache) and (core := self._stored(goal, given)) is not None:
             return core
         if light.has_failed(goal, usable, cache, self._way(goal)):
-            return "fails"
+            is_suspected = self._round is not None and self._round.was_suspected(light.label(goal))
+            return self._suspected(goal) if is_suspected else "fails"
 
         def attempt(candidates: Set[str]) -> frozenset[str] | None:
             return light.attempt(goal, written | candidates, end)
@@ -311,7 +316,7 @@ class OnDemand(Fixpoint[str, Goal]):
         # Most obligations need only their own property, and no later attempt is as cheap.
         core = light.attempt(goal, usable & {goal.obligation.name}, end)
         if core is None and self._may_guess(goal) and light.seems_false(goal, usable, end):
-            return "fails"
+            return self._suspected(goal)
         if core is None and light.is_worthwhile:
             core = self._with_fewest(goal, given, attempt)
         if core is None:
@@ -320,10 +325,16 @@ class OnDemand(Fixpoint[str, Goal]):
             is_dispensable = goal.obligation.name in self._candidates or self._is_quick
             is_false = status == "probably sat" and is_dispensable
             if status != "unsat":
-                return "fails" if status == "sat" or is_false else "open"
+                return self._suspected(goal) if status == "sat" or is_false else "open"
             core = self._shrunk(goal, core, given, usable - written - given, attempt)
         light.store(goal, core, cache)
         return core
+
+    def _suspected(self, goal: Goal) -> _Result:
+        """Fail a goal that seems false, and spare the later stages of a quick round that search."""
+        if self._round is not None:
+            self._round.suspected.add(self._light.label(goal))
+        return "fails"
 
     def _by_prover(self, goal: Goal, given: Set[str], due: Pass, end: Deadline) -> _Result:
         cores: dict[frozenset[str], frozenset[str]] = {}  # their digests, by their names
@@ -343,7 +354,8 @@ class OnDemand(Fixpoint[str, Goal]):
                 core = self._with_fewest(goal, given, briefly)
         else:
             live = self._candidates.keys() - self.dropped
-            if (core := attempt("quick", live)) is not None:
+            was_hard = self._round is not None and self._round.was_too_hard(self._light.label(goal))
+            if (core := attempt("glimpse" if was_hard else "quick", live)) is not None:
                 core = self._shrunk(goal, core, given, live - given, briefly)
         if core is None:
             return "open" if due is Pass.BRIEF else "fails"

@@ -65,7 +65,7 @@ class VerifyOptions:
     `on_step` gets a counterexample to induction while the search for a proof continues, and later
     ones that satisfy more lemmas. `quick`: neither inference nor a long search follows.
     `round`: the budget that the stages of a quick run share.
-    `brief`: each obligation gets only the first attempts, since another stage has the later ones.
+    `brief`: `on_hard` is called at the first obligation that stays open, since lemmas come next.
     `on_early` gets verdicts ahead of their turn: known violations, proofs before any search, and
     a liveness proof that has failed, before its claim is model checked.
     `executions`: known violations of the claims. `scenarios`: the verdicts of a first look.
@@ -118,8 +118,6 @@ class VerifyOptions:
     @property
     def patience(self) -> float:
         """The work that the prover's failed attempts may take."""
-        if self.brief:
-            return 0.0
         if self.round is not None:
             return self.round.patience
         return QUICK_PATIENCE if self.quick else float("inf")

@@ -19,7 +19,7 @@ from accordant.prove.engines import Counts
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.goals import Task
 from accordant.prove.prover import Prover, Theory
-from accordant.verdict import ObligationResult, Profile, Profiled
+from accordant.verdict import ObligationResult, Profile, Profiled, Proved
 
 _PROFILED = 5
 """How many obligations are proved again."""
@@ -29,11 +29,17 @@ _REPORTED = 6
 
 
 def profile(
-    model: Model, results: Sequence[ObligationResult], seconds: float, seed: int = 0
+    model: Model,
+    results: Sequence[ObligationResult],
+    seconds: float,
+    seed: int = 0,
+    *,
+    quick: bool = False,
 ) -> Profile:
     """Return where the time of the obligations of `model` went. Nothing is taken from a cache.
 
-    `seconds`: how long all that is proved again may take.
+    `seconds`: how long all that is proved again may take. After a `quick` run that is only what
+    it has proved, since the others would get the long attempts that it has left out.
     """
     deadline = time.monotonic() + seconds
     timed = [result for result in results if result.seconds > 0]
@@ -41,7 +47,8 @@ def profile(
     work = work_of(model, usable(model, prove_facts(model, None)), counted=True)
     theory = Theory.of(work)
     goals = {goal.obligation.key: goal for goal in work.goals}
-    slowest = [result for result in timed if result.obligation.key in goals][:_PROFILED]
+    wanted = (result for result in timed if not quick or isinstance(result.verdict, Proved))
+    slowest = [result for result in wanted if result.obligation.key in goals][:_PROFILED]
     again = [  # the slowest last, which has all the time that the others leave
         _again(model, theory, goals[result.obligation.key].task, result, seed, deadline)
         for result in reversed(slowest)

@@ -38,6 +38,11 @@ from accordant.prove.without_maps import FirstOrder
 _GUESSES: Final[tuple[Effort, ...]] = ("alone", "brief")
 """Efforts that are expected to fail often, and are not repeated with the whole theory."""
 
+_GLIMPSE_STEPS: Final = 100_000
+_GLIMPSE_WORK: Final = 3_000
+"""The most budget in a glimpse, for Z3 and for model-based instantiation. Most proofs need less,
+while an attempt that fails often uses all that it gets."""
+
 _STEP_WORK: Final = 3e-7
 """About the work of one of Z3's steps."""
 
@@ -121,7 +126,7 @@ class Prover:
             alone = partial(self.prove, effort="alone", near=(), deadline=deadline, without=without)
             if (shared := self._goals.proof(task, alone)) is not None:
                 return shared
-        start, cores = time.monotonic(), tuple(near)
+        start, cores = time.process_time(), tuple(near)
         # Try weaker theories first. A proof in one of them is a proof in the whole.
         if (smaller := self._for_parts(task)) is not None:
             found = smaller.prove(task, effort, cores, deadline, without, failed)
@@ -135,7 +140,7 @@ class Prover:
             found = self._prove(task, effort, cores, left_out, without, deadline, failed)
             if found.status in ("unsat", "late"):
                 break
-        return replace(found, seconds=time.monotonic() - start)
+        return replace(found, seconds=time.process_time() - start)
 
     def _prove(
         self,
@@ -166,7 +171,7 @@ class Prover:
         rows = [
             row
             for row in TABLES[table]
-            if row.is_part_of(effort)
+            if row.is_part_of("quick" if effort == "glimpse" else effort)
             and (sums or row.sums == Depth.STEP)
             and self._applies(row, task, usable, bool(left_out))
         ]
@@ -204,6 +209,10 @@ class Prover:
             most = max(MEDIUM, deadline.work_left / _STEP_WORK)
             if not model_based and attempt.budget > 2 * most:
                 attempt = attempt._replace(budget=round(most))
+                is_cut = True
+            small = _GLIMPSE_WORK if model_based else _GLIMPSE_STEPS
+            if effort == "glimpse" and attempt.budget > small:
+                attempt = attempt._replace(budget=small)
                 is_cut = True
             # Identify an attempt by what the solver is given, not by the row that led to it.
             bare = attempt._replace(efforts=(), hypotheses="all", when="", movable=False)

@@ -1,9 +1,13 @@
 """The budget of `verify --quick` on one spec, and what the next round may take over from it.
 
 An unfinished proof is slow because of what fails: a true obligation of Raft takes the solver a
-tenth of the work after which it gives up on a false one. So all stages share one allowance for
-attempts that fail, the *patience*, while proofs cost nothing. Work that only improves the report
-comes out of what is left to *spare*, of which a small spec has plenty and a large one none.
+tenth of the work after which it gives up on a false one. So proofs cost nothing here, and a round
+continues for as long as it may end in a proof:
+
+- A small spec has work to *spare*, and gets all attempts and the best report.
+- Brief attempts that fail use up the *patience*. After that, a claim with one open obligation waits
+  until all other claims have had their turn.
+- Long attempts continue until one fails. The round is then *stuck*, unless a lemma proves that one.
 
 The attempts that have failed are stored under digests of their formulas. The next round skips them,
 and so spends its patience on what an edit has changed and on what was never tried. These records
@@ -23,13 +27,17 @@ from accordant.prove.theory import Failures
 from accordant.verdict import Key
 
 QUICK_PATIENCE: Final = 2.5
-"""In a quick run, the prover stops once its failed attempts have taken so much work."""
+"""The work that failed attempts may take in an upgrade, or while lemmas are selected."""
 
-_CONTINUED: Final = 1.0
-"""The patience after a large round with the same written properties, whose proofs are cached."""
+_PATIENCE: Final = 1.0
+_CONTINUED: Final = 0.5
+"""The patience of a round, and that after a large one with the same written properties."""
 
-_SMALL: Final = 3.0
+_SMALL: Final = 2.0
 """Once a round has done so much work of any kind, it has none to spare."""
+
+_MANY_CLAIMS: Final = 8
+"""A round in which more claims have resisted the brief attempts is stuck without a long one."""
 
 _KEPT_QUERIES: Final = 5000
 _KEPT_TASKS: Final = 300
@@ -41,30 +49,35 @@ _Value = TypeVar("_Value")
 class _Record(Struct):
     """The failures of light `queries` and of the prover's `tasks`, by their digests.
 
-    `searched`: the open obligations of a round whose searches have found no bug. For `lost`,
-    see `QuickRound.was_lost`.
+    `searched`: the open obligations of a round whose searches have found no bug, if it was a
+    large one. The other fields are those of its `QuickRound`.
     """
 
     queries: dict[str, str] = {}
     tasks: dict[str, Failures] = {}
     searched: frozenset[str] = frozenset()
-    lost: frozenset[str] = frozenset()
+    suspected: frozenset[str] = frozenset()
+    too_hard: frozenset[str] = frozenset()
     claims: str = ""
+    code: str = ""
 
 
 class QuickRound:
     """One round, which continues the one that the `cache` has under a `key`."""
 
-    def __init__(self, cache: Cache | None, key: str, claims: str) -> None:
-        """`claims` is a digest of the written properties, which are every goal's hypotheses."""
+    def __init__(self, cache: Cache | None, key: str, claims: str, code: str = "") -> None:
+        """`claims` is a digest of the written properties, and `code` one of the rest."""
+        self._code = code
         self.claims = claims
         self._cache = cache
         self._key = f"quick round of {key}"
         self._record = (cache and cache.get(self._key, _Record)) or _Record()
         self._start = meter().done
         self._wasted: dict[Key, float] = {}
+        self._resisted: set[Key] = set()
         self._open: frozenset[str] = frozenset()
-        self._lost: set[str] = set()
+        self.suspected: set[str] = set()
+        """The obligations that have seemed false in the light encoding, even with lemmas."""
         self.too_hard: set[str] = set()
         """The obligations on which this round has spent a long attempt with lemmas, in vain."""
 
@@ -82,42 +95,50 @@ class QuickRound:
     def patience(self) -> float:
         """The work that the prover's failed attempts may still take."""
         is_continued = bool(self._record.searched) and self._record.claims == self.claims
-        whole = _CONTINUED if is_continued else QUICK_PATIENCE
-        return max(0.0, whole - sum(self._wasted.values()))
+        whole = _CONTINUED if is_continued else _PATIENCE
+        return max(0.0, whole - sum(self._wasted.values()), self.spare)
 
     @property
     def spare(self) -> float:
         """The work that is left for improving the report."""
-        return 0.0 if self.is_repeated else max(0.0, _SMALL - (meter().done - self._start))
+        if self._record.searched:
+            return 0.0
+        return max(0.0, _SMALL - (meter().done - self._start))
+
+    @property
+    def has_searched_code(self) -> bool:
+        """Whether only claims have changed since a large round has searched for a bug."""
+        return bool(self._record.searched) and self._record.code == self._code
 
     @property
     def is_repeated(self) -> bool:
         """Whether all open obligations were already open during an earlier search."""
         return bool(self._open) and self._open <= self._record.searched
 
-    def charge(self, obligation: Key, work: float) -> None:
+    @property
+    def is_stuck(self) -> bool:
+        """Whether the round is a large one that further long attempts will hardly complete."""
+        claims = {name for _, name, _ in self._wasted}
+        return (bool(self._resisted) or len(claims) > _MANY_CLAIMS) and self.spare <= 0
+
+    def charge(self, obligation: Key, work: float, *, is_long: bool = False) -> None:
         """Count the work of an attempt that has not proved an obligation."""
+        if is_long:
+            self._resisted.add(obligation)
         self._wasted[obligation] = self._wasted.get(obligation, 0.0) + work
 
     def refund(self, obligation: Key) -> None:
         """Forget the failed attempts at an obligation, which has now been proved."""
         self._wasted.pop(obligation, None)
+        self._resisted.discard(obligation)
 
-    def note_lost(self, label: str) -> None:
-        """Note that no derived lemmas have proved an obligation."""
-        self._lost.add(label)
+    def was_too_hard(self, label: str) -> bool:
+        """Whether an obligation was `too_hard` in the last round, with the same properties."""
+        return self._record.claims == self.claims and label in self._record.too_hard
 
-    def note_won(self, label: str) -> None:
-        """Take that back, since further lemmas have proved it."""
-        self._lost.discard(label)
-
-    def was_lost(self, label: str) -> bool:
-        """Whether the last round was a large one and noted so, with the same written properties.
-
-        Nearly every edit changes some candidate, and with it the hypotheses of all obligations.
-        Such an obligation gets the cheap attempts with the new candidates, but no costly one.
-        """
-        return self._record.claims == self.claims and label in self._record.lost
+    def was_suspected(self, label: str) -> bool:
+        """Whether an obligation has seemed false in this round or in the last one."""
+        return label in self.suspected or label in self._record.suspected
 
     def leave_open(self, labels: Set[str]) -> None:
         """Note the obligations that no derived lemma has proved."""
@@ -130,8 +151,10 @@ class QuickRound:
         searched = self._open if searched_in_vain and not self.spare else frozenset()
         queries = _latest(self.failed_queries, _KEPT_QUERIES)
         tasks = _latest(self.failed_tasks, _KEPT_TASKS)
-        lost = frozenset(self._lost if searched else ())
-        self._cache.put(self._key, _Record(queries, tasks, searched, lost, self.claims))
+        suspected = frozenset(self.suspected)
+        too_hard = frozenset(self.too_hard)
+        record = _Record(queries, tasks, searched, suspected, too_hard, self.claims, self._code)
+        self._cache.put(self._key, record)
 
 
 def _latest(entries: dict[str, _Value], count: int) -> dict[str, _Value]:

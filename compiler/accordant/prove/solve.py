@@ -76,6 +76,9 @@ LEFT_FOR_LATER: Final = Unknown("it had only the briefest attempt; the next run 
 _BRIEF_WORK: Final = 0.15
 """The work after which no further attempt at a goal begins in the third pass."""
 
+_SHARED_WORK: Final = 0.6
+"""The same for the last pass of a quick round in which several claims are open."""
+
 _MOMENT: Final = "the third pass"
 """Stands among the failed attempts at a task that this pass has not decided."""
 
@@ -172,7 +175,7 @@ def solve(
     - `patience`: once the failed goals have used so much work, the fourth pass ends.
     - `most`: the work after which this process begins no further attempt.
     - `quick`: once that round's patience is used up, the third pass leaves out the claims that have
-      an open goal already. Each claim that this pass could prove is still proved.
+      an open goal already. The fourth pass ends when the round is stuck, whatever the `patience`.
 
     The goals of `first` come first in each pass. Without `light`, the second pass is left out.
     With `suspects`, an answer may be `SUSPECTED`; that suits a caller who next looks for a state.
@@ -226,7 +229,7 @@ class _Run:
         self.open: set[str] = set()
         """The claims with a goal that has been tried and is not proved."""
         self._quick = quick
-        self._left_out: list[Goal] = []
+        self._left_out: dict[Goal, None] = {}
         self._work = work
         self._seed = seed
         self._jobs = jobs
@@ -275,15 +278,24 @@ class _Run:
         return self._without_solver(goal) if light.was_hard(goal, cache) else None
 
     def _lightly(self, goal: Goal) -> Answer | None:
-        begun = time.monotonic()
+        if self._is_suspected(goal):
+            return Answer(goal, SUSPECTED, (), 0.0)
+        begun = time.process_time()
         status, core = self._work.light.prove(goal, self._usable, self._end)
         if status == "unsat":
             self._work.light.store(goal, core, self._cache)
-            return Answer(goal, Proved("solver"), tuple(sorted(core)), time.monotonic() - begun)
+            return Answer(goal, Proved("solver"), tuple(sorted(core)), time.process_time() - begun)
         if status == "sat" or (status == "probably sat" and self._suspects):
             outcome = Failed(_STATE) if status == "sat" else SUSPECTED
-            return Answer(goal, outcome, (), time.monotonic() - begun)
+            return Answer(goal, outcome, (), time.process_time() - begun)
         return None
+
+    def _is_suspected(self, goal: Goal) -> bool:
+        """Whether an earlier stage of a large quick round has found the goal probably false."""
+        quick = self._quick
+        if not self._suspects or quick is None or quick.spare > 0:
+            return False
+        return self._work.light.label(goal) in quick.suspected
 
     def _without_solver(self, goal: Goal) -> Answer | None:
         """Return the answer if the task is trivial, or the prover's proof of it is stored."""
@@ -323,7 +335,8 @@ class _Run:
                     is_brief = turn.work < math.inf
                     turn.failed.update(finding.failed)
                     if finding.status != "unsat" and self._quick is not None:
-                        self._quick.charge(turn.goal.obligation.key, finding.work)
+                        key = turn.goal.obligation.key
+                        self._quick.charge(key, finding.work, is_long=not is_brief)
                         self.open.add(turn.goal.obligation.name)
                     if finding.status == "late" and is_brief and self._end.remaining > 0:
                         postponed[turn.goal] = finding.seconds
@@ -332,9 +345,6 @@ class _Run:
                         continue
                     if finding.status != "unsat":
                         self._patience -= finding.work
-                        is_hurried = self._quick is not None and self._quick.spare <= 0
-                        if is_hurried and not is_brief and finding.work > 0:
-                            self._patience = 0.0  # the proof has failed, and the spec is large
                     seconds = finding.seconds + postponed.pop(turn.goal, 0.0)
                     yield self._answer(turn.goal, finding, seconds), finding.work
         for goal in filter(self._is_wanted, postponed):
@@ -350,6 +360,8 @@ class _Run:
             self._work.light.note_hard(goal, self._cache)
         elif finding.status == "sat":
             outcome = Failed(finding.reason)
+        elif finding.status == "late" and self._quick is not None and self._end.remaining > 0:
+            outcome = POSTPONED
         return Answer(goal, outcome, self._named(finding.core), seconds, work=finding.work)
 
     def _taken(self, waiting: deque[_Turn]) -> Iterator[_Turn]:
@@ -358,12 +370,14 @@ class _Run:
             turn = waiting.popleft()
             if not self._is_wanted(turn.goal):
                 continue
-            is_spent = self._quick is not None and self._quick.patience <= 0
+            quick = self._quick
             if turn.work == math.inf:
-                if self._patience > 0 and not is_spent:
+                if self._patience > 0 if quick is None else not quick.is_stuck:
+                    self._left_out.pop(turn.goal, None)
                     yield turn
-            elif is_spent and turn.goal.obligation.name in self.open:
-                self._left_out.append(turn.goal)
+            elif quick and quick.patience <= 0 and turn.goal.obligation.name in self.open:
+                self._left_out[turn.goal] = None
+                waiting.append(turn._replace(work=math.inf))
             else:
                 yield turn
 
@@ -372,7 +386,14 @@ class _Run:
 
         task, left = turn.goal.task, self._end.seconds_left
         near = self._cache.near(task.digest)
-        return Question(number, task, self._effort, near, left, turn.work, turn.failed)
+        effort = self._effort
+        work = turn.work
+        if self._quick is not None and effort == "quick":
+            if work < math.inf:
+                effort = "glimpse"
+            elif len(self.open) > 1:  # a proof of this goal would not complete the round
+                work = _SHARED_WORK
+        return Question(number, task, effort, near, left, work, turn.failed)
 
     @cached_property
     def _prover(self) -> Prover:

@@ -12,12 +12,22 @@ from accordant.prove.goals import Hypothesis
 from accordant.prove.obligations import Obligations
 
 Effort = Literal[
-    "alone", "brief", "triage", "quick", "short", "long", "short only", "long only", "z3 only"
+    "alone",
+    "brief",
+    "triage",
+    "glimpse",
+    "quick",
+    "short",
+    "long",
+    "short only",
+    "long only",
+    "z3 only",
 ]
 """How much is tried, least first. `short only` and `long only` leave out the attempts of the effort
 before, which have failed. `triage` sorts out the obligations for which hints are worth asking.
-`z3 only` is `quick` without model-based instantiation. `brief` is for hypotheses that may well be
-too few, and `alone` for an obligation that may need no other property."""
+`z3 only` is `quick` without model-based instantiation, and `glimpse` is `quick` with small budgets.
+`brief` is for hypotheses that may well be too few, and `alone` for an obligation that may need no
+other property."""
 
 
 Failures: TypeAlias = dict[str, tuple[Literal["sat", "unknown"], str]]

@@ -139,6 +139,11 @@ def _implied(model: Model) -> frozenset[str]:
     }
 
 
+def _awaits(model: Model) -> frozenset[str]:
+    """Return the actions that continue a task. That one is never reached is only a note."""
+    return frozenset(a.name for a in model.actions if model.resumes(a) and a.span is not None)
+
+
 def _condition(action: Action) -> str:
     """Name the condition of an action that can never happen, as far as it is known which it is."""
     if action.assumption == TRUE:
@@ -212,6 +217,8 @@ def vacuity_of_whole(
     """
     model = search.model
     marked = _implied(model)
+    if (quick and not notes) or not proved:
+        marked |= _awaits(model)
     with budget(seconds) as limit:
         if not search.scopes:
             seen, looked = shown, ""
@@ -257,12 +264,13 @@ def vacuity_of_part(
     """
     model = search.model
     wanted = frozenset(a.name for a in model.actions if not a.skips) - _implied(model)
+    if not looked:
+        wanted -= _awaits(model)
     seen = wanted & shown
     if search.scopes:
         seen |= search.walks.actions(wanted - seen, _WALK_WORK)
     unseen = [action for action in work.model.actions if action.name in wanted - seen]
-    # An `await` that is never reached is only a note, and not worth the prover.
-    awaits = {a.name for a in unseen if work.model.resumes(a) and a.span is not None}
+    awaits = (wanted - seen) & _awaits(model)
     unseen = [action for action in unseen if action.name not in awaits]
     unproved = {property_.name for property_ in model.properties} - proved
     exclusions = replace(
@@ -279,7 +287,7 @@ def vacuity_of_part(
             action.name
             for action, answer in zip(unseen, answers, strict=True)
             if isinstance(answer.outcome, Proved)
-        ).union(name for name in sorted(awaits) if looked and _excluded(exclusions, name)),
+        ).union(name for name in sorted(awaits) if _excluded(exclusions, name)),
     )
     found = findings(model, search, evidence, inf)
     return tuple(finding for finding in found if looked or finding.kind != "unseen_action")

@@ -6,11 +6,13 @@ knows these facts, and passes them on to the holders that it makes.
 
 from __future__ import annotations
 
+import pickle
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence, Set
 from functools import reduce
 from typing import TypeAlias
 
+from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline
 from accordant.inference.derived.bounds import Bound, Orders, between
 from accordant.inference.derived.holders import Holder, holders_of, tasks_of
@@ -55,7 +57,7 @@ class Flow:
     `steps` are the paths through the code of each task, with the labels at which they may end.
     """
 
-    def __init__(self, model: Model, deadline: Deadline) -> None:
+    def __init__(self, model: Model, deadline: Deadline, cache: Cache | None = None) -> None:
         self.model, self.orders, self.deadline = model, Orders(model), deadline
         self.tasks = tasks_of(model)
         self.paths: list[Path] = []
@@ -80,12 +82,37 @@ class Flow:
         self.always: dict[Holder, Facts] = {}
         stages = Stages(model, self.paths, {s for task in self.tasks for s in task.symbols})
         self.stability = Stability(self.orders, stages, self.paths, self.known)
-        self._solve()
+        self._recall_or_solve(cache, "first facts")
         # That a variable only grows may follow from a fact, such as that it is below a clock.
         better = Stability(self.orders, stages, self.paths, self.known)
         if better.moves != self.stability.moves:
             self.stability = better
+            self._recall_or_solve(cache, "refined facts")
+
+    def _recall_or_solve(self, cache: Cache | None, label: str) -> None:
+        """Find the facts. No claim affects them, so they outlast an edit of the invariants."""
+        if cache is None:
             self._solve()
+            return
+        key = key_of(label, self.model.without_claims)
+        if (stored := cache.get(key, bytes)) is None:
+            self._solve()
+            numbers = {holder: number for number, holder in enumerate(self.holders)}
+            rows = [
+                (numbers[holder], facts, self.cases[holder], self.always.get(holder))
+                for holder, facts in self.facts.items()
+            ]
+            cache.put(key, pickle.dumps(rows))
+            return
+        self.facts = {}
+        self.cases = {}
+        self.always = {}
+        for number, facts, cases, always in pickle.loads(stored):
+            holder = self.holders[number]
+            self.facts[holder] = facts
+            self.cases[holder] = cases
+            if always is not None:
+                self.always[holder] = always
 
     def _creations_of(self, holder: Holder) -> Iterator[Creation]:
         task, renaming = holder.task, {variable: made(variable) for variable in holder.variables}

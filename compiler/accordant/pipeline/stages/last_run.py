@@ -90,7 +90,8 @@ def failed_obligations(one: Compiled, cache: Cache | None) -> frozenset[Key]:
 def quick_round(one: Compiled, options: VerifyOptions) -> QuickRound:
     """Return a round that continues the last one on a file, if that had the same options."""
     chosen = (options.seed, options.only, options.search_seconds, options.skipped)
-    return QuickRound(options.cache, key_of(_key(one), chosen), _claims(one))
+    code = key_of(one.model.without_claims)
+    return QuickRound(options.cache, key_of(_key(one), chosen), _claims(one), code)
 
 
 def earlier_formulas(one: Compiled, cache: Cache | None) -> tuple[Term, ...]:

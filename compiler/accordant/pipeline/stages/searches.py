@@ -78,11 +78,19 @@ def _search(state: SpecState, names: list[str], stage: Stage) -> None:
     from accordant.modelcheck.shallow import first_look
 
     model, options = state.one.model, state.options
-    if options.has_violation or (work := state.budget.search(stage, model)) <= 0:
+    work = state.budget.search(stage, model)
+    # In code that was searched before, only a new claim can be refuted, and only if it stays open.
+    is_deferred = options.round is not None and options.round.has_searched_code
+    if is_deferred and stage is Stage.SECOND_SEARCH:
+        work += state.budget.search(Stage.FIRST_SEARCH, model)
+    if options.has_violation or work <= 0:
         return
     state.progress(0, 1, "searching the smallest instances for a counterexample")
     hints = _hints(state)
     begun = options.begun or EvaluatedSearch(model, hints, options.seed)
+    if is_deferred and stage is Stage.FIRST_SEARCH:
+        state.options = replace(options, begun=begun)
+        return
     found = first_look(model, names, hints, work, options.seed, begun)
     state.options = replace(options, executions=tuple(found.values()), begun=begun)
 

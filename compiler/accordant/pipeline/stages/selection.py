@@ -73,7 +73,7 @@ def select(
     kept = tuple(claim for claim in one.model.properties if claim.name not in optional)
     required = structs.replace(one.model, properties=kept)
     try:
-        flow = Flow(required, deadline.after_work(budget.derivation))
+        flow = Flow(required, deadline.after_work(budget.derivation), options.cache)
         found = first_candidates(flow, of_messages(one))
     except OutOfTime:
         if deadline.remaining > 0:  # the work ran out, which more time would not change
