@@ -2,9 +2,7 @@
 
 Every attempt uses only consequences of the hypotheses. So these tables decide whether a proof is
 found and how soon, never whether it is valid. `python -m benchmarks.prover --attempts` counts what
-each row proves. A row that proves nothing in the tests and bundled specs is kept only if it starts
-from a cached core, retries with another seed or a larger budget, or can find a state that ends the
-attempts.
+each row proves, and `python -m benchmarks.ablation` verifies a spec without a row or an engine.
 
 The time for one obligation has a heavy tail: where one seed diverges, the next mostly proves it in
 a fraction of a second. So budgets are small at first, and other seeds come before larger ones.
@@ -23,7 +21,7 @@ know which. So the rows try different subsets; "one of many witnesses" tries suc
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import product
+from functools import partial
 from typing import Final, Literal, NamedTuple, TypeAlias
 
 from accordant.prove.collection_laws import Strength
@@ -91,52 +89,73 @@ LONG: Final[tuple[Effort, ...]] = ("long", "long only")
 TINY, SMALL, MEDIUM, LARGE = 30_000, 100_000, 500_000, 2_000_000
 """Budgets in Z3's steps. The last is about half a second."""
 
-_MODEL_BASED: Final[tuple[Engine, ...]] = ("model-based", "blocking")
+_RETRIES: Final = 5
+"""The rounds of the long effort. Each has a new seed, and twice the budgets of the one before."""
 
 
 def _first_order() -> Iterator[Attempt]:
+    """Yield the rows for a theory without integers, lists or maps, such as that of Paxos."""
     yield Attempt(ALONE, "alone", "z3", TINY)
     yield Attempt(BRIEF, "all", "model-based", WORK // 10)
     yield Attempt(BRIEF, "all", "both ways", SMALL, total=True)
     yield Attempt(TRIAGE, "cached", "model-based", WORK // 6)
     yield Attempt(TRIAGE, "stratified", "z3", TINY)
     yield Attempt(TRIAGE, "all", "model-based", WORK // 10)
-    # Inference has found the proofs that hints are about in these ways.
+
+    # Hints come from inference, so begin with the engines with which it has found the proof.
     yield Attempt(FIRST, "all", "z3", TINY, when="hinted")
-    for work, engine in product((WORK // 6, WORK), _MODEL_BASED):
-        yield Attempt(FIRST, "all", engine, work, when="hinted")
+    for work in (WORK // 6, WORK):
+        yield Attempt(FIRST, "all", "model-based", work, when="hinted")
+        yield Attempt(FIRST, "all", "blocking", work, when="hinted")
+
+    # A step of a liveness proof assumes all earlier steps, whose witnesses need more elements.
     yield Attempt(
         FIRST, "universal or own", "model-based", WORK, elements=4 * ELEMENTS, when="probe"
     )
+
+    # Most obligations end here, with a part of the hypotheses or with few instances.
     yield Attempt(FIRST, "cached", "z3", LARGE)
     yield Attempt(FIRST, "stratified", "z3", SMALL, movable=True)
     yield Attempt(FIRST, "near", "both ways", MEDIUM, movable=True)
     yield Attempt(FIRST, "one of many witnesses", "both ways", 2 * SMALL)
     yield Attempt(FIRST, "all", "model-based", WORK // 10, movable=True)
     yield Attempt(FIRST, "all", "blocking", WORK // 5, movable=True)
+
+    # E-matching, with more hypotheses and more terms to match from row to row.
+    # Needed by tests/survey/tendermint.accord:
     yield Attempt(FIRST, "stratified", "both ways", MEDIUM, movable=True)
     yield Attempt(FIRST, "near", "both ways", MEDIUM, total=True, movable=True)
     yield Attempt(FIRST, "all", "forward", MEDIUM, movable=True)
-    yield (total := Attempt(FIRST, "all", "both ways", MEDIUM, total=True, movable=True))
-    yield total._replace(opened=True, when="openable")
+    yield Attempt(FIRST, "all", "both ways", MEDIUM, total=True, movable=True)
+    # Needed by specs/causal_broadcast.accord, for its liveness proof:
+    yield Attempt(
+        FIRST, "all", "both ways", MEDIUM, total=True, opened=True, when="openable", movable=True
+    )
+
+    # Larger budgets.
     yield Attempt(FIRST, "all", "model-based", WORK, seed=1)
     yield Attempt(SHORT, "all", "blocking", 2 * WORK, seed=1)
     yield Attempt(SHORT, "acyclic", "z3", LARGE, when="cyclic")
     yield Attempt(SHORT, "stratified", "z3", LARGE)
     yield Attempt(SHORT, "all", "z3", LARGE)
     yield Attempt(SHORT, "stratified", "z3", LARGE, total=True)
-    for round_ in range(1, 6):
-        budget, work, seed = LARGE * 2**round_, WORK * 2**round_, 2 + round_
-        yield Attempt(LONG, "all", "model-based", work, seed=seed, horizon=HORIZON + round_)
-        yield Attempt(LONG, "all", "blocking", work, seed=seed)
-        yield Attempt(LONG, "stratified", "z3", budget, seed=seed)
-        yield Attempt(LONG, "all", "both ways", budget, total=True, seed=seed)
-        yield Attempt(LONG, "all", "z3", budget, seed=seed)
-        yield Attempt(LONG, "all", "z3", budget, total=True, seed=seed)
+    for retry in range(1, _RETRIES + 1):
+        steps = LARGE * 2**retry
+        work = WORK * 2**retry
+        row = partial(Attempt, LONG, seed=2 + retry)
+        yield row("all", "model-based", work, horizon=HORIZON + retry)
+        yield row("all", "blocking", work)
+        yield row("stratified", "z3", steps)
+        yield row("all", "both ways", steps, total=True)
+        yield row("all", "z3", steps)
+        yield row("all", "z3", steps, total=True)
 
 
-def _integers() -> Iterator[Attempt]:
-    """Rows with more lemmas about `sums` are made only where there are sums."""
+def _integers(*, maps: bool = False) -> Iterator[Attempt]:
+    """Yield the rows for a theory with arithmetic, such as that of a bank.
+
+    A row that asks for more lemmas about `sums` is skipped if there is no sum.
+    """
     yield Attempt(ALONE, "alone", "z3", TINY)
     yield Attempt(BRIEF, "all", "both ways", SMALL, total=True)
     yield Attempt(FIRST, "cached", "z3", MEDIUM, total=True)
@@ -146,47 +165,61 @@ def _integers() -> Iterator[Attempt]:
     yield Attempt(FIRST, "all", "forward", MEDIUM)
     yield Attempt(FIRST, "all", "z3", MEDIUM, total=True)
     yield Attempt(FIRST, "all", "both ways", LARGE, total=True, sums=Depth.PAIRS)
-    for round_ in range(6):
-        efforts, work, seed = LONG if round_ else SHORT, 2 * WORK * 2**round_, 1 + round_
-        row = Attempt(efforts, "all", "model-based", work, seed=seed, when="no sums")
-        yield row._replace(horizon=HORIZON + round_ // 2)
-        row = Attempt(efforts, "all", "z3", LARGE * 2**round_, total=True, seed=seed)
-        yield row._replace(engine="both ways", budget=2 * row.budget, sums=Depth.TRIPLES)
-        yield row._replace(engine="both ways", owners=True, opened=True)
-        yield row
-        yield row._replace(sums=Depth.TRIPLES)
+    yield from _larger_budgets("z3", collections=maps)
+
+
+def _larger_budgets(last_engine: Engine, *, collections: bool) -> Iterator[Attempt]:
+    """Yield the last rows for integers, maps and lists. They all use every hypothesis."""
+    for retry in range(_RETRIES + 1):
+        steps = LARGE * 2**retry
+        work = 2 * WORK * 2**retry
+        row = partial(Attempt, LONG if retry else SHORT, "all", seed=1 + retry)
+        yield row("model-based", work, horizon=HORIZON + retry // 2, when="no sums")
+        yield row("both ways", 2 * steps, total=True, sums=Depth.TRIPLES)
+        with_most_terms = row("both ways", steps, total=True, owners=True, opened=True)
+        yield with_most_terms
+        if collections:
+            yield with_most_terms._replace(laws=Strength.EXTENSIONAL)
+        yield row(last_engine, steps, total=True)
+        yield row(last_engine, steps, total=True, sums=Depth.TRIPLES)
 
 
 def _maps() -> Iterator[Attempt]:
-    """Maps need few laws, so these are mostly the rows for integers."""
+    """Yield the rows for maps. These need few laws, so most rows are those for integers."""
     yield Attempt(FIRST, "own", "forward", MEDIUM, when="only maps")
     yield Attempt(FIRST, "near universal", "forward", MEDIUM, when="only maps")
-    for row in _integers():
-        yield row
-        if row.opened:
-            yield row._replace(laws=Strength.EXTENSIONAL)
+    yield from _integers(maps=True)
 
 
-def _direct() -> Iterator[Attempt]:
-    reaches = (Reach.NARROW, Reach.NORMAL)
+def _lists_directly() -> Iterator[Attempt]:
+    """Yield the rows of the direct encoding, which proves most obligations about lists."""
     yield Attempt(BRIEF, "all", "direct", MEDIUM)
-    for reach in reaches:
-        yield Attempt(FIRST, "cached", "direct", LARGE, reach=reach)
+    yield Attempt(FIRST, "cached", "direct", LARGE)
+    yield Attempt(FIRST, "cached", "direct", LARGE, reach=Reach.NORMAL)
     yield Attempt(FIRST, "light", "direct", MEDIUM, when="heavy")
-    for reach in reaches:
-        yield Attempt(FIRST, "all", "direct", LARGE, reach=reach)
+    yield Attempt(FIRST, "all", "direct", LARGE)
+    yield Attempt(FIRST, "all", "direct", LARGE, reach=Reach.NORMAL)
     yield Attempt(FIRST, "light", "direct", MEDIUM, reach=Reach.WIDE)
-    for round_ in range(3):
-        row = Attempt(LONG if round_ else SHORT, "all", "direct", LARGE << round_, seed=1 + round_)
-        for reach in reaches:
-            yield row._replace(reach=reach, split=True)
-        for reach in 3 * reaches:
-            yield row._replace(hypotheses="random", reach=reach, split=True, when="heavy")
-        yield row._replace(reach=Reach.WIDE)
+    for retry in range(3):
+        steps = LARGE * 2**retry
+        row = partial(Attempt, LONG if retry else SHORT, seed=1 + retry)
+        yield row("all", "direct", steps, split=True)
+        yield row("all", "direct", steps, split=True, reach=Reach.NORMAL)
+        for _ in range(3):  # each row draws other hypotheses
+            yield row("random", "direct", steps, split=True, when="heavy")
+            yield row("random", "direct", steps, split=True, when="heavy", reach=Reach.NORMAL)
+        yield row("all", "direct", steps, reach=Reach.WIDE)
 
 
-def _lists() -> Iterator[Attempt]:
-    yield from _direct()
+def _lists_by_laws() -> Iterator[Attempt]:
+    """Yield the rows in which lists are uninterpreted, and `collection_laws` describe them.
+
+    None has the engine "z3": on the laws about positions it diverges, and ignores its budget.
+
+    Needed by tests/prove/lists/store.accord.
+    """
+    yield Attempt(ALONE, "alone", "forward", TINY)
+    yield Attempt(BRIEF, "all", "both ways", SMALL, total=True)
     for laws in Strength:
         yield Attempt(FIRST, "cached", "both ways", MEDIUM, total=True, laws=laws)
     extensional = Attempt(
@@ -194,22 +227,19 @@ def _lists() -> Iterator[Attempt]:
     )
     yield extensional._replace(when="comprehension")
     yield Attempt(FIRST, "near universal", "forward", SMALL)
-    yield (universal := Attempt(FIRST, "universal", "forward", MEDIUM, total=True))
-    yield universal._replace(hypotheses="all")
-    yield universal._replace(hypotheses="one witness")
+    yield Attempt(FIRST, "universal", "forward", MEDIUM, total=True)
+    yield Attempt(FIRST, "all", "forward", MEDIUM, total=True)
+    yield Attempt(FIRST, "one witness", "forward", MEDIUM, total=True)
     yield extensional
     yield Attempt(FIRST, "all", "model-based", WORK // 5, laws=Strength.ORDER)
     yield Attempt(SHORT, "few witnesses", "forward", LARGE, total=True)
-    for row in (row for row in _integers() if row.efforts != FIRST or row.sums != Depth.STEP):
-        # Left to itself, Z3 diverges on the laws about positions, past its limits.
-        yield row._replace(engine="forward") if row.engine == "z3" else row
-        if row.opened:
-            yield row._replace(laws=Strength.EXTENSIONAL)
+    yield Attempt(FIRST, "all", "both ways", LARGE, total=True, sums=Depth.PAIRS)
+    yield from _larger_budgets("forward", collections=True)
 
 
 TABLES: Final = {
     "first-order": tuple(_first_order()),
     "integers": tuple(_integers()),
     "maps": tuple(_maps()),
-    "lists": tuple(_lists()),
+    "lists": (*_lists_directly(), *_lists_by_laws()),
 }
