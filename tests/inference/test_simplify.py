@@ -50,6 +50,11 @@ RAFT = (ROOT / "specs/tutorial/textbook_raft.accord").read_text()
 
 DECLARED = ("quorum Majority of Node: 2 * size > total\n", "")
 
+COUNTED_ELECTION = ELECTION.replace(*DECLARED).replace(
+    "votes includes Majority", "size(votes) >= total Node // 2 + 1"
+)
+"""The spec with which `benchmarks.ablation` shows that the simplifications are needed."""
+
 
 def rewritten(text, *changes):
     for old, new in changes:

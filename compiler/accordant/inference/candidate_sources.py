@@ -168,7 +168,7 @@ class _OfLemmas(_Selecting[Lemma]):
 class Mined(_OfLemmas):
     """Instances of templates, and lemmas of an abstraction without arithmetic.
 
-    Needed by tests/prove/integers/bank.accord without its invariants.
+    Needed by tests/inference/integers/receipts.accord.
     """
 
     def _search(self) -> str:
@@ -195,7 +195,7 @@ class Mined(_OfLemmas):
 class Backward(_OfLemmas):
     """Approximations of the pre-images of violations, which the prover then confirms.
 
-    Without it, tests/inference/backward/shard_lease.accord is not proved in twice the time.
+    Needed by tests/inference/backward/shard_lease.accord.
     """
 
     explains, credit = False, 8.0
@@ -231,7 +231,7 @@ class Backward(_OfLemmas):
 class Replicated(_Selecting[Candidate]):
     """The schema for a replicated log, where that is a list.
 
-    It finds the proof of benchmarks/papers/raft_figure_2.accord.
+    Needed by benchmarks/papers/raft_figure_2.accord.
     """
 
     explains, credit = False, SCHEMA_CREDIT

@@ -158,7 +158,7 @@ class General(_Guided):
     restarts from the lemmas that are inductive by themselves. A last run uses concrete quorums and
     counters, so that the reported state is meaningful to a reader.
 
-    Without it, tests/inference/protocols/consistent_broadcast.accord takes over twice as long.
+    Needed by tests/inference/protocols/consistent_broadcast.accord.
     """
 
     def _search(self) -> str:
@@ -224,7 +224,10 @@ class General(_Guided):
 
 
 class Bounded(_Guided):
-    """Lemmas of a finite language about quorums, and the schema for a log in maps."""
+    """Lemmas of a finite language about quorums, and the schema for a log in maps.
+
+    Needed by tests/inference/logs/terms.accord without its proof.
+    """
 
     def _search(self) -> str:
         problem, log = self.problem, find_log(self.model)

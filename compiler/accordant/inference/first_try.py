@@ -2,6 +2,8 @@
 
 Many small protocols need no other lemmas. A few states from the evaluator are enough to guess
 these, and the whole try costs less than compiling the sampler.
+
+Needed by benchmarks/edits/election.accord.
 """
 
 from __future__ import annotations

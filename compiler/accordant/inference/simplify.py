@@ -3,6 +3,8 @@
 The passes are: comparisons of sizes as comparisons of sets or as quorums, weaker links and no
 clocks, a slice, lists as maps from positions, and integers as counters or enums. None is trusted,
 since the lemmas are verified on the spec itself.
+
+Needed by `COUNTED_ELECTION` in tests/inference/test_simplify.py.
 """
 
 from __future__ import annotations

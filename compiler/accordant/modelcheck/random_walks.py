@@ -9,6 +9,8 @@ value, some later walks get a larger instance. These pick the least possible val
 code does.
 
 Limits count work (see `deadline`), so the result does not depend on the machine's speed.
+
+Needed by specs/flawed/safra_without_colours.accord without its proof.
 """
 
 from __future__ import annotations

@@ -8,6 +8,8 @@ arithmetic decides orders; `direct_terms` has the encoding, and says why it is s
 A clause is instantiated where all the atoms that it assumes occur. Its other variables range over
 the terms that are *noticed*: the constants of the obligation, and witnesses. `noticed` can be read
 as true, and triggers only leave instances out, so neither matters to soundness.
+
+Needed by benchmarks/papers/raft_figure_2.accord, whose lemmas are selected with this engine alone.
 """
 
 from __future__ import annotations

@@ -9,6 +9,8 @@ Instantiation for Checking Inductive Invariants, 2017).
 
 The choice of instances affects whether a proof is found, not whether it is valid: see `rules`.
 Without a proof, the last model shows what is missing.
+
+Needed by benchmarks/papers/vertical_paxos.accord.
 """
 
 from __future__ import annotations

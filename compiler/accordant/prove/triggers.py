@@ -17,6 +17,8 @@ There are two forms, and each proves obligations that the other does not:
 
 - `forward`: a clause's triggers are the atoms that it assumes;
 - `both ways`: each atom that it concludes is a trigger too.
+
+Needed by tests/survey/tendermint.accord.
 """
 
 from __future__ import annotations

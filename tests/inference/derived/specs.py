@@ -61,6 +61,27 @@ role Node:
 safety same: forall v, w: Value: output Got(v) and output Got(w) implies v = w
 """
 
+SEALED = """protocol Sealed
+request Put(n: int)
+request Get
+output Got(n: int)
+service Db:
+    sealed: bool
+    cell: int
+    operation put(n: int):
+        if not sealed:
+            cell := n
+            sealed := true
+    operation get(): option int = some cell if sealed else none
+role Node:
+    async on request Put(n): await Db.put(n)
+    async on request Get:
+        if await Db.get() is some n:
+            await sleep(10)
+            output Got(n)
+safety same: forall m, n: int: output Got(m) and output Got(n) implies m = n
+"""
+
 APPENDED = """protocol Appended
 request Add(n: int)
 message Entry(index: int, n: int)
@@ -251,6 +272,7 @@ FACTS = {
     "one writer": (ONE_WRITER, ("other := false", "busy := false")),
     "a growing variable": (GROWING, ("value += 1", "value := 1 - value")),
     "an entry written once": (WRITTEN_ONCE, ("if cell is none: cell", "cell")),
+    "an entry that a flag seals": (SEALED, ("if not sealed:", "if n > 0:")),
     "an appended list": (APPENDED, ("Entry(len(log), n)", "Entry(len(log) + 1, n)")),
     "a message that was sent": (
         PROVENANCE,

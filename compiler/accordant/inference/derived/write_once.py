@@ -1,4 +1,7 @@
-"""Entries that are written only until some condition holds, such as that their key is in use."""
+"""Entries that are written only until some condition holds, such as that their key is in use.
+
+Needed by `SEALED` in tests/inference/derived/specs.py.
+"""
 
 from __future__ import annotations
 

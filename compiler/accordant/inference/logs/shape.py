@@ -56,6 +56,8 @@ def find_log(model: Model) -> MapLog | None:
 
     Without a candidate that executions confirm, it is one that a handler states literally, since
     some of the lemmas may hold all the same.
+
+    Needed by tests/inference/logs/terms.accord without its proof, for the lemmas of `schema`.
     """
     literal = (
         replace(logs[0], leads=conjunction(tests))

@@ -70,7 +70,10 @@ class NumericSearch:
         return self.houdini.false.issuperset(self.houdini.open)
 
     def _add_hints(self) -> bool:
-        """Search without arithmetic for lemmas that dropped claims need; True if any is new."""
+        """Search without arithmetic for lemmas that dropped claims need; True if any is new.
+
+        Needed by tests/features/links/specs/numbered.accord.
+        """
         houdini, lengths = self.houdini, Lengths(self._model)
         abstraction = Abstraction(lengths.model)
         dropped = [

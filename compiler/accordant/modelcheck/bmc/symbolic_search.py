@@ -8,6 +8,8 @@ and is replayed in the evaluator.
 
 A depth counts single steps where Z3 solves the formula. For the SAT solver it counts rounds (see
 `symbolic_unrolling`), which reports call layers.
+
+Needed by `LARGE_AMOUNT` in benchmarks/ablation/mutants.py.
 """
 
 from __future__ import annotations

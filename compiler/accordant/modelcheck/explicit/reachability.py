@@ -6,6 +6,8 @@ search follows. Of a level that is wider than the beam, only the states that dif
 expanded; that reaches depths which breadth-first search never does. Each further pass has a wider
 beam, and one that has dropped no state is exhaustive (Weixiong Zhang, Complete Anytime Beam Search,
 1998). An `Agenda` chooses the instances.
+
+Needed by benchmarks/broken/slot_lost_by_gossip.accord.
 """
 
 from __future__ import annotations

@@ -19,6 +19,8 @@ runs the cycle until the gap is wider than that, and checks one more repetition:
 fair, avoids the goal, and ends in the shifted copy of its first state. So does every later one.
 
 The search is not complete. An instance whose values run out before the goal is reported as open.
+
+Needed by tests/modelcheck/liveness/livelock.accord.
 """
 
 from __future__ import annotations

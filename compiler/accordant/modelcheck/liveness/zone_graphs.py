@@ -175,7 +175,10 @@ class _Graphs:
         return None
 
     def counterexample(self) -> Reachable | None:
-        """Return a lasso in which clocks neither drift nor are rounded, if one is found."""
+        """Return a lasso in which clocks neither drift nor are rounded, if one is found.
+
+        Needed by tests/modelcheck/times/fair_impossible.accord.
+        """
         for model in self._models:
             verdict = self._graph(model, Precision(INSTANTS, aligned=True)).verdict()
             if verdict is not SPURIOUS:

@@ -2,6 +2,8 @@
 
 The smallest instance comes first. Each has a search for each slice and for a few initial states. An
 instance gets less work once it has no novel states left.
+
+Needed by tests/modelcheck/shallow/seats.accord.
 """
 
 from __future__ import annotations

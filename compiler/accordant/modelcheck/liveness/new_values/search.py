@@ -11,6 +11,8 @@ Each family first gets an instance in which it alone has room for new values. A 
 each new job may come with a new key, or from a second tenant, or variables may hold on to some old
 ones. So a *roomy* instance follows, with spare values of all families at once. An instance that is
 too large is searched once more without faults, since starvation seldom needs any.
+
+Needed by `POOL` in tests/modelcheck/test_new_values.py.
 """
 
 from __future__ import annotations
