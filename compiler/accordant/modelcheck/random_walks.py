@@ -10,7 +10,8 @@ code does.
 
 Limits count work (see `deadline`), so the result does not depend on the machine's speed.
 
-Needed by specs/flawed/safra_without_colours.accord without its proof.
+Needed by specs/flawed/safra_without_colours.accord without its proof, but only just: beam search
+refutes it in about twice the time, and needs a C compiler.
 """
 
 from __future__ import annotations
