@@ -6,13 +6,17 @@ from collections import Counter
 
 import accordant
 import pytest
+from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.flow import Flow
+from accordant.model.term import Apply, AtMost, Number
 from accordant.modelcheck import shallow
+from accordant.pipeline.stages import selection
 from accordant.pipeline.stages.budget import Budget
 from accordant.prove import quick_round
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.engines import Engines, Outcome
 from accordant.prove.light import Light, Result
+from accordant.prove.on_demand import OnDemand
 from accordant.verdict import Obligation
 
 from tests.compiling import model_of
@@ -158,3 +162,64 @@ safety narrow: forall p: Peer: p.width < 2
     assert not unrelated.before.relations[sent]
     related = finder.find(Obligation("preserved", "narrow", actions["Peer.on_range"]))
     assert related.before.relations[sent]
+
+
+SUMS = """protocol Sums
+opaque K
+request Go(x: int)
+request Add(k: K)
+request Step
+message Val(x: int)
+role A never crashes:
+    on request Go(x) when x > 0:
+        broadcast Val(x) to B
+role B never crashes:
+    bal: map K to int
+    z: int
+    y: int
+    p: int
+    q: int
+    on request Add(k):
+        z += 5 - bal[k]
+        bal[k] := 5
+    on request Step:
+        p += 2
+        if p = 1001: q := 1
+    on Val(x):
+        y := x + z
+safety other: forall b: B: b.q = 0
+safety positive: forall b: B: b.y >= 0
+"""
+
+TOTAL = "total: forall b: B: b.z = sum(b.bal[k] for k: K)\n"
+
+
+@pytest.mark.ci
+def test_a_repaired_claim_is_not_suspected_again(verify):
+    assert "does not preserve positive" in verify(SUMS).text
+    repaired = f"{SUMS}invariant {TOTAL}invariant each: forall b: B, k: K: b.bal[k] >= 0\n"
+    text = verify(repaired).text
+    assert "does not preserve other" in text
+    assert "does not preserve positive" not in text
+
+
+@pytest.mark.ci
+def test_a_new_bug_in_another_step_of_an_open_claim_is_searched_for(verify):
+    code = SUMS.partition("safety")[0].replace("q := 1", "z += 1").replace("x + z", "x")
+    assert verify(f"{code}safety {TOTAL}", search=None).status == "not inductive"
+    bug = "        if 7 * x + p = 864201 and p = 2: z += 1\n"
+    assert verify(f"{code}{bug}safety {TOTAL}", search=None).status == "refuted"
+
+
+def test_giving_up_on_further_candidates_keeps_the_failing_steps(verify, monkeypatch):
+    def guesses(flow, deadline, failed):
+        (a,) = (symbol for symbol in flow.model.symbols if symbol.name == "Node.a")
+        value = Apply(a, (Apply(flow.model.singles[a.arguments[0]], ()),))
+        return [Candidate(Kind.CARRIED, "a", AtMost(value, Number(-n))) for n in (1, 2, 3)]
+
+    monkeypatch.setattr(selection, "further", guesses)
+    monkeypatch.setattr(selection, "_WRONG_GUESSES", 0)
+    monkeypatch.setattr(OnDemand, "_is_one_of_many_guesses", OnDemand._is_guess)
+    selections = counting(monkeypatch, OnDemand, "select")
+    assert len(failing(verify(DRIFT + WITH_A_LEMMA))) == 1
+    assert [call[0].has_ended for call in selections] == [True, False]

@@ -403,6 +403,8 @@ class _Verification:
         earlier = self.options.begun
         if self.options.quick and work <= 0 and earlier is not None:
             searched = earlier.walks.bound if earlier.walks.number else "a few short executions"
+            if (quick := self.options.round) and quick.has_searched_code and quick.is_repeated:
+                searched += " in an earlier run"
             return NotReached(searched, shallow=True)
         if not refuted:
             return self.induction.search.find_violation(property_.name, work)

@@ -164,7 +164,7 @@ class CounterexampleFinder:
         is_wide = any(symbol.unique >= _WIDE for symbol in context.model.symbols)
         self._columns = Columns(context.model, every=True) if is_wide and self._integers else None
         self._instances: dict[tuple[Scope, _Start, str], _Grounded | _Symbolic] = {}
-        self._is_shallow = False
+        self.is_shallow = False
         self._is_hurried = is_hurried
 
     def shallow(self) -> CounterexampleFinder:
@@ -174,7 +174,7 @@ class CounterexampleFinder:
         each of many obligations that are probably true.
         """
         other = copy(self)
-        other._is_shallow = self._integers
+        other.is_shallow = self._integers
         return other
 
     def assuming(self, hypothesis: Property) -> CounterexampleFinder:
@@ -239,7 +239,7 @@ class CounterexampleFinder:
                 sizes = tuple((name, max(size, needs.get(name, 1))) for name, size in scope.sizes)
                 yield from with_parameters(model, sizes, free_quorums=False)
         for scope in induction_scopes(model, self._sums):
-            if self._is_shallow and any(size > _SHALLOW for _, size in scope.sizes):
+            if self.is_shallow and any(size > _SHALLOW for _, size in scope.sizes):
                 return
             yield scope
 
@@ -286,7 +286,7 @@ class CounterexampleFinder:
         """Return the first of the scopes that has a counterexample."""
         hypotheses = self.context.hypotheses if obligation.action else ()
         goal = goal_of(self.context.model, obligation)
-        unsent = _unrelated_messages(self.context.model, obligation) if self._is_shallow else []
+        unsent = _unrelated_messages(self.context.model, obligation) if self.is_shallow else []
         formulas = [_without_rows(p.formula, unsent) for p in hypotheses]
         for scope in scopes:
             instance = self._instance(scope, _start(obligation), deadline, obligation.action)

@@ -40,7 +40,8 @@ class KnownSteps:
         key = self._key(context, obligation)
         if (known := self._recalled(key, context, obligation)) is not None:
             return known
-        missed = self._keys.of("no step", key, [one.formula for one in context.hypotheses])
+        formulas = [one.formula for one in context.hypotheses]
+        missed = self._keys.of("no step", key, formulas, finder.is_shallow)
         if work <= (self._cache.get(missed, float) or 0.0):
             return None
         found = finder.find(obligation, work)

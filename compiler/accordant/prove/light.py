@@ -165,6 +165,11 @@ class Light:
         """Whether attempts with many hypotheses have paid for their failures so far."""
         return self._credit > 0
 
+    @property
+    def finds_models(self) -> bool:
+        """The same for the search for small models, which fails among hundreds of hypotheses."""
+        return self._small_credit > 0
+
     def prove(self, goal: Goal, usable: Set[str], deadline: Deadline) -> Result:
         """Try a goal with ever more of the `usable` properties, so that its core is small."""
         query, name = self._query(goal), goal.obligation.name
@@ -252,7 +257,7 @@ class Light:
         if is_sat:
             return Result(meaning)
         # Most such queries are satisfiable, and a small model is found soonest.
-        if meaning != "unknown" and self._small_credit > 0:
+        if meaning != "unknown" and self.finds_models:
             begun = meter().done
             if self._has_small_model(query, hypotheses, deadline):
                 self._small_credit += _MODEL_REWARD

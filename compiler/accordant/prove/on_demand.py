@@ -13,6 +13,7 @@ needed candidates finds them.
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from enum import IntEnum
@@ -103,6 +104,8 @@ class OnDemand(Fixpoint[str, Goal]):
         """The claims that each proof depends on. A goal that has failed depends on none."""
         self._passes: dict[Goal, Pass] = {}
         self._ended = False
+        self.most_dropped = math.inf
+        """Among many guesses, a large quick round gives up when it has dropped more than this."""
         self.dropped: set[str] = set()
         self.failed: list[Obligation] = []
 
@@ -146,6 +149,9 @@ class OnDemand(Fixpoint[str, Goal]):
                     yield name, goal
                     if name not in self._candidates:
                         self._patience = min(self._patience, self._after_failure(due, start))
+                    elif self._has_guessed_enough(goal):
+                        is_stopped = True
+                        return
                     elif due is not Pass.LIGHT:
                         return  # the claims that used it come first
 
@@ -171,14 +177,16 @@ class OnDemand(Fixpoint[str, Goal]):
     def open_labels(self, roots: Sequence[str]) -> frozenset[str]:
         """Return digests of the goals of some claims that have failed or have no proof yet.
 
-        A goal that is merely hard goes by its claim alone, since an edit of a step that leaves
+        A goal that is merely hard goes by its name and claim, since an edit of its step that leaves
         it undecided is no sign of a new bug.
         """
         failed = {obligation.key for obligation in self.failed}
         goals = (goal for name in roots for goal in self._goals.get(name, ()))
         open_ = (goal for goal in goals if goal not in self._uses or goal.obligation.key in failed)
         return frozenset(
-            key_of(goal.question.goal) if goal in self._passes else self._light.label(goal)
+            key_of(goal.obligation.key, goal.question.goal)
+            if goal in self._passes
+            else self._light.label(goal)
             for goal in open_
         )
 
@@ -227,8 +235,26 @@ class OnDemand(Fixpoint[str, Goal]):
             return True
         name = goal.obligation.name
         if name in self._candidates:
-            return name not in next(iter(self._offers(goal.obligation)), ())
+            return self._is_guess(goal)
         return any(obligation.name == name for obligation in self.failed)
+
+    def _is_guess(self, goal: Goal) -> bool:
+        """Whether a goal is that of a candidate which may well be false."""
+        reliable = next(iter(self._offers(goal.obligation)), ())
+        return goal.obligation.name in self._candidates and goal.obligation.name not in reliable
+
+    def _is_one_of_many_guesses(self, goal: Goal) -> bool:
+        """Whether a large quick round drops a candidate as soon as E-matching does not prove it.
+
+        A spec with several `fresh` values gets hundreds of guesses about which of them agree. Most
+        are false, and the prover would take a second to confirm that of each.
+        """
+        is_crowded = len(self._candidates) > _MANY and not self._light.finds_models
+        return self._options.is_hurried and is_crowded and self._is_guess(goal)
+
+    def _has_guessed_enough(self, goal: Goal) -> bool:
+        is_beyond = len(self.dropped) > self.most_dropped
+        return is_beyond and not self.failed and self._is_one_of_many_guesses(goal)
 
     # --- the agenda ---------------------------------------------------------------------------
 
@@ -315,7 +341,8 @@ class OnDemand(Fixpoint[str, Goal]):
 
         # Most obligations need only their own property, and no later attempt is as cheap.
         core = light.attempt(goal, usable & {goal.obligation.name}, end)
-        if core is None and self._may_guess(goal) and light.seems_false(goal, usable, end):
+        may_guess = self._may_guess(goal) or self._is_one_of_many_guesses(goal)
+        if core is None and may_guess and light.seems_false(goal, usable, end):
             return self._suspected(goal)
         if core is None and light.is_worthwhile:
             core = self._with_fewest(goal, given, attempt)
@@ -324,6 +351,8 @@ class OnDemand(Fixpoint[str, Goal]):
             # A claim gets the benefit of the doubt, unless the run is quick.
             is_dispensable = goal.obligation.name in self._candidates or self._is_quick
             is_false = status == "probably sat" and is_dispensable
+            if status == "unknown" and self._is_one_of_many_guesses(goal):
+                is_false = light.seems_false(goal, usable, end)
             if status != "unsat":
                 return self._suspected(goal) if status == "sat" or is_false else "open"
             core = self._shrunk(goal, core, given, usable - written - given, attempt)

@@ -137,8 +137,9 @@ class QuickRound:
         return self._record.claims == self.claims and label in self._record.too_hard
 
     def was_suspected(self, label: str) -> bool:
-        """Whether an obligation has seemed false in this round or in the last one."""
-        return label in self.suspected or label in self._record.suspected
+        """Whether an obligation has seemed false now, or last time with the same properties."""
+        is_same = self._record.claims == self.claims
+        return label in self.suspected or (is_same and label in self._record.suspected)
 
     def leave_open(self, labels: Set[str]) -> None:
         """Note the obligations that no derived lemma has proved."""

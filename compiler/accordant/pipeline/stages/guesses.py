@@ -12,8 +12,8 @@ from functools import partial
 from accordant.diagnostics import SpecError
 from accordant.inference.declaration import Declaration
 from accordant.options.stages import Stage
-from accordant.pipeline.declarations import keep, stored, with_those_that_compile
-from accordant.pipeline.extended_proof import if_proved, verify_derived, verify_with
+from accordant.pipeline.declarations import claim_names, keep, stored, with_those_that_compile
+from accordant.pipeline.extended_proof import Failed, if_proved, verify_derived, verify_with
 from accordant.pipeline.linearizable import Tell
 from accordant.pipeline.stages.last_run import record
 from accordant.pipeline.stages.state import Guess, SpecState
@@ -122,7 +122,14 @@ def _derived(state: SpecState, earlier: Sequence[Declaration]) -> Guess | None:
         return None
 
     def attempt(options: VerifyOptions, tell: Tell) -> Report:
-        return verify_derived(spec, lemmas, options, state.progress, tell)
+        try:
+            return verify_derived(spec, lemmas, options, state.progress, tell)
+        except Failed as failure:
+            # After an edit this step is mostly the answer, long before new lemmas are selected.
+            step = failure.result
+            if options.on_step and step and step.obligation.name not in claim_names(lemmas):
+                options.on_step(spec.model, step)
+            raise
 
     report = if_proved(lemmas, state.first_options, state.verdicts.reached, attempt)
     return None if report is None else Guess(report, lemmas, inferred=False)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
+from math import inf
 
 from msgspec import structs
 
@@ -29,6 +30,10 @@ from accordant.prove.facts import prove_facts, usable
 from accordant.prove.on_demand import OnDemand
 from accordant.prove.options import Progress, Unsettled, VerifyOptions
 from accordant.verdict import Obligation
+
+_WRONG_GUESSES = 8
+"""How many of the further candidates may fail in a large quick round. Each is replaced by a similar
+one, so a claim that lacks an invariant would go through hundreds."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,8 +96,16 @@ def select(
         with suppress(OutOfTime):
             more = further(flow, deadline.after_work(budget.derivation), failed)
     if not {*found}.issuperset(more):
-        attempt = _Attempt(one, [*found, *more], optional, earlier)
-        selection, needed = attempt.select(roots, options, deadline, advance)
+        larger = _Attempt(one, [*found, *more], optional, earlier)
+        most_dropped = len(selection.dropped) + _WRONG_GUESSES
+        second, also_needed = larger.select(roots, options, deadline, advance, most_dropped)
+        # The further candidates are guesses, like those of inference. If a quick round gives up on
+        # them, it still shows the steps that have failed with all the others.
+        has_given_up = options.quick and not second.has_ended and deadline.remaining > 0
+        if second.failed or not has_given_up:
+            attempt = larger
+            selection = second
+            needed = also_needed
     if options.round is not None:
         options.round.leave_open(selection.open_labels(roots))
     whole = attempt.whole
@@ -159,12 +172,14 @@ class _Attempt:
         options: VerifyOptions,
         deadline: Deadline,
         progress: Callable[[str], None],
+        most_dropped: float = inf,
     ) -> tuple[OnDemand, set[str]]:
         """Return the selection for some claims, and the candidates that it needs."""
         cache, whole = options.cache, self.whole
         for model in filter(None, (abstracted(whole.protocol, whole.model), whole.model)):
             facts = usable(model, prove_facts(model, cache))
             selection = OnDemand(model, facts, self.order, self.offers.groups, options)
+            selection.most_dropped = most_dropped
             needed = selection.select(roots, deadline, progress)
             if selection.is_complete:
                 break
