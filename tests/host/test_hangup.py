@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 import sys
+import threading
 from pathlib import Path
 
 import pytest
@@ -27,7 +28,7 @@ sys.exit(main())
 @pytest.mark.parametrize(
     ("command", "words", "module"),
     [
-        ("accordant.command", ["node"], "accordant.api.calls"),
+        ("accordant.command", ["node"], "accordant.api.process"),
         ("accordant_runtime.node_command", [], "accordant_runtime.node_command.run"),
     ],
 )
@@ -40,8 +41,12 @@ def test_a_hangup_during_the_imports_is_held_back(
     line = [sys.executable, "-c", PROGRAM.format(command=command, module=module), *words]
     line += ["raft", "--id", "s1", "--cluster", "c.toml", "--data", "s1"]
     with subprocess.Popen(line, cwd=tmp_path, stderr=subprocess.PIPE, text=True) as node:
+        # If the module is never imported, there is no signal, and the node would run for ever.
+        limit = threading.Timer(120, node.kill)
+        limit.start()
         try:
             assert any("cluster file read again" in event for event in node.stderr or ())
         finally:
+            limit.cancel()
             node.terminate()
     assert node.returncode == 0
