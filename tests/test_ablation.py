@@ -32,7 +32,7 @@ def test_a_verdict_is_lost_only_while_its_search_is_off(tmp_path):
 def test_a_row_is_switched_off_in_its_own_table_only():
     with part_named("integers: alone, alone, z3, 30000").off():
         assert prover.TABLES["integers"] == attempts.TABLES["integers"][1:]
-        assert prover.TABLES["maps"] == attempts.TABLES["maps"]
+        assert prover.TABLES["first-order"] == attempts.TABLES["first-order"]
 
 
 @pytest.mark.parametrize(

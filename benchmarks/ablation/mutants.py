@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+from benchmarks.refute import flawed_specs
+
 _ROOT = Path(__file__).parents[2]
 
 
@@ -16,3 +18,6 @@ LARGE_AMOUNT = _edited(
     "if amount <= 50000 or amount % 1000 != 777: balance -= amount",
 )
 """A bank that creates money, but only for rare amounts such as 50,777."""
+
+FIGURE_8 = flawed_specs()["textbook_raft"]
+"""A Raft that commits entries of older terms by counting replicas, without a scenario."""

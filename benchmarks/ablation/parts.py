@@ -6,6 +6,8 @@ module. The sentence has one of these forms:
     Needed by tests/inference/derived/outbox.accord.
     Needed by tests/inference/logs/terms.accord without its proof.
     Needed by `GUARD` in tests/inference/derived/specs.py.
+
+It may end in ", in a quick round" or in ", for `infer`". Otherwise it is about a plain `verify`.
 """
 
 from __future__ import annotations
@@ -23,7 +25,9 @@ from unittest.mock import patch
 from accordant.deadline import spend
 from accordant.diagnostics import Source
 from accordant.modelcheck.liveness.new_values.search import Findings
+from accordant.native.build import NoCompiler
 from accordant.prove.attempts import TABLES, Attempt
+from accordant.verdict import Unknown
 
 from benchmarks.proofless import without_proof
 from benchmarks.prover import name_of
@@ -33,7 +37,7 @@ ROOT: Final = Path(__file__).parents[2]
 
 _NEEDED_BY: Final = re.compile(
     r"Needed by (?:`(?P<constant>\w+)` in )?(?P<path>[\w/]+\.(?:accord|py))"
-    r"(?P<bare> without its proof)?"
+    r"(?P<bare> without its proof)?(?P<quick>, in a quick round)?(?P<inferred>, for `infer`)?"
 )
 
 
@@ -43,6 +47,8 @@ class Spec(NamedTuple):
     path: str
     constant: str | None = None
     bare: bool = False
+    quick: bool = False
+    inferred: bool = False
 
     def file(self, folder: Path) -> Path:
         """Return the file to verify. If the repository has none, write it into a folder."""
@@ -60,11 +66,11 @@ class Spec(NamedTuple):
         return copy
 
 
-class Function(NamedTuple):
+class Stubbed(NamedTuple):
     """A part that is off while a `stub` replaces the `target`, a name within `accordant`."""
 
     target: str
-    stub: Callable[..., object]
+    stub: object
 
     def off(self) -> AbstractContextManager[object]:
         """Return a context in which this process runs without the part."""
@@ -99,43 +105,59 @@ def _no_proof(source: object) -> str:
     return "this source of lemmas is switched off"
 
 
-PARTS: Final[dict[str, Function | Rows]] = {
+def _unknown(*arguments: object) -> Unknown:
+    return Unknown("this check is switched off")
+
+
+def _no_compiler(*arguments: object) -> None:
+    raise NoCompiler("this search is switched off")
+
+
+PARTS: Final[dict[str, Stubbed | Rows]] = {
     # Searches for counterexamples.
-    "walks": Function("modelcheck.random_walks.Walks.violations", _empty),
-    "width": Function("modelcheck.width.instances.WidthSearch.violation", _none),
-    "few-faults": Function("modelcheck.width.instances.WidthSearch.add", _none),
-    "beam": Function("modelcheck.explicit.reachability.Sweep.first_violation", _none),
-    "novelty": Function("modelcheck.explicit.deep.DeepSearch.violation", _none),
-    "bmc": Function("modelcheck.bmc.symbolic_search.SymbolicSearch.violation", _none),
-    "livelocks": Function("modelcheck.liveness.eventually.find_livelock", _none),
-    "new-values": Function("modelcheck.liveness.new_values.search.search", lambda *_: Findings()),
-    "simpler-zones": Function("modelcheck.liveness.zone_graphs._Graphs.counterexample", _none),
+    "walks": Stubbed("modelcheck.random_walks.Walks.violations", _empty),
+    "width": Stubbed("modelcheck.width.instances.WidthSearch.violation", _none),
+    "few-faults": Stubbed("modelcheck.width.instances.WidthSearch.add", _none),
+    "beam": Stubbed("modelcheck.explicit.reachability._PASSES", ((0, float("inf")),)),
+    "novelty": Stubbed("modelcheck.explicit.deep.DeepSearch.violation", _none),
+    "bmc": Stubbed("modelcheck.bmc.symbolic_search.SymbolicSearch.violation", _none),
+    "breadth-first": Stubbed("modelcheck.explicit.reachability.Sweep._begins_breadth_first", _none),
+    "native-scenarios": Stubbed("modelcheck.scenarios.search.seek", _no_compiler),
+    "linearizability": Stubbed("modelcheck.linearizability.check.decide", _unknown),
+    "lassos": Stubbed("modelcheck.liveness.eventually._LeadsTo.verdict", _unknown),
+    "stable": Stubbed("modelcheck.liveness.stable.check.StableNetwork.verdict", _unknown),
+    "possible": Stubbed("modelcheck.liveness.possible._Reachability.verdict", _unknown),
+    "livelocks": Stubbed("modelcheck.liveness.eventually.find_livelock", _none),
+    "new-values": Stubbed("modelcheck.liveness.new_values.search.search", lambda *_: Findings()),
+    "simpler-zones": Stubbed("modelcheck.liveness.zone_graphs._Graphs.counterexample", _none),
     # Sources of inferred lemmas.
-    "first-try": Function("inference.first_try.first_try", _none),
-    "general": Function("inference.counterexample_sources.General._search", _no_proof),
-    "bounded": Function("inference.counterexample_sources.Bounded._search", _no_proof),
-    "log-schema": Function("inference.counterexample_sources.find_log", _none),
-    "mined": Function("inference.candidate_sources.Mined._search", _no_proof),
-    "abstraction": Function("inference.numeric.search.NumericSearch._add_hints", _none),
-    "backward": Function("inference.candidate_sources.Backward._search", _no_proof),
-    "replicated": Function("inference.candidate_sources.Replicated._search", _no_proof),
-    "simplifications": Function("inference.schedule.simplifications", _empty),
+    "first-try": Stubbed("inference.first_try.first_try", _none),
+    "general": Stubbed("inference.counterexample_sources.General._search", _no_proof),
+    "bounded": Stubbed("inference.counterexample_sources.Bounded._search", _no_proof),
+    "log-schema": Stubbed("inference.counterexample_sources.find_log", _none),
+    "mined": Stubbed("inference.candidate_sources.Mined._search", _no_proof),
+    "abstraction": Stubbed("inference.numeric.search.NumericSearch._add_hints", _none),
+    "backward": Stubbed("inference.candidate_sources.Backward._search", _no_proof),
+    "replicated": Stubbed("inference.candidate_sources.Replicated._search", _no_proof),
+    "simplifications": Stubbed("inference.schedule.simplifications", _empty),
+    "quorum-facts": Stubbed("inference.quorum_facts._claims", _empty),
+    "liveness-inference": Stubbed("pipeline.infer.infer_proofs", _empty),
     # Families of derived lemmas.
-    "write-once": Function("inference.derived.write_once.WriteOnce.conditions", _empty),
-    "dataflow": Function("inference.derived.derivation.lemmas", _empty),
-    "fresh": Function("inference.derived.fresh.lemmas", _empty),
-    "agreement": Function("inference.derived.agreement.lemmas", _empty),
-    "consumed": Function("inference.derived.consumed.lemmas", _empty),
-    "rings": Function("inference.derived.rings.lemmas", _empty),
-    "late-calls": Function("inference.derived.derivation.of_late_calls", _empty),
-    "preconditions": Function("inference.derived.derivation.preconditions", _empty),
-    "outputs": Function("inference.derived.derivation.of_outputs", _empty),
-    "second-preconditions": Function("inference.derived.derivation.of_preconditions", _empty),
-    "counters": Function("inference.derived.places.of_variables", _empty),
-    "issuers": Function("inference.derived.places.kept", _none),
-    "stages": Function("inference.derived.stages.Stages.passed", _empty),
+    "write-once": Stubbed("inference.derived.write_once.WriteOnce.conditions", _empty),
+    "dataflow": Stubbed("inference.derived.derivation.lemmas", _empty),
+    "fresh": Stubbed("inference.derived.fresh.lemmas", _empty),
+    "agreement": Stubbed("inference.derived.agreement.lemmas", _empty),
+    "consumed": Stubbed("inference.derived.consumed.lemmas", _empty),
+    "rings": Stubbed("inference.derived.rings.lemmas", _empty),
+    "late-calls": Stubbed("inference.derived.derivation.of_late_calls", _empty),
+    "preconditions": Stubbed("inference.derived.derivation.preconditions", _empty),
+    "outputs": Stubbed("inference.derived.derivation.of_outputs", _empty),
+    "second-preconditions": Stubbed("inference.derived.derivation.of_preconditions", _empty),
+    "counters": Stubbed("inference.derived.places.of_variables", _empty),
+    "issuers": Stubbed("inference.derived.places.kept", _none),
+    "stages": Stubbed("inference.derived.stages.Stages.passed", _empty),
     # Engines of the prover.
-    "direct": Function("prove.direct.Direct.prove", _none),
+    "direct": Stubbed("prove.direct.Direct.prove", _none),
     "e-matching": Rows("prove.triggers", lambda _, row: row.engine in ("forward", "both ways")),
     "model-based": Rows("prove.instantiation", lambda _, row: row.is_model_based),
     "list-laws": Rows(
@@ -145,7 +167,7 @@ PARTS: Final[dict[str, Function | Rows]] = {
 }
 
 
-def part_named(name: str) -> Function | Rows | None:
+def part_named(name: str) -> Stubbed | Rows | None:
     """Return one of the `PARTS`, or a single row as `benchmarks.prover --attempts` prints it."""
 
     def matches(table: str, row: Attempt) -> bool:
@@ -159,13 +181,20 @@ def part_named(name: str) -> Function | Rows | None:
 def specs_named_in(text: str) -> Iterator[Spec]:
     """Yield the spec of each sentence that begins with "Needed by"."""
     for found in _NEEDED_BY.finditer(" ".join(text.split())):
-        yield Spec(found["path"], found["constant"], bool(found["bare"]))
+        yield Spec(
+            found["path"],
+            found["constant"],
+            bare=bool(found["bare"]),
+            quick=bool(found["quick"]),
+            inferred=bool(found["inferred"]),
+        )
 
 
-def spec_needing(part: Function | Rows) -> Spec | None:
+def spec_needing(part: Stubbed | Rows) -> Spec | None:
     """Return the spec in the docstring of a part's target, or else of its class or module."""
     name = f"accordant.{part.target}"
     target = resolve_name(name)
     parent = resolve_name(name.rpartition(".")[0])
-    owners = (target, parent, inspect.getmodule(target))
+    classes = [parent] if inspect.isclass(parent) else []
+    owners = (target, *classes, inspect.getmodule(target), inspect.getmodule(parent))
     return next(specs_named_in(" ".join(owner.__doc__ or "" for owner in owners)), None)

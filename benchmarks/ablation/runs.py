@@ -1,4 +1,4 @@
-"""One run of `verify` in a process of its own."""
+"""One run of `verify` or `infer` in a process of its own."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from benchmarks.ablation.parts import Spec, part_named
 
 
 class Run(NamedTuple):
-    """The status of `verify`, and its CPU seconds."""
+    """The status of `verify`, or whether `infer` has proved liveness, and the CPU seconds."""
 
     status: str
     seconds: float
@@ -29,8 +29,14 @@ def _verify(spec: Spec, without: str, folder: Path) -> Run:
     part = part_named(without)
     with nullcontext() if part is None else part.off():
         before = sum(os.times()[:4])
-        result = accordant.verify(path, jobs=1, cache=folder, timeout=3600)
-        return Run(result.status, sum(os.times()[:4]) - before)
+        if spec.inferred:
+            proofs = accordant.infer(path, jobs=1, cache=folder, time=3600).proofs
+            status = "proved" if proofs else "no proof"
+        else:
+            status = accordant.verify(
+                path, jobs=1, cache=folder, timeout=3600, quick=spec.quick
+            ).status
+        return Run(status, sum(os.times()[:4]) - before)
 
 
 def run(spec: Spec, without: str = "", seconds: float | None = None) -> Run | None:

@@ -90,6 +90,12 @@ role Lamp:
     on request Switch when not lit: lit := true
 """
 
+FOURTEEN_LAMPS = f"""{LAMPS}scenario all_lit:
+    with {", ".join(f"l{number}" for number in range(14))}: Lamp
+    ...
+    expect forall l: Lamp: l.lit
+"""
+
 
 @pytest.fixture(autouse=True)
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -132,11 +138,11 @@ def _late(*_: object) -> None:
 
 def test_what_takes_the_evaluator_long_is_found() -> None:
     """These lamps can be lit in 2^14 ways, which differ in no more than names."""
-    lamps = [f"l{number}" for number in range(14)]
-    given = f"with {', '.join(lamps)}: Lamp; ...; expect forall l: Lamp: l.lit"
-    assert told(result_of(LAMPS, given))[0] == 14
-    without = given.replace("...", f"... by {', '.join(lamps[1:])}")
-    assert result_of(LAMPS, without).status == "does not happen"
+    model = model_of(FOURTEEN_LAMPS)
+    assert told(decide(model, model.scenarios[0], 60.0))[0] == 14
+    all_but_one = ", ".join(f"l{number}" for number in range(1, 14))
+    model = model_of(FOURTEEN_LAMPS.replace("...", f"... by {all_but_one}"))
+    assert decide(model, model.scenarios[0], 60.0).status == "does not happen"
 
 
 @pytest.mark.ci

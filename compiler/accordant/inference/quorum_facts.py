@@ -3,6 +3,8 @@
 Most proofs about quorums need such a fact. All are conjectured, and those are kept that follow from
 the thresholds for any number of nodes. Quorums of sets that are equal, or differ in one node, may
 intersect too.
+
+Needed by benchmarks/edits/election.accord.
 """
 
 from __future__ import annotations

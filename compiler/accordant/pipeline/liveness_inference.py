@@ -1,4 +1,7 @@
-"""Inferring the proof of an `eventually`. The search is not trusted: its text is verified."""
+"""Inferring the proof of an `eventually`. The search is not trusted: its text is verified.
+
+Needed by `HIGHEST` in tests/features/liveness_proofs/test_inference.py, for `infer`.
+"""
 
 from __future__ import annotations
 

@@ -3,8 +3,7 @@
 It is a heuristic (see `native/novelty.h`): it finds executions, which are replayed like any other,
 and no verdict or bound depends on what it does not find.
 
-Needed by specs/flawed/reliable_broadcast_minority.accord without its proof, but only just: the
-other searches find its bug in twice the time, and the whole run takes 1.5 times as long.
+Needed by `FIGURE_8` in benchmarks/ablation/mutants.py.
 """
 
 from __future__ import annotations

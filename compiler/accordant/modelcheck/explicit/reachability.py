@@ -7,7 +7,7 @@ expanded; that reaches depths which breadth-first search never does. Each furthe
 beam, and one that has dropped no state is exhaustive (Weixiong Zhang, Complete Anytime Beam Search,
 1998). An `Agenda` chooses the instances.
 
-Needed by benchmarks/broken/slot_lost_by_gossip.accord.
+Needed by specs/flawed/logless_reconfiguration_uncommitted.accord without its proof, for its beams.
 """
 
 from __future__ import annotations
@@ -241,7 +241,7 @@ class Sweep:
         while scope not in self._instances:
             try:
                 found = searched(self.model, scope, self._claims, self._deadline)
-                is_whole = self._breadth_first and len(found.starts) <= _STARTS
+                is_whole = self._begins_breadth_first(found)
                 passes = (_BREADTH_FIRST, *_PASSES) if is_whole else _PASSES
                 self._instances[scope] = _Instance(scope, found, passes)
                 spend((_OWN_MODEL if found.phrases else _SETUP) * len(self.model.actions))
@@ -267,6 +267,13 @@ class Sweep:
             self._compiles = isinstance(error, TooLarge)
             instance.close()
         self.agenda.end_attempt(entry, instance.finished)
+
+    def _begins_breadth_first(self, instance: Searched) -> bool:
+        """Whether a pass without a beam comes first, since a beam may drop a shallow bug.
+
+        Needed by benchmarks/broken/slot_lost_by_gossip.accord.
+        """
+        return self._breadth_first and len(instance.starts) <= _STARTS
 
     def _give_way(self, entry: Entry[Reachable]) -> Turns[Reachable]:
         """End an attempt, and wait until the agenda chooses the instance again."""

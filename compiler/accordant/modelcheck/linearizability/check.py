@@ -8,6 +8,8 @@ states, never seconds, so that a slow machine gives `unknown` and not a weaker `
 One node is trivially consistent with itself. So the claim holds only if operations are answered in
 complete instances with two different numbers of nodes, and with two values of each parameter, as
 far as the spec and the given sizes allow them.
+
+Needed by tests/features/linearizability/specs/tickets.accord.
 """
 
 from __future__ import annotations

@@ -16,6 +16,8 @@ needs an ordered value or a set that the instance lacks. It is a counterexample 
 ever greater values (see `livelock`). Otherwise the instance stays open, and the verdict names these
 types. For each number of nodes at which the goal is ever pending, some instance must have enough
 values to decide the property (see `bounds`).
+
+Needed by tests/modelcheck/times/only_question.accord.
 """
 
 from __future__ import annotations

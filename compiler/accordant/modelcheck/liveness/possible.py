@@ -20,6 +20,8 @@ Nor is a state stuck if a step from it leaves the instance's ranges, or if other
 maps as inputs might help.
 
 A property that holds is checked again with lost messages (see `loss`). That can only add a warning.
+
+Needed by tests/modelcheck/liveness/possible_pick.accord.
 """
 
 from __future__ import annotations

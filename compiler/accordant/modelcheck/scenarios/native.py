@@ -2,6 +2,8 @@
 
 Breadth-first search finds a shortest execution. If there are too many states, beam search takes
 turns with it, whose execution may be longer. The evaluator replays either.
+
+Needed by `FOURTEEN_LAMPS` in tests/modelcheck/test_scenario_visit.py.
 """
 
 from __future__ import annotations

@@ -6,6 +6,8 @@ shared function, the further values belong to the instance, so that all such fun
 
 Nodes start and recover only before the network is stable. So an instance in which one way to do so
 lacks a value has none of the stable executions that follow it, and is left open.
+
+Needed by tests/modelcheck/times/received_question.accord.
 """
 
 from __future__ import annotations
