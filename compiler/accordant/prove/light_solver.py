@@ -1,9 +1,12 @@
 """Z3 on the texts of the light encoding.
 
-Each query has a fresh solver, and a budget that counts Z3's steps. Unlike in `engines`, the queries
-of one model share a context, so that each text is parsed once. An answer may therefore depend on
-the queries before it. The same run still gives the same answers, and a failure here only passes an
-obligation on to the other engines.
+Each query has a budget that counts Z3's steps. Unlike in `engines`, the queries of one model share
+a context, so that each text is parsed once. They also share a solver, since setting one up takes as
+long as a usual proof. A query asserts all of its formulas in a scope of its own, so none of them
+outlasts it.
+
+Whether a proof is found may depend on the queries before it. The same run still gives the same
+answers, and a failure here only passes an obligation on to the other engines.
 """
 
 from __future__ import annotations
@@ -54,6 +57,8 @@ class LightSolver:
         self._formulas: dict[str, Any] = {}
         self._switched: dict[str, tuple[Any, Any]] = {}
         self._steps = 0
+        self._idle: Any = None
+        """The solver of the last query, without assertions; None if it is not to be used again."""
 
     def check(
         self,
@@ -65,10 +70,26 @@ class LightSolver:
         model_based: bool,
     ) -> Answer:
         """Decide whether some formulas are satisfiable, by E-matching or also `model_based`."""
-        context = self._context.ref()
-        solver = z3.SimpleSolver(ctx=self._context)
+        # Model-based instantiation keeps state of its own, and takes long anyway.
+        solver = None if model_based else self._idle
+        if solver is None:
+            solver = z3.SimpleSolver(ctx=self._context)
         milliseconds = max(1, int(1000 * min(seconds, _LONGEST)))
         solver.set("rlimit", steps, "timeout", milliseconds, "mbqi", model_based)
+        if model_based:
+            return self._answer(solver, facts, hypotheses, steps)
+        self._idle = None  # an exception would leave the scope open
+        solver.push()
+        answer = self._answer(solver, facts, hypotheses, steps)
+        if answer.status != "unknown":  # we do not rely on a solver that was interrupted
+            solver.pop()
+            self._idle = solver
+        return answer
+
+    def _answer(
+        self, solver: Any, facts: Sequence[str], hypotheses: Sequence[str], steps: int
+    ) -> Answer:
+        context = self._context.ref()
         switched = [self._with_switch(text) for text in hypotheses]
         for formula in (*map(self._formula, facts), *(implied for _, implied in switched)):
             z3.Z3_solver_assert(context, solver.solver, formula.as_ast())
