@@ -5,7 +5,8 @@ other misses. Neither proves anything.
 
 In a spec with services, about half of the actions are crashes, lost answers and late calls. They
 multiply the states, and most bugs need one of them at most. So most of the work for such a spec
-goes into a width-based search with few tasks and faults (see `width.schedules`).
+goes into walks with rare faults (see `task_order`), and into a width-based search with few tasks
+and faults (see `width.schedules`).
 """
 
 from __future__ import annotations
@@ -36,8 +37,12 @@ _TURN = 0.03
 _INVARIANTS_TURN = 0.01
 """The same for width-based search of invariants, while another claim is asked about too."""
 
-_BOUNDED = 4.0
-"""The search with few tasks and faults gets so many times the work of the walks."""
+_SERVICE_WALKS = 0.1
+_BOUNDED = 0.14
+"""With services, the turns of the walks and of the search with few tasks and faults."""
+
+_UNBOUNDED_AFTER = 2.0
+"""With services, the other width-based searches only join after so much work."""
 
 _LEAST = 0.001
 """The work that a turn counts at least."""
@@ -122,11 +127,21 @@ class EvaluatedSearch:
                 yield found
 
     def _round(self, names: Collection[str], deadline: Deadline) -> Reachable | None:
-        """Give each search a turn.
+        """Give each search a turn."""
+        if not self.model.calls:
+            return self._unbounded(names, deadline) or self._walk(names, _TURN, deadline)
+        found = self._walk(names, _SERVICE_WALKS, deadline)
+        if found is None:
+            found = self._width_violation(self._bounded, names, min(_BOUNDED, deadline.work_left))
+        if found is None and self.work >= _UNBOUNDED_AFTER:
+            found = self._unbounded(names, deadline)
+        return found
 
-        A walk is not interrupted, so in a large spec it takes longer than a turn. The search
-        with bounds then gets more too.
-        """
+    def _walk(self, names: Collection[str], turn: float, deadline: Deadline) -> Reachable | None:
+        return next(self.walks.violations(names, min(turn, deadline.work_left)), None)
+
+    def _unbounded(self, names: Collection[str], deadline: Deadline) -> Reachable | None:
+        """Give the width-based searches a turn that allow any number of tasks and faults."""
         invariants = [name for name in names if name in self.invariants]
         others = [name for name in names if name not in self.invariants]
         turns = ((others, _TURN), (invariants, _INVARIANTS_TURN if others else _TURN))
@@ -135,12 +150,7 @@ class EvaluatedSearch:
                 width = self._width(asked[0] in self.invariants)
                 if found := self._width_violation(width, asked, min(turn, deadline.work_left)):
                     return found
-        before = meter().done
-        found = next(self.walks.violations(names, min(_TURN, deadline.work_left)), None)
-        if found is None and self.model.calls:
-            work = min(_BOUNDED * max(_TURN, meter().done - before), deadline.work_left)
-            return self._width_violation(self._bounded, names, work)
-        return found
+        return None
 
     def _width_violation(
         self, width: WidthSearch, names: Collection[str], work: float

@@ -10,8 +10,7 @@ code does.
 
 Limits count work (see `deadline`), so the result does not depend on the machine's speed.
 
-Needed by specs/flawed/safra_without_colours.accord without its proof, but only just: beam search
-refutes it in about twice the time, and needs a C compiler.
+Needed by specs/flawed/safra_without_colours.accord without its proof, in a quick round.
 """
 
 from __future__ import annotations
@@ -23,19 +22,20 @@ from typing import TypeAlias
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline, OutOfTime, spend, time_left
+from accordant.deadline import Deadline, OutOfTime, meter, spend, time_left
 from accordant.finite.ranges import size_of, values_inside
 from accordant.finite.rigid import constants
 from accordant.finite.smaller import without_elements
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import machine
 from accordant.model.sorts import SetSort
-from accordant.model.system import Action, Model
+from accordant.model.system import Action, Model, Received
 from accordant.model.term import Sort, Var
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.instance import small_sets
 from accordant.modelcheck.replay import ReplayError, replay, take, violations
 from accordant.modelcheck.scope import Scope, carriers, voters_of
+from accordant.modelcheck.task_order import TaskOrder
 from accordant.modelcheck.watch import Watch
 from accordant.verdict import Reachable, Step, Trace
 
@@ -43,6 +43,9 @@ Solutions: TypeAlias = Sequence[Mapping[Var, Value]]
 
 STEPS = 150
 """The most steps of a walk."""
+
+_LONGEST = 0.1
+"""The most work for one walk in a spec with services, where a guard may have many solutions."""
 
 _OMITTED = (0.0, 0.2, 0.4)
 """The shares of the actions that a walk may omit."""
@@ -152,6 +155,25 @@ class Walker:
         return min(alike, key=lambda row: [state.carriers[v.sort].index(row[v]) for v in picked])
 
 
+class _ServiceWalker(Walker):
+    """Walks in a spec with services; see `task_order`."""
+
+    def swarm(self, start: Structure) -> Iterator[tuple[Structure, Step, Structure]]:
+        order = TaskOrder(self.model, self._rng)
+        latest = start
+        end = meter().done + _LONGEST
+        spend(_STEP)
+        for before, step, after in self.walk(start, (order.actions(latest) for _ in range(STEPS))):
+            spend(_STEP)
+            latest = after
+            # A periodic task takes the same steps again and again, each time on other data.
+            if not isinstance(step.action.trigger, Received):
+                self._taken.discard((step.action.name, *step.arguments.values()))
+            yield before, step, after
+            if meter().done >= end:
+                return
+
+
 class Walks:
     """The random walks of one model; the seed determines them and their order.
 
@@ -167,8 +189,9 @@ class Walks:
         self.instances: dict[str, Scope] = {}
         # Grown instances have their own generator, so that they do not change the other walks.
         self._rng, self._grown_rng = Random(2 * seed), Random(2 * seed + 1)
-        self._walker = Walker(model, self._rng)
-        self._grown_walker = Walker(model, self._grown_rng, model.orders)
+        walker = _ServiceWalker if model.calls else Walker
+        self._walker = walker(model, self._rng)
+        self._grown_walker = walker(model, self._grown_rng, model.orders)
         self._scopes = list(scopes)
         self._starts: dict[Scope, list[Structure]] = {}
         self._known = set(scopes)
@@ -205,6 +228,14 @@ class Walks:
             if deadline.remaining <= 0:
                 break
         return wanted - missing
+
+    def states(self, deadline: Deadline) -> Iterator[Structure]:
+        """Yield the states of one walk after another, until a deadline."""
+        while deadline.remaining > 0 and (begin := self._begin(deadline)):
+            for _, _, state in self._walker.swarm(begin[1]):
+                yield state
+                if deadline.remaining <= 0:
+                    return
 
     def violation(self, name: str | None, work: float) -> Reachable | None:
         """Return an execution that breaks a property or assertion, any if None.
