@@ -262,11 +262,10 @@ class IntegerCircuit(SolvedCircuit):
         if FALSE_LITERAL in assumptions:
             return False
         solver = self._solver
-        for literal in assumptions:
-            if literal not in self._assumed:  # Z3 assumes variables only
-                switch = self.variable()
-                self._assumed[literal] = self._formulas[switch]
-                self.require([(-switch, literal)])
+        new = dict.fromkeys(literal for literal in assumptions if literal not in self._assumed)
+        if switches := {literal: self.variable() for literal in new}:  # Z3 assumes variables only
+            self.require((-switch, literal) for literal, switch in switches.items())
+            self._assumed |= {literal: self._formulas[s] for literal, s in switches.items()}
         steps = deadline.work_left / _STEP_WORK
         milliseconds = 1000 * deadline.remaining
         solver.set(rlimit=int(min(steps + 1, _MOST)), timeout=int(min(milliseconds + 1, _MOST)))
@@ -294,20 +293,37 @@ class IntegerCircuit(SolvedCircuit):
         return Assignment(frozenset(true), integers)
 
     def shrink(self, kept: list[Literal], unknowns: Iterable[Node], deadline: Deadline) -> None:
-        """Bring each unknown as near to zero as `kept` allows, by bisection; see `prefer`."""
-        for node in unknowns:
-            low = 0
-            while low < (high := abs(self.assignment[node])):
-                middle = min((low + high) // 2, 2 * low * low + 1)  # most can be very small
-                within = (
-                    self.at_most(node, self.number(middle)),
-                    self.at_most(self.number(-middle), node),
-                )
-                if not self.solve([*kept, *within], deadline):
-                    low = middle + 1
-            if self.assignment[node] < 0:
-                self.solve([*kept, self.equal(node, self.number(high))], deadline)
-            kept.append(self.equal(node, self.number(self.assignment[node])))
+        """Bring each unknown in turn as near to zero as `kept` allows; see `prefer`.
+
+        Most play no part in a counterexample, so whole groups are first set to zero at once.
+        """
+        waiting = [[*unknowns]]
+        while waiting:
+            some = waiting.pop()
+            zeros = [self.equal(node, self.number(0)) for node in some]
+            if all(self.assignment[node] == 0 for node in some) or self.solve(
+                [*kept, *zeros], deadline
+            ):
+                kept += zeros
+            elif half := len(some) // 2:
+                waiting += [some[half:], some[:half]]
+            else:
+                self._bisect(kept, some[0], deadline)
+
+    def _bisect(self, kept: list[Literal], node: Node, deadline: Deadline) -> None:
+        """Fix an unknown that cannot be zero at its least size, and positive if it can be."""
+        low = 1
+        while low < (high := abs(self.assignment[node])):
+            middle = min((low + high) // 2, 2 * (low - 1) ** 2 + 1)  # most can be very small
+            within = (
+                self.at_most(node, self.number(middle)),
+                self.at_most(self.number(-middle), node),
+            )
+            if not self.solve([*kept, *within], deadline):
+                low = middle + 1
+        if self.assignment[node] < 0:
+            self.solve([*kept, self.equal(node, self.number(high))], deadline)
+        kept.append(self.equal(node, self.number(self.assignment[node])))
 
 
 class BooleanCircuit(IntegerCircuit):
