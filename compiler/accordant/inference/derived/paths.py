@@ -60,6 +60,9 @@ from accordant.model.term import (
 _SPLITS, _SPLIT_WORK = 60, 20_000
 """The most splits of one action, and the most subterms that they may rewrite together."""
 
+_ALIASES = 2
+"""The most further splits of a path, on whether two keys are equal."""
+
 _SIZE, _DEPTH = 200, 30
 """A shared subterm that is larger or deeper keeps its name."""
 
@@ -106,6 +109,9 @@ class Path:
         known = [*given, *own]
         known = step.with_absent(known)
         known += step.contents_for(values, known)
+        known = [one for literal in known for one in _decided(literal, own)]
+        tests = (one.condition for one in known if isinstance(one, Ite))
+        self.aliases = [test for test in tests if isinstance(test, Equal)]
         self._values, self.literals = solved(step.parameters, known)
         self.table = table_of((*self.literals, *(substituted(one, self._values) for one in own)))
         self.node = self.read(self.action.node)
@@ -189,10 +195,37 @@ def paths_of(model: Model, action: Action) -> list[Path]:
     """Return the paths through an action. Those of a large action are split only in part."""
     step = _Step(model, action)
     found = (
-        Path(step, condition, values, present)
-        for (values, present), condition in step.outcomes().items()
+        path
+        for outcome, condition in step.outcomes().items()
+        for path in _by_aliasing(step, condition, outcome)
     )
     return [path for path in found if not is_contradictory({*path.literals})]
+
+
+def _by_aliasing(
+    step: _Step, condition: Term, outcome: _Outcome, splits: int = _ALIASES
+) -> Iterator[Path]:
+    """Yield a path for each case of whether the step reads a row that it has written.
+
+    After `rows[a].status := Active`, the code reads as `rows[b]` the new row if `a = b`, and else a
+    stored one. Only in separate paths is it known where the other columns come from.
+    """
+    path = Path(step, condition, *outcome)
+    if not splits or not path.aliases:
+        yield path
+        return
+    for literal in (path.aliases[0], negation(path.aliases[0])):
+        yield from _by_aliasing(step, conjunction((condition, literal)), outcome, splits - 1)
+
+
+def _decided(literal: Term, known: Collection[Term]) -> Iterator[Term]:
+    """Yield a literal, or those of its branch if it is a conditional with a `known` condition."""
+    if isinstance(literal, Ite) and {literal.condition, negation(literal.condition)} & {*known}:
+        branch = literal.then if literal.condition in known else literal.otherwise
+        for one in literals_of(branch):
+            yield from _decided(one, known)
+    else:
+        yield literal
 
 
 class _Step:
