@@ -125,6 +125,11 @@ class _Reader:
         if isinstance(term, Quantified) and term.kind == "forall":
             for inner in environments(term, self._state, environment, pruned=True):
                 yield from self._false_instances(term.body, inner)
+        elif isinstance(term, Implies) and isinstance(term.right, Quantified):
+            # So it is with `forall a, b in rows`, whose second variable is bound within.
+            if evaluate(term.left, self._state, environment):
+                for right, inner in self._false_instances(term.right, environment):
+                    yield Implies(term.left, right), inner
         elif isinstance(term, And):
             for operand in term.operands:
                 yield from self._false_instances(operand, environment)

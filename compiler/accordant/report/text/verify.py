@@ -378,7 +378,7 @@ def _rest(document: Verification, details: bool, width: int) -> Iterator[str]:
         yield from undecided(document, () if details else document.inferred, details=details)
     if document.inference_notes:
         yield from ("", *(f"  {line}".rstrip() for line in document.inference_notes))
-    if document.failure is not None and document.failure.additions:
+    if document.failure is not None and (document.failure.additions or details):
         yield from ("", *wrapped(f"Next: {document.failure.advice}", width))
         yield from (f"    {document.failure.command}", *addition_lines(document.failure))
 
