@@ -211,15 +211,16 @@ def test_a_new_bug_in_another_step_of_an_open_claim_is_searched_for(verify):
     assert verify(f"{code}{bug}safety {TOTAL}", search=None).status == "refuted"
 
 
-def test_giving_up_on_further_candidates_keeps_the_failing_steps(verify, monkeypatch):
-    def guesses(flow, deadline, failed):
+def test_wrong_guesses_leave_the_failing_step_and_the_next_round_selects_once(verify, monkeypatch):
+    def guesses(flow, deadline):
         (a,) = (symbol for symbol in flow.model.symbols if symbol.name == "Node.a")
         value = Apply(a, (Apply(flow.model.singles[a.arguments[0]], ()),))
-        return [Candidate(Kind.CARRIED, "a", AtMost(value, Number(-n))) for n in (1, 2, 3)]
+        return [Candidate(Kind.CARRIED, "a", AtMost(value, Number(-n))) for n in range(1, 13)]
 
     monkeypatch.setattr(selection, "further", guesses)
-    monkeypatch.setattr(selection, "_WRONG_GUESSES", 0)
-    monkeypatch.setattr(OnDemand, "_is_one_of_many_guesses", OnDemand._is_guess)
     selections = counting(monkeypatch, OnDemand, "select")
     assert len(failing(verify(DRIFT + WITH_A_LEMMA))) == 1
-    assert [call[0].has_ended for call in selections] == [True, False]
+    assert [call[0].has_ended for call in selections] == [True, True]
+    selections.clear()
+    assert len(failing(verify(DRIFT + WITH_A_LEMMA + "invariant loose: Node.a > -5\n"))) == 1
+    assert len(selections) == 1

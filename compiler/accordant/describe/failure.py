@@ -15,6 +15,7 @@ from accordant.describe.outline_advice import already_excluded, line_of, remedy
 from accordant.describe.variables import renamed_locals
 from accordant.model.system import Action, Model
 from accordant.prove.obligations import uses_sums
+from accordant.report.text.outlines import is_of_late_call
 from accordant.verdict import TIME_RAN_OUT, NotReached, ObligationResult, Refuted, Report, Unknown
 
 _LONGER, _LEAST_SECONDS = 4, 300
@@ -135,12 +136,15 @@ def _priority(
     blocked = {name: needed_by(name, nodes) for name, node in nodes.items() if node.open}
 
     def priority(result: ObligationResult) -> tuple[int, ...]:
-        waiting = blocked[result.obligation.name]
+        name = result.obligation.name
+        waiting = blocked[name]
+        is_derived = name in report.inferred.derived
         return (
             isinstance(result.verdict, Refuted),
             bool(report.inferred.facts) and lacks_fact(result),
             id(result) in current,
-            result.obligation.name in report.inferred.derived,  # it is why an outline fails
+            not (is_derived and is_of_late_call(name)),  # its outline fails there too
+            is_derived,  # it is why an outline fails
             result.obligation.kind == "initial",
             not _is_late_effect(report.model, result.obligation.action),  # outlines cover those
             sum(nodes[name].kind != "invariant" for name in waiting),

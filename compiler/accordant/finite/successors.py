@@ -77,11 +77,18 @@ class Machine:
         self.initial = Initial(model, self._indexes, self._sizes)
         self._assertions: dict[str, dict[str, Compiled]] = {}
         self._properties: dict[str, Compiled] | None = None
+        self._closed: dict[Term, Compiled] = {}
         self._ticks: Ticks | None = None
 
     def compile(self, term: Term, parameters: Sequence[Var] = ()) -> Compiled:
         """Compile any term; it shares its indexes with the rest of the machine."""
         return compile_formula(term, parameters, self._indexes, self._sizes)
+
+    def holds(self, formula: Term, structure: Structure) -> bool:
+        """Evaluate a closed formula, which is compiled only once."""
+        if formula not in self._closed:
+            self._closed[formula] = self.compile(formula)
+        return bool(self._closed[formula](structure))
 
     def effects(self, action: Action) -> tuple[Occurrences, ...]:
         """Return the effects of an action, compiled."""

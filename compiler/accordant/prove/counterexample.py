@@ -14,7 +14,7 @@ All limits count work, so the result does not depend on the machine.
 from __future__ import annotations
 
 import typing
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence, Set
 from contextlib import suppress
 from copy import copy
 from dataclasses import dataclass, replace
@@ -30,7 +30,7 @@ from accordant.finite.successors import machine
 from accordant.model.forms import transform
 from accordant.model.system import Action, Axiom, Model, Property
 from accordant.model.tags import padding_invariants
-from accordant.model.term import BOOL, FALSE, INT, Symbol, Term, symbols_of
+from accordant.model.term import BOOL, FALSE, INT, TRUE, Symbol, Term, conjunction, symbols_of
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, Literal
 from accordant.modelcheck.bmc.transition import State, Transition
 from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
@@ -44,6 +44,7 @@ from accordant.modelcheck.replay import ReplayError, is_initial, take
 from accordant.modelcheck.scope import Scope, is_single, uniform_scopes, with_parameters
 from accordant.prove.columns import Columns
 from accordant.prove.obligations import uses_sums
+from accordant.prove.relevance import Relevance, Relevant
 from accordant.verdict import Counterexample, Obligation, Step
 
 _Start: TypeAlias = typing.Literal["initial", "step", "state"]
@@ -147,7 +148,7 @@ def is_total(model: Model, structure: Structure) -> bool:
 
 
 def _all_hold(model: Model, formulas: Iterable[Term], structure: Structure) -> bool:
-    return all(machine(model).compile(formula)(structure) for formula in formulas)
+    return all(machine(model).holds(formula, structure) for formula in formulas)
 
 
 class CounterexampleFinder:
@@ -287,12 +288,18 @@ class CounterexampleFinder:
         hypotheses = self.context.hypotheses if obligation.action else ()
         goal = goal_of(self.context.model, obligation)
         unsent = _unrelated_messages(self.context.model, obligation) if self.is_shallow else []
+        unused: frozenset[Symbol] = frozenset()
+        if self._integers and obligation.action is not None:
+            # Z3 is slow on hundreds of grounded lemmas, and on minimising all of their variables.
+            relevant = _relevant(self.context, obligation.action, goal)
+            hypotheses = tuple(p for p in hypotheses if p.name in relevant.names)
+            unused = relevant.unused
         formulas = [_without_rows(p.formula, unsent) for p in hypotheses]
         for scope in scopes:
             instance = self._instance(scope, _start(obligation), deadline, obligation.action)
             given = [*map(instance.holds, formulas)]
             if isinstance(instance, _Symbolic):
-                given += instance.are_empty(unsent)
+                given.append(instance.are_initial(unused.union(unsent)))
             given += instance.violation(obligation, goal)
             if instance.solve(given, deadline):
                 return _Solved(scope, instance, given)
@@ -344,6 +351,19 @@ class _Solved(NamedTuple):
     scope: Scope
     instance: _Grounded | _Symbolic
     assumptions: list[Literal]
+
+
+def _relevant(context: Context, action: Action, goal: Term) -> Relevant:
+    """Return the hypotheses that can matter to whether a step breaks a claim."""
+    formulas: dict[str, Term] = {}
+    for one in (*context.hypotheses, *padding_invariants(context.model)):
+        formulas[one.name] = conjunction((formulas.get(one.name, TRUE), one.formula))
+    claimed = symbols_of(goal)
+    parts = [action.guard, *(content.formula for content in action.contents)]
+    parts += (update.value for update in action.updates if update.symbol in claimed)
+    read = claimed.union(*map(symbols_of, parts))
+    facts = (fact.formula for fact in context.facts)
+    return Relevance(context.model, formulas, facts).among(formulas, read)
 
 
 def _unrelated_messages(model: Model, obligation: Obligation) -> list[Symbol]:
@@ -471,10 +491,17 @@ class _Symbolic:
         """Return the literal that a formula holds in the first state."""
         return self.unrolling.first.closed(formula)
 
-    def are_empty(self, relations: Iterable[Symbol]) -> list[Literal]:
-        """Return the literals that some relations, which are empty at first, still have no row."""
-        cells = (self.unrolling.first.free_cells(symbol).values() for symbol in relations)
-        return [-typing.cast(Literal, cell) for some in cells for cell in some]
+    def are_initial(self, symbols: Set[Symbol]) -> Literal:
+        """Return the literal that some variables have their initial values."""
+        return self.unrolling.circuit.conjunction(self._initial_cells(symbols))
+
+    def _initial_cells(self, symbols: Set[Symbol]) -> Iterator[Literal]:
+        first = self.unrolling.first
+        initial = self.unrolling.rigid.initial()
+        for symbol in first.model.symbols:
+            if symbol.mutable and symbol in symbols:
+                for row, cell in first.free_cells(symbol).items():
+                    yield first.same(symbol.result, cell, initial.cell(symbol, row))
 
     def violation(self, obligation: Obligation, goal: Term) -> list[Literal]:
         """Return the literals that say that the action is taken and the goal fails."""
@@ -495,13 +522,7 @@ class _Symbolic:
         unrolling.deadline = deadline
         with suppress(OutOfTime):
             if layers:
-                initial = unrolling.rigid.initial()
-                wishes = [
-                    first.same(symbol.result, cell, initial.cell(symbol, row))
-                    for symbol in first.model.symbols
-                    if symbol.mutable
-                    for row, cell in first.free_cells(symbol).items()
-                ]
+                wishes = [*self._initial_cells({*first.model.symbols})]
                 unrolling.circuit.prefer(kept, wishes, deadline)
             round_clocks(unrolling, layers, kept, deadline)
             arguments = [unknown for layer in layers for unknown in layer.unknowns()]
@@ -532,6 +553,10 @@ class _InColumns(_Symbolic):
 
     def holds(self, formula: Term) -> Literal:
         return super().holds(self._columns.term(formula))
+
+    def are_initial(self, symbols: Set[Symbol]) -> Literal:
+        tables = self._columns.tables
+        return super().are_initial({tables[s].has if s in tables else s for s in symbols})
 
     def violation(self, obligation: Obligation, goal: Term) -> list[Literal]:
         return super().violation(obligation, self._columns.term(goal))

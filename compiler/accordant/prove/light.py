@@ -19,11 +19,12 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 from accordant.cache import Cache
 from accordant.deadline import Deadline, meter
 from accordant.model.system import Action, Model, Update
-from accordant.model.term import Quantified, Symbol, Term, Var, children, subterms
+from accordant.model.term import TRUE, Quantified, Symbol, Term, Var, children, subterms, symbols_of
 from accordant.prove.breakage import Breakage
 from accordant.prove.columns import Columns
 from accordant.prove.goals import Goal, Hypothesis, Question
 from accordant.prove.light_encoding import Formula, LightEncoding, digest
+from accordant.prove.relevance import Relevance
 
 if TYPE_CHECKING:
     from accordant.prove.light_solver import LightSolver
@@ -31,6 +32,10 @@ if TYPE_CHECKING:
 _MATCHING: Final = 40_000
 _MODEL_BASED: Final = 60_000
 """Z3's steps for E-matching, and for model-based instantiation after that."""
+
+_STEPS_PER_CREDIT: Final = 80_000
+_MOST_MATCHING: Final = 200_000
+"""Where E-matching mostly succeeds it gets more steps, which still cost less than the prover."""
 
 _STEPS_PER_CHARACTER: Final = 2
 """The least budget, by the length of the hypotheses. Z3 counts about a third of a step for each
@@ -102,11 +107,14 @@ class Light:
         self._model = model
         self._given_axioms = axioms
         self._sources = properties
+        self._positions = {name: position for position, name in enumerate(properties)}
         self._encoding = LightEncoding(model)
         self._steps: dict[tuple[str, bool], _Step] = {}
         self._queries: dict[Goal, _Query] = {}
         self._breakages: dict[Goal, _Query | None] = {}
         self._failures: dict[str, str] = {}
+        self._named: tuple[object, dict[str, str]] | None = None
+        """The last hypotheses that `cached` was asked about, and their names by their digests."""
         self._credit = _CREDIT
         self._small_credit = _SMALL_CREDIT
         self._model_credit = _MODEL_CREDIT
@@ -115,13 +123,17 @@ class Light:
 
     def cached(self, goal: Goal, usable: Set[str], cache: Cache) -> frozenset[str] | None:
         """Return the core of a stored proof from the axioms and the `usable` properties."""
-        hypotheses = self._hypotheses(goal, usable)
-        core = cache.find(self._query(goal).label, {one.digest for one in hypotheses})
-        if core is None:
+        key = goal.inductive, frozenset(usable)
+        if self._named is None or self._named[0] != key:
+            hypotheses = self._hypotheses(goal, usable)
+            self._named = key, {one.digest: one.name for one in reversed(hypotheses)}
+        names = self._named[1]
+        if (core := cache.find(self._query(goal).label, names.keys())) is None:
             return None
-        names = {one.digest: one.name for one in reversed(hypotheses)}
-        names |= {one.digest: one.name for one in hypotheses if one.name == goal.obligation.name}
-        return frozenset(names[used] for used in core)
+        # Of equal properties, a proof counts as using its own.
+        name = goal.obligation.name
+        own = {h.digest for h in self._hypotheses(goal, usable & {name}) if h.name == name}
+        return frozenset(name if used in own else names[used] for used in core)
 
     def store(self, goal: Goal, core: Set[str], cache: Cache) -> None:
         """Store a proof. Axioms may share a name, so all those of a name count as used."""
@@ -165,15 +177,10 @@ class Light:
         """Whether attempts with many hypotheses have paid for their failures so far."""
         return self._credit > 0
 
-    @property
-    def finds_models(self) -> bool:
-        """The same for the search for small models, which fails among hundreds of hypotheses."""
-        return self._small_credit > 0
-
     def prove(self, goal: Goal, usable: Set[str], deadline: Deadline) -> Result:
         """Try a goal with ever more of the `usable` properties, so that its core is small."""
         query, name = self._query(goal), goal.obligation.name
-        every = self._hypotheses(goal, usable)
+        every = self._hypotheses(goal, self.relevant(goal, usable))
         alone = self._hypotheses(goal, usable & {name})
         near = [one for one in every if one in alone or _is_near(one.formula.reads, query.reads)]
         choices = (alone, near, every) if self.is_worthwhile else (alone,)
@@ -197,6 +204,8 @@ class Light:
         status, core = self._by_matching(goal, hypotheses, deadline)
         if status == "unknown":
             self._credit -= meter().done - begun
+        elif status == "unsat":
+            self._credit += _REWARD
         return core if status == "unsat" else None
 
     def seems_false(self, goal: Goal, usable: Set[str], deadline: Deadline) -> bool:
@@ -207,6 +216,12 @@ class Light:
             return False
         status, _ = self._by_matching(goal, hypotheses, deadline)
         return status in ("saturated", "sat")
+
+    def relevant(self, goal: Goal, usable: Set[str]) -> frozenset[str]:
+        """Return those of some properties that can matter to a goal."""
+        own = self._sources.get(goal.obligation.name, TRUE)
+        read = self._variables(self._query(goal).reads) | symbols_of(own)
+        return self._relevance.among(usable, read).names
 
     def distance(self, goal: Goal, name: str) -> int:
         """Return how many variables a property reads that a goal does not."""
@@ -240,7 +255,8 @@ class Light:
         key = digest(query.label, str(model_based), *(one.digest for one in hypotheses))
         if key in self._failures:
             return self._failures[key], frozenset()
-        steps = _MODEL_BASED if model_based else _MATCHING
+        earned = min(_MOST_MATCHING, int(_STEPS_PER_CREDIT * self._credit)) if query.is_exact else 0
+        steps = _MODEL_BASED if model_based else max(_MATCHING, earned)
         steps = max(steps, _STEPS_PER_CHARACTER * sum(map(len, texts)))
         answer = self._solver.check(
             query.facts, texts, steps, deadline.remaining, model_based=model_based
@@ -257,7 +273,7 @@ class Light:
         if is_sat:
             return Result(meaning)
         # Most such queries are satisfiable, and a small model is found soonest.
-        if meaning != "unknown" and self.finds_models:
+        if meaning != "unknown" and self._small_credit > 0:
             begun = meter().done
             if self._has_small_model(query, hypotheses, deadline):
                 self._small_credit += _MODEL_REWARD
@@ -313,6 +329,10 @@ class Light:
         return [LightSolver(self._encoding.declarations, size) for size in _SIZES]
 
     @cached_property
+    def _relevance(self) -> Relevance:
+        return Relevance(self._model, self._sources, (one.formula for one in self._given_axioms))
+
+    @cached_property
     def _columns(self) -> Columns:
         return Columns(self._model, every=True)
 
@@ -345,7 +365,8 @@ class Light:
         """Return the axioms, and the `usable` properties unless the goal is about the start."""
         if not goal.inductive:
             return self._axioms
-        return [*self._axioms, *(one for one in self._properties.values() if one.name in usable)]
+        names = sorted(self._properties.keys() & usable, key=self._positions.__getitem__)
+        return [*self._axioms, *(self._properties[name] for name in names)]
 
     def _query(self, goal: Goal) -> _Query:
         if goal not in self._queries:

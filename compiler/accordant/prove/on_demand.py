@@ -13,9 +13,8 @@ needed candidates finds them.
 
 from __future__ import annotations
 
-import math
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from enum import IntEnum
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final, Literal, TypeAlias
@@ -82,7 +81,14 @@ class OnDemand(Fixpoint[str, Goal]):
         candidates: Sequence[str],
         offers: Offers,
         options: VerifyOptions,
+        restated: Mapping[str, Sequence[str]] = {},
     ) -> None:
+        """`restated` has the claims that a candidate says again, such as for a delayed call."""
+        self._restated = restated
+        self._broken_by: dict[str, str | None] = {}
+        """The action that has broken each such candidate."""
+        self.blamed: dict[str, str] = {}
+        """The candidates that stay although they fail, each with the claim whose fault that is."""
         self._work = generator_of(model, facts, counted=True)(None)
         self._light = self._work.light
         self._candidates = {name: position for position, name in enumerate(candidates, 1)}
@@ -97,6 +103,8 @@ class OnDemand(Fixpoint[str, Goal]):
         self._patience = options.patience
         self._is_quick = options.quick
         self._properties = frozenset(one.name for one in self._work.properties)
+        self._claims = frozenset(one.name for one in model.properties)
+        """The same without the invariants of the prover's encoding, which it always gets."""
         self._goals: dict[str, list[Goal]] = {}
         for goal in self._work.goals:
             self._goals.setdefault(goal.obligation.name, []).append(goal)
@@ -104,8 +112,6 @@ class OnDemand(Fixpoint[str, Goal]):
         """The claims that each proof depends on. A goal that has failed depends on none."""
         self._passes: dict[Goal, Pass] = {}
         self._ended = False
-        self.most_dropped = math.inf
-        """Among many guesses, a large quick round gives up when it has dropped more than this."""
         self.dropped: set[str] = set()
         self.failed: list[Obligation] = []
 
@@ -115,7 +121,10 @@ class OnDemand(Fixpoint[str, Goal]):
         deadline: Deadline,
         progress: Callable[[str], None],
     ) -> set[str]:
-        """Prove some claims as far as possible; return the needed candidates that are proved."""
+        """Prove some claims as far as possible; return the needed candidates.
+
+        They are proved from each other and the claims, unless they are `blamed`.
+        """
         start = meter().done
         self._patience = max(self._options.patience, QUICK_PATIENCE)
         is_stopped = False
@@ -129,7 +138,7 @@ class OnDemand(Fixpoint[str, Goal]):
                 if name in self.dropped:
                     continue
                 progress("selecting the derived lemmas that the proof needs")
-                if due is not Pass.LIGHT and (self._patience <= 0 or self._is_hopeless(goals)):
+                if due is not Pass.LIGHT and (self._patience <= 0 or self._is_stuck(goals)):
                     is_stopped = True
                     return
                 begun = meter().done
@@ -149,20 +158,23 @@ class OnDemand(Fixpoint[str, Goal]):
                     yield name, goal
                     if name not in self._candidates:
                         self._patience = min(self._patience, self._after_failure(due, start))
-                    elif self._has_guessed_enough(goal):
-                        is_stopped = True
-                        return
                     elif due is not Pass.LIGHT:
                         return  # the claims that used it come first
 
         self._ended = self._settle(lambda: self._needed_for(roots), attempt, lambda: is_stopped)
         used = {*self._needed_for(roots)}
-        return {*self._inductive(used & self._candidates.keys(), used - self._candidates.keys())}
+        proved = self._inductive(used & self._candidates.keys(), used - self._candidates.keys())
+        return {*proved} | (used & self.blamed.keys())
 
     def require(self, names: Set[str]) -> None:
         """Treat some dropped candidates as claims that have to be proved, and that may be used."""
         self.dropped -= names
         self._candidates = {n: at for n, at in self._candidates.items() if n not in names}
+        failed = {obligation.key for obligation in self.failed}
+        goals = [goal for goal in self._uses if goal.obligation.key in failed]
+        again = [goal for goal in goals if not names.isdisjoint(self._relevant(goal))]
+        self._reopen(again)
+        self.failed = [goal.obligation for goal in goals if goal not in again]
 
     @property
     def has_ended(self) -> bool:
@@ -197,7 +209,6 @@ class OnDemand(Fixpoint[str, Goal]):
         if isinstance(result, frozenset):
             if self._round is not None:
                 self._round.refund(goal.obligation.key)
-                self._round.suspected.discard(self._light.label(goal))
                 if not self.failed:
                     self._patience = max(self._patience, self._round.patience)
         elif due is not Pass.LIGHT:
@@ -214,7 +225,7 @@ class OnDemand(Fixpoint[str, Goal]):
             return max(_AFTER_FAILURE, meter().done - start)
         return _QUICK_RESERVE if due is Pass.LIGHT else 0.0
 
-    def _is_hopeless(self, goals: Sequence[Goal]) -> bool:
+    def _is_stuck(self, goals: Sequence[Goal]) -> bool:
         """Whether a quick round is stuck, with too many hard claims to end in a proof."""
         claims = {goal.obligation.name for goal in goals} - self._candidates.keys()
         return self._round is not None and self._round.is_stuck and len(claims) > _FEW_CLAIMS
@@ -222,17 +233,14 @@ class OnDemand(Fixpoint[str, Goal]):
     def _was_too_hard(self, goal: Goal) -> bool:
         return self._round is not None and self._light.label(goal) in self._round.too_hard
 
-    def _may_guess(self, goal: Goal) -> bool:
+    def _may_fail_unconfirmed(self, goal: Goal) -> bool:
         """Whether a goal may fail without the search for a model, or without the prover.
 
         That is so in a large quick round that can no longer end in a proof. The first failure of
-        each claim is still confirmed, since the report shows it, and so is a reliable candidate's;
-        but not again if only its hypotheses have changed.
+        each claim is still confirmed, since the report shows it, and so is a reliable candidate's.
         """
-        if self._round is None or not (self._options.is_hurried and self.failed):
+        if not (self._options.is_hurried and self.failed):
             return False
-        if self._round.was_suspected(self._light.label(goal)):
-            return True
         name = goal.obligation.name
         if name in self._candidates:
             return self._is_guess(goal)
@@ -242,19 +250,6 @@ class OnDemand(Fixpoint[str, Goal]):
         """Whether a goal is that of a candidate which may well be false."""
         reliable = next(iter(self._offers(goal.obligation)), ())
         return goal.obligation.name in self._candidates and goal.obligation.name not in reliable
-
-    def _is_one_of_many_guesses(self, goal: Goal) -> bool:
-        """Whether a large quick round drops a candidate as soon as E-matching does not prove it.
-
-        A spec with several `fresh` values gets hundreds of guesses about which of them agree. Most
-        are false, and the prover would take a second to confirm that of each.
-        """
-        is_crowded = len(self._candidates) > _MANY and not self._light.finds_models
-        return self._options.is_hurried and is_crowded and self._is_guess(goal)
-
-    def _has_guessed_enough(self, goal: Goal) -> bool:
-        is_beyond = len(self.dropped) > self.most_dropped
-        return is_beyond and not self.failed and self._is_one_of_many_guesses(goal)
 
     # --- the agenda ---------------------------------------------------------------------------
 
@@ -289,11 +284,33 @@ class OnDemand(Fixpoint[str, Goal]):
         if claim not in self._candidates:
             self._uses[goal] = []
             self.failed.append(goal.obligation)
-            return
-        self.dropped.add(claim)
-        for user in [user for user, uses in self._uses.items() if claim in uses]:
-            del self._uses[user]
-            self._passes.pop(user, None)  # it begins again with the cheapest attempt
+        else:
+            self.dropped.add(claim)
+            self._reopen([user for user, uses in self._uses.items() if claim in uses])
+            if self._restated.get(claim):
+                self._broken_by[claim] = _step(goal.obligation)
+        self._keep_restatements()
+
+    def _reopen(self, goals: Iterable[Goal]) -> None:
+        for goal in goals:
+            self._uses.pop(goal, None)
+            self._passes.pop(goal, None)  # it begins again with the cheapest attempt
+
+    def _keep_restatements(self) -> None:
+        """Assume a candidate again if the same step breaks it and the claim that it restates.
+
+        Suppose that an outline says `dead(cert)` before `Ca.revoke(cert)`, and some step revives a
+        certificate. Without the same fact for delayed calls, every claim about revocation would
+        fail too, and hide the one fault. With it, the report calls these claims blocked.
+        """
+        failures = {(one.name, _step(one)) for one in self.failed}
+        for name, step in [*self._broken_by.items()]:
+            claim = next((c for c in self._restated[name] if (c, step) in failures), None)
+            if claim is None:
+                continue
+            del self._broken_by[name]
+            self.blamed[name] = claim
+            self.require({name})
 
     # --- one goal -----------------------------------------------------------------------------
 
@@ -305,17 +322,22 @@ class OnDemand(Fixpoint[str, Goal]):
             result = self._lightly(goal, given, end)
         elif (stored := self._stored(goal, given)) is not None:
             result = stored
-        elif self._may_guess(goal) or (due is Pass.QUICK and self._was_too_hard(goal)):
+        elif self._may_fail_unconfirmed(goal) or (due is Pass.QUICK and self._was_too_hard(goal)):
             result = "fails"
         else:
             result = self._by_prover(goal, given, due, end)
         if isinstance(result, frozenset):
             return (result & self._properties).union(goal.given)
-        is_cut = self._may_guess(goal) or (due is Pass.QUICK and self._options.is_hurried)
+        is_cut = self._may_fail_unconfirmed(goal) or (
+            due is Pass.QUICK and self._options.is_hurried
+        )
         if result == "fails" and end.remaining > 0 and not is_cut:
-            usable = self._properties - self.dropped
-            self._light.note_failure(goal, usable, self._cache, self._way(goal))
+            self._light.note_failure(goal, self._relevant(goal), self._cache, self._way(goal))
         return result
+
+    def _relevant(self, goal: Goal) -> frozenset[str]:
+        """Return the claims and remaining candidates that can matter to a goal."""
+        return self._light.relevant(goal, self._properties - self.dropped)
 
     def _way(self, goal: Goal) -> str:
         """Return what decides how hard a goal is tried. A later run that agrees repeats no failure.
@@ -332,44 +354,39 @@ class OnDemand(Fixpoint[str, Goal]):
             return core
         if light.was_hard(goal, cache) and (core := self._stored(goal, given)) is not None:
             return core
-        if light.has_failed(goal, usable, cache, self._way(goal)):
-            is_suspected = self._round is not None and self._round.was_suspected(light.label(goal))
-            return self._suspected(goal) if is_suspected else "fails"
-
-        def attempt(candidates: Set[str]) -> frozenset[str] | None:
-            return light.attempt(goal, written | candidates, end)
-
         # Most obligations need only their own property, and no later attempt is as cheap.
         core = light.attempt(goal, usable & {goal.obligation.name}, end)
-        may_guess = self._may_guess(goal) or self._is_one_of_many_guesses(goal)
-        if core is None and may_guess and light.seems_false(goal, usable, end):
-            return self._suspected(goal)
-        if core is None and light.is_worthwhile:
+        if core is not None:
+            light.store(goal, core, cache)
+            return core
+        usable = self._relevant(goal)
+        if light.has_failed(goal, usable, cache, self._way(goal)):
+            return "fails"
+
+        def attempt(candidates: Set[str]) -> frozenset[str] | None:
+            return light.attempt(goal, light.relevant(goal, usable & (written | candidates)), end)
+
+        if self._may_fail_unconfirmed(goal) and light.seems_false(goal, usable, end):
+            return "fails"
+        if light.is_worthwhile:
             core = self._with_fewest(goal, given, attempt)
         if core is None:
             status, core = light.prove(goal, usable, end)
             # A claim gets the benefit of the doubt, unless the run is quick.
             is_dispensable = goal.obligation.name in self._candidates or self._is_quick
             is_false = status == "probably sat" and is_dispensable
-            if status == "unknown" and self._is_one_of_many_guesses(goal):
-                is_false = light.seems_false(goal, usable, end)
             if status != "unsat":
-                return self._suspected(goal) if status == "sat" or is_false else "open"
+                return "fails" if status == "sat" or is_false else "open"
             core = self._shrunk(goal, core, given, usable - written - given, attempt)
         light.store(goal, core, cache)
         return core
-
-    def _suspected(self, goal: Goal) -> _Result:
-        """Fail a goal that seems false, and spare the later stages of a quick round that search."""
-        if self._round is not None:
-            self._round.suspected.add(self._light.label(goal))
-        return "fails"
 
     def _by_prover(self, goal: Goal, given: Set[str], due: Pass, end: Deadline) -> _Result:
         cores: dict[frozenset[str], frozenset[str]] = {}  # their digests, by their names
 
         def attempt(effort: Effort, candidates: Set[str]) -> frozenset[str] | None:
-            without = frozenset(self._candidates.keys() - candidates)
+            usable = (self._properties - self._candidates.keys()) | candidates
+            without = self._claims - self._light.relevant(goal, usable)
             failed = self._cache.failures(goal.task.digest)
             finding = self._prover.prove(goal.task, effort, (), end, without, failed)
             if finding.status != "unsat":
@@ -382,7 +399,7 @@ class OnDemand(Fixpoint[str, Goal]):
             if (core := attempt("alone", given)) is None:
                 core = self._with_fewest(goal, given, briefly)
         else:
-            live = self._candidates.keys() - self.dropped
+            live = self._candidates.keys() & self._relevant(goal)
             was_hard = self._round is not None and self._round.was_too_hard(self._light.label(goal))
             if (core := attempt("glimpse" if was_hard else "quick", live)) is not None:
                 core = self._shrunk(goal, core, given, live - given, briefly)
@@ -403,7 +420,8 @@ class OnDemand(Fixpoint[str, Goal]):
         """Yield ever more of the candidates that are near a goal, besides the `given` ones."""
         offered: set[str] = set()
         yield offered
-        others = self._candidates.keys() - given - self.dropped if goal.inductive else set()
+        relevant = self._candidates.keys() & self._relevant(goal)
+        others = relevant - given if goal.inductive else set()
         for group in self._offers(goal.obligation):
             new = (others & group) - offered
             if near := {name for name in new if self._light.distance(goal, name) <= 1}:
@@ -466,3 +484,7 @@ class OnDemand(Fixpoint[str, Goal]):
             if one.digest in core and one.name not in self.dropped:
                 same.setdefault(one.digest, []).append(one.name)
         return frozenset(min(sorted(names), key=price) for names in same.values())
+
+
+def _step(obligation: Obligation) -> str | None:
+    return None if obligation.action is None else obligation.action.name

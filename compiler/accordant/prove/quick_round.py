@@ -56,10 +56,10 @@ class _Record(Struct):
     queries: dict[str, str] = {}
     tasks: dict[str, Failures] = {}
     searched: frozenset[str] = frozenset()
-    suspected: frozenset[str] = frozenset()
     too_hard: frozenset[str] = frozenset()
     claims: str = ""
     code: str = ""
+    failed_candidates: frozenset[str] | None = None
 
 
 class QuickRound:
@@ -76,10 +76,10 @@ class QuickRound:
         self._wasted: dict[Key, float] = {}
         self._resisted: set[Key] = set()
         self._open: frozenset[str] = frozenset()
-        self.suspected: set[str] = set()
-        """The obligations that have seemed false in the light encoding, even with lemmas."""
         self.too_hard: set[str] = set()
         """The obligations on which this round has spent a long attempt with lemmas, in vain."""
+        self.failed_candidates = self._record.failed_candidates
+        """Digests of the first derived candidates that have failed; None if these sufficed."""
 
     @property
     def failed_queries(self) -> dict[str, str]:
@@ -136,11 +136,6 @@ class QuickRound:
         """Whether an obligation was `too_hard` in the last round, with the same properties."""
         return self._record.claims == self.claims and label in self._record.too_hard
 
-    def was_suspected(self, label: str) -> bool:
-        """Whether an obligation has seemed false now, or last time with the same properties."""
-        is_same = self._record.claims == self.claims
-        return label in self.suspected or (is_same and label in self._record.suspected)
-
     def leave_open(self, labels: Set[str]) -> None:
         """Note the obligations that no derived lemma has proved."""
         self._open = frozenset(labels)
@@ -150,11 +145,15 @@ class QuickRound:
         if self._cache is None:
             return
         searched = self._open if searched_in_vain and not self.spare else frozenset()
-        queries = _latest(self.failed_queries, _KEPT_QUERIES)
-        tasks = _latest(self.failed_tasks, _KEPT_TASKS)
-        suspected = frozenset(self.suspected)
-        too_hard = frozenset(self.too_hard)
-        record = _Record(queries, tasks, searched, suspected, too_hard, self.claims, self._code)
+        record = _Record(
+            queries=_latest(self.failed_queries, _KEPT_QUERIES),
+            tasks=_latest(self.failed_tasks, _KEPT_TASKS),
+            searched=searched,
+            too_hard=frozenset(self.too_hard),
+            claims=self.claims,
+            code=self._code,
+            failed_candidates=self.failed_candidates,
+        )
         self._cache.put(self._key, record)
 
 

@@ -278,8 +278,6 @@ class _Run:
         return self._without_solver(goal) if light.was_hard(goal, cache) else None
 
     def _lightly(self, goal: Goal) -> Answer | None:
-        if self._is_suspected(goal):
-            return Answer(goal, SUSPECTED, (), 0.0)
         begun = time.process_time()
         status, core = self._work.light.prove(goal, self._usable, self._end)
         if status == "unsat":
@@ -289,13 +287,6 @@ class _Run:
             outcome = Failed(_STATE) if status == "sat" else SUSPECTED
             return Answer(goal, outcome, (), time.process_time() - begun)
         return None
-
-    def _is_suspected(self, goal: Goal) -> bool:
-        """Whether an earlier stage of a large quick round has found the goal probably false."""
-        quick = self._quick
-        if not self._suspects or quick is None or quick.spare > 0:
-            return False
-        return self._work.light.label(goal) in quick.suspected
 
     def _without_solver(self, goal: Goal) -> Answer | None:
         """Return the answer if the task is trivial, or the prover's proof of it is stored."""

@@ -130,4 +130,4 @@ def test_it_is_refuted_without_its_guard(name, tmp_path):
 
 def test_code_that_hands_out_no_values_gets_no_further_candidates():
     flow = Flow(compile_text(GUARD).model, Deadline(None))
-    assert not further(flow, Deadline(None), [])
+    assert not further(flow, Deadline(None))

@@ -11,6 +11,7 @@ from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.late_calls import of_late_calls, of_outputs
 from accordant.inference.derived.lemmas import lemmas
 from accordant.inference.derived.preconditions import of_preconditions, preconditions
+from accordant.inference.derived.sampling import unrefuted
 from accordant.model.system import Model
 
 
@@ -31,19 +32,25 @@ def first_candidates(flow: Flow, sent: Iterable[Candidate]) -> list[Candidate]:
     return [*dict.fromkeys((*every, *rings.lemmas(flow)))]
 
 
-def further(flow: Flow, deadline: Deadline, failed: Iterable[Candidate]) -> list[Candidate]:
+def further(flow: Flow, deadline: Deadline) -> list[Candidate]:
     """Return the candidates for a proof that has failed with the first ones. Raises `OutOfTime`.
 
-    Few proofs need them, and compiling one costs more than most proofs. Some are made for the
-    candidates that have `failed`.
+    Few proofs need them, and compiling one costs more than most proofs.
     """
-    goals = [candidate for candidate in failed if candidate.kind is Kind.PRECONDITION]
     flow.deadline = deadline
     numbered = [*places.of_variables(flow)]
-    found = [*of_preconditions(flow, goals), *fresh.lemmas(flow, numbered)]
+    guesses: list[Candidate] = []
     for supply in (*places.of_fresh(flow), *numbered):
-        found += (*agreement.lemmas(flow, supply), *consumed.lemmas(flow, supply))
+        guesses += (*agreement.lemmas(flow, supply), *consumed.lemmas(flow, supply))
+    found = [*fresh.lemmas(flow, numbered), *unrefuted(flow.model, guesses, deadline)]
     outputs = [*of_outputs(flow, flow.model.outlines)]
     if outputs:
         found += (*outputs, *preconditions(flow, outputs))
     return [*dict.fromkeys(found)]
+
+
+def supporting(flow: Flow, deadline: Deadline, failed: Iterable[Candidate]) -> list[Candidate]:
+    """Return candidates that may prove some which have `failed`. Raises `OutOfTime`."""
+    flow.deadline = deadline
+    goals = [candidate for candidate in failed if candidate.kind is Kind.PRECONDITION]
+    return [*dict.fromkeys(of_preconditions(flow, goals))]

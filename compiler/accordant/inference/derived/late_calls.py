@@ -27,7 +27,7 @@ from accordant.inference.derived.literals import (
 from accordant.inference.derived.paths import Path, with_singles
 from accordant.model.forms import transform
 from accordant.model.outlines import Outline
-from accordant.model.system import Property
+from accordant.model.system import Model, Property
 from accordant.model.term import (
     TRUE,
     Apply,
@@ -53,6 +53,17 @@ def of_late_calls(flow: Flow, given: Iterable[Property | Candidate]) -> Iterator
             if said:
                 calls = [symbol for symbol in path.gains if symbol not in task.symbols]
                 yield from _of_rows(flow, task, path, said, calls, "late")
+
+
+def outlines_of_call(model: Model, candidate: Candidate) -> list[Outline]:
+    """Return the outlines that a candidate about a late call may restate."""
+    return [
+        outline
+        for site in model.calls
+        if candidate.subject == f"late {site.service}.{site.operation}"
+        for outline in model.outlines
+        if (outline.role, outline.task) == (site.role, site.task) and site.label in outline.awaits
+    ]
 
 
 def of_outputs(flow: Flow, outlines: Sequence[Outline]) -> Iterator[Candidate]:

@@ -89,8 +89,10 @@ def failed_obligations(one: Compiled, cache: Cache | None) -> frozenset[Key]:
 
 def quick_round(one: Compiled, options: VerifyOptions) -> QuickRound:
     """Return a round that continues the last one on a file, if that had the same options."""
+    from accordant.emit.identity import spec_hash
+
     chosen = (options.seed, options.only, options.search_seconds, options.skipped)
-    code = key_of(one.model.without_claims)
+    code = spec_hash(one.protocol)  # unlike the model's steps, it ignores outlines
     return QuickRound(options.cache, key_of(_key(one), chosen), _claims(one), code)
 
 

@@ -80,9 +80,10 @@ def _search(state: SpecState, names: list[str], stage: Stage) -> None:
     model, options = state.one.model, state.options
     work = state.budget.search(stage, model)
     # In code that was searched before, only a new claim can be refuted, and only if it stays open.
+    # So the short search waits until after the lemmas, and replaces the longer one.
     is_deferred = options.round is not None and options.round.has_searched_code
     if is_deferred and stage is Stage.SECOND_SEARCH:
-        work += state.budget.search(Stage.FIRST_SEARCH, model)
+        work = state.budget.search(Stage.FIRST_SEARCH, model)
     if options.has_violation or work <= 0:
         return
     state.progress(0, 1, "searching the smallest instances for a counterexample")

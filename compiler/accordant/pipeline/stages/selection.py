@@ -5,18 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import partial
-from math import inf
+from functools import cache, partial
 
 from msgspec import structs
 
+from accordant.cache import key_of
 from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import Span
 from accordant.frontend import Compiled, abstracted
 from accordant.inference.declaration import Declaration
 from accordant.inference.derived.candidate import Candidate, Kind
-from accordant.inference.derived.derivation import first_candidates, further
+from accordant.inference.derived.derivation import first_candidates, further, supporting
 from accordant.inference.derived.flow import Flow
+from accordant.inference.derived.late_calls import outlines_of_call
 from accordant.inference.derived.stating import declarations
 from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import assertions_of, selects_all
@@ -30,10 +31,6 @@ from accordant.prove.facts import prove_facts, usable
 from accordant.prove.on_demand import OnDemand
 from accordant.prove.options import Progress, Unsettled, VerifyOptions
 from accordant.verdict import Obligation
-
-_WRONG_GUESSES = 8
-"""How many of the further candidates may fail in a large quick round. Each is replaced by a similar
-one, so a claim that lacks an invariant would go through hundreds."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +73,8 @@ def select(
     advance = partial(progress, 0, 1)
     advance("deriving lemmas from the code")
     kept = tuple(claim for claim in one.model.properties if claim.name not in optional)
-    required = structs.replace(one.model, properties=kept)
+    # The same object keeps what the searches have compiled of it.
+    required = structs.replace(one.model, properties=kept) if optional else one.model
     try:
         flow = Flow(required, deadline.after_work(budget.derivation), options.cache)
         found = first_candidates(flow, of_messages(one))
@@ -86,26 +84,33 @@ def select(
         unknown = Property("invariant", "the lemmas that were not derived", FALSE)
         return Selected(one, cut_short=True, unsettled=Unsettled((unknown,)))
     roots = _roots(required, options.only)
-    attempt = _Attempt(one, found, optional, earlier)
+
+    @cache
+    def guesses() -> list[Candidate]:
+        return further(flow, deadline.after_work(budget.derivation))
+
+    def with_further(failed: Sequence[Candidate]) -> list[Candidate]:
+        with suppress(OutOfTime):
+            limit = deadline.after_work(budget.derivation)
+            return [*found, *supporting(flow, limit, failed), *guesses()]
+        return found
+
+    # An unfinished proof needs the further candidates in every round, so it begins with them.
+    offered = found
+    if options.round is not None and (digests := options.round.failed_candidates) is not None:
+        offered = with_further([c for c in found if key_of(c.formula) in digests])
+    attempt = _Attempt(one, offered, optional, earlier)
     if not attempt.lemmas:
         return Selected(one)
     selection, needed = attempt.select(roots, options, deadline, advance)
-    more: list[Candidate] = []
     if selection.failed:
-        failed = attempt.candidates_named(selection.dropped)
-        with suppress(OutOfTime):
-            more = further(flow, deadline.after_work(budget.derivation), failed)
-    if not {*found}.issuperset(more):
-        larger = _Attempt(one, [*found, *more], optional, earlier)
-        most_dropped = len(selection.dropped) + _WRONG_GUESSES
-        second, also_needed = larger.select(roots, options, deadline, advance, most_dropped)
-        # The further candidates are guesses, like those of inference. If a quick round gives up on
-        # them, it still shows the steps that have failed with all the others.
-        has_given_up = options.quick and not second.has_ended and deadline.remaining > 0
-        if second.failed or not has_given_up:
-            attempt = larger
-            selection = second
-            needed = also_needed
+        dropped = {*attempt.candidates_named(selection.dropped)}
+        failed = [candidate for candidate in found if candidate in dropped]
+        if options.round is not None:
+            options.round.failed_candidates = frozenset(key_of(c.formula) for c in failed)
+        if not {*offered}.issuperset(more := with_further(failed)):
+            attempt = _Attempt(one, more, optional, earlier)
+            selection, needed = attempt.select(roots, options, deadline, advance)
     if options.round is not None:
         options.round.leave_open(selection.open_labels(roots))
     whole = attempt.whole
@@ -113,6 +118,8 @@ def select(
     if broken:  # so that only those of their obligations are reported which no lemma proves
         selection.require(broken.keys())
         needed = selection.select([*broken, *roots], deadline, advance) | broken.keys()
+    spans = {outline.waiting: outline.span for outline in one.model.outlines}
+    broken |= {name: spans[claim] for name, claim in selection.blamed.items()}
     if not needed.isdisjoint(attempt.earlier):
         needed |= attempt.facts
     unused = {*attempt.order, *attempt.facts} - needed
@@ -127,7 +134,7 @@ def select(
     claims = tuple(claim for claim in whole.protocol.properties if claim.name not in unused)
     stated = tuple(fact for fact in whole.protocol.facts if fact.name not in unused)
     protocol = structs.replace(whole.protocol, properties=claims, facts=stated)
-    live = set(attempt.order) - needed - selection.dropped
+    live = set(attempt.order) - needed - selection.dropped - selection.blamed.keys()
     unsettled = Unsettled(
         tuple(claim for claim in whole.model.properties if claim.name in live),
         frozenset(obligation.key for obligation in selection.failed),
@@ -172,14 +179,16 @@ class _Attempt:
         options: VerifyOptions,
         deadline: Deadline,
         progress: Callable[[str], None],
-        most_dropped: float = inf,
     ) -> tuple[OnDemand, set[str]]:
         """Return the selection for some claims, and the candidates that it needs."""
-        cache, whole = options.cache, self.whole
+        whole = self.whole
+        restated = {
+            name: [one.waiting for one in outlines_of_call(whole.model, candidate) if one.waiting]
+            for candidate, name in self._names.items()
+        }
         for model in filter(None, (abstracted(whole.protocol, whole.model), whole.model)):
-            facts = usable(model, prove_facts(model, cache))
-            selection = OnDemand(model, facts, self.order, self.offers.groups, options)
-            selection.most_dropped = most_dropped
+            facts = usable(model, prove_facts(model, options.cache))
+            selection = OnDemand(model, facts, self.order, self.offers.groups, options, restated)
             needed = selection.select(roots, deadline, progress)
             if selection.is_complete:
                 break

@@ -13,7 +13,7 @@ from accordant.document.proofs import FailingStep, Failure, Node, Verification
 from accordant.report.text.layout import WIDTH as WIDTH
 from accordant.report.text.layout import cut, wrapped
 from accordant.report.text.obligations import violation
-from accordant.report.text.outlines import outline_of
+from accordant.report.text.outlines import is_of_late_call, outline_of
 from accordant.report.text.plurals import plural
 from accordant.report.text.undecided import undecided_lines
 
@@ -239,12 +239,14 @@ def _proved(report: Verification, nodes: Sequence[Node]) -> Iterator[str]:
 
 
 def _is_of_outline(node: Node) -> bool:
-    """Whether a claim is derived from an outline: that it would hold if its task went on now."""
+    """Whether a claim is derived from an outline, for an answer under way or a delayed call."""
     return node.derived and node.line is not None
 
 
 def name_for_users(node: Node) -> str:
     """Return the name of a claim. One that is derived from an outline is named after that."""
+    if _is_of_outline(node) and is_of_late_call(node.name):
+        return f"invariant at line {node.line} while a call is delayed"
     if _is_of_outline(node):
         return f"invariant at line {node.line} while the answer to a call is under way"
     return node.name

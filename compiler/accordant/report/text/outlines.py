@@ -49,3 +49,8 @@ def _worst(name: str, claims: list[Property]) -> Property:
 
 def _line(name: str) -> int:
     return int(name.rpartition(" ")[2])
+
+
+def is_of_late_call(name: str) -> bool:
+    """Whether a derived lemma of this name restates a claim for a call that is delayed."""
+    return name.startswith("derived_late_")
