@@ -16,6 +16,10 @@ Why fewer hypotheses help. Paxos has invariants such as "for every proposal ther
 has promised". Each instance of one creates a new term, its *witness*, at which the solver
 instantiates the other invariants, and so on without end. A proof needs few of them, but we do not
 know which. So the rows try different subsets; "one of many witnesses" tries such invariants singly.
+
+A comment names a spec that needs the row below it. Without that row, some obligation of the spec
+takes at least twice as long, or is left to a greater effort. The selection of lemmas makes no
+effort beyond "quick", so there such a proof would be lost.
 """
 
 from __future__ import annotations
@@ -36,7 +40,7 @@ Engine: TypeAlias = Literal["z3", "forward", "both ways", "model-based", "blocki
 `triggers`; `instantiation`, without or with `blocking`; or E-matching in the `direct` encoding."""
 
 Condition: TypeAlias = Literal[
-    "", "hinted", "no sums", "only maps", "openable", "cyclic", "heavy", "probe", "comprehension"
+    "", "hinted", "no sums", "only maps", "openable", "heavy", "probe", "comprehension"
 ]
 """See `Prover._applies`."""
 
@@ -51,8 +55,6 @@ class Attempt(NamedTuple):
     total: bool = False
     """Whether functions have values at the obligation's constants. They are total, so that is
     sound; general totality makes instantiation diverge, and is never asserted."""
-    owners: bool = False
-    """Whether they also have values at the owners of those constants, such as a ballot's."""
     opened: bool = False
     """Whether they also have values at the Skolem constants inside disjunctions, and at all noticed
     terms. Values of counters then have successors."""
@@ -89,42 +91,65 @@ LONG: Final[tuple[Effort, ...]] = ("long", "long only")
 TINY, SMALL, MEDIUM, LARGE = 30_000, 100_000, 500_000, 2_000_000
 """Budgets in Z3's steps. The last is about half a second."""
 
-_RETRIES: Final = 5
-"""The rounds of the long effort. Each has a new seed, and twice the budgets of the one before."""
+_RETRIES: Final = (2, 8, 32)
+"""The factors by which the rounds of the long effort multiply the budgets."""
+
+
+def _with_retries(*rows: Attempt) -> Iterator[Attempt]:
+    """Yield the rows of a table, and then those of the long effort.
+
+    It repeats each row of the short effort that has all hypotheses, with other seeds and larger
+    budgets. Few proofs get this far, but which ones do changes with `--seed` and with any edit. So
+    the repeated rows cover the engines, whether or not a spec needs each one today.
+
+    Needed by tests/prove/fixes/paxos_pruning.accord.
+    """
+    yield from rows
+    repeated = [row for row in rows if row.efforts == SHORT and row.hypotheses == "all"]
+    for retry, factor in enumerate(_RETRIES, 1):
+        for row in repeated:
+            yield row._replace(
+                efforts=LONG,
+                budget=factor * row.budget,
+                seed=row.seed + retry,
+                horizon=HORIZON + retry if row.is_model_based else HORIZON,
+            )
 
 
 def _first_order() -> Iterator[Attempt]:
     """Yield the rows for a theory without integers, lists or maps, such as that of Paxos."""
+    # The only rows of their efforts.
     yield Attempt(ALONE, "alone", "z3", TINY)
     yield Attempt(BRIEF, "all", "model-based", WORK // 10)
-    yield Attempt(BRIEF, "all", "both ways", SMALL, total=True)
-    yield Attempt(TRIAGE, "cached", "model-based", WORK // 6)
-    yield Attempt(TRIAGE, "stratified", "z3", TINY)
     yield Attempt(TRIAGE, "all", "model-based", WORK // 10)
 
-    # Hints come from inference, so begin with the engines with which it has found the proof.
-    yield Attempt(FIRST, "all", "z3", TINY, when="hinted")
-    for work in (WORK // 6, WORK):
-        yield Attempt(FIRST, "all", "model-based", work, when="hinted")
-        yield Attempt(FIRST, "all", "blocking", work, when="hinted")
+    # Hints come from inference, so begin with the engine with which it has found the proof.
+    # Needed by tests/inference/logs/fetch.accord, with its inferred invariants:
+    yield Attempt(FIRST, "all", "model-based", WORK, when="hinted")
 
     # A step of a liveness proof assumes all earlier steps, whose witnesses need more elements.
+    # Needed by specs/paxos.accord:
     yield Attempt(
         FIRST, "universal or own", "model-based", WORK, elements=4 * ELEMENTS, when="probe"
     )
 
     # Most obligations end here, with a part of the hypotheses or with few instances.
+    # Needed by specs/raft.accord:
     yield Attempt(FIRST, "cached", "z3", LARGE)
+    # Needed by tests/released/c13b8567/specs/bucket_log.accord:
     yield Attempt(FIRST, "stratified", "z3", SMALL, movable=True)
+    # Needed by specs/raft.accord, both:
     yield Attempt(FIRST, "near", "both ways", MEDIUM, movable=True)
     yield Attempt(FIRST, "one of many witnesses", "both ways", 2 * SMALL)
+    # Needed by tests/survey/etcd_raft.accord:
     yield Attempt(FIRST, "all", "model-based", WORK // 10, movable=True)
+    # Needed by specs/raft.accord:
     yield Attempt(FIRST, "all", "blocking", WORK // 5, movable=True)
 
     # E-matching, with more hypotheses and more terms to match from row to row.
     # Needed by tests/survey/tendermint.accord:
     yield Attempt(FIRST, "stratified", "both ways", MEDIUM, movable=True)
-    yield Attempt(FIRST, "near", "both ways", MEDIUM, total=True, movable=True)
+    # Needed by benchmarks/papers/vertical_paxos.accord, both:
     yield Attempt(FIRST, "all", "forward", MEDIUM, movable=True)
     yield Attempt(FIRST, "all", "both ways", MEDIUM, total=True, movable=True)
     # Needed by specs/causal_broadcast.accord, for its liveness proof:
@@ -133,82 +158,69 @@ def _first_order() -> Iterator[Attempt]:
     )
 
     # Larger budgets.
+    # Needed by tests/survey/paxos_register.accord:
     yield Attempt(FIRST, "all", "model-based", WORK, seed=1)
-    yield Attempt(SHORT, "all", "blocking", 2 * WORK, seed=1)
-    yield Attempt(SHORT, "acyclic", "z3", LARGE, when="cyclic")
+    # Needed by specs/consistent_hashing.accord:
     yield Attempt(SHORT, "stratified", "z3", LARGE)
+    # For the retries:
+    yield Attempt(SHORT, "all", "model-based", WORK, seed=2)
+    yield Attempt(SHORT, "all", "both ways", LARGE, total=True, seed=2)
     yield Attempt(SHORT, "all", "z3", LARGE)
-    yield Attempt(SHORT, "stratified", "z3", LARGE, total=True)
-    for retry in range(1, _RETRIES + 1):
-        steps = LARGE * 2**retry
-        work = WORK * 2**retry
-        row = partial(Attempt, LONG, seed=2 + retry)
-        yield row("all", "model-based", work, horizon=HORIZON + retry)
-        yield row("all", "blocking", work)
-        yield row("stratified", "z3", steps)
-        yield row("all", "both ways", steps, total=True)
-        yield row("all", "z3", steps)
-        yield row("all", "z3", steps, total=True)
 
 
-def _integers(*, maps: bool = False) -> Iterator[Attempt]:
-    """Yield the rows for a theory with arithmetic, such as that of a bank.
+def _integers() -> Iterator[Attempt]:
+    """Yield the rows for a theory with arithmetic, such as that of a bank, or with maps.
 
     A row that asks for more lemmas about `sums` is skipped if there is no sum.
     """
+    # The only rows of their efforts.
     yield Attempt(ALONE, "alone", "z3", TINY)
     yield Attempt(BRIEF, "all", "both ways", SMALL, total=True)
+
+    # Needed by benchmarks/papers/stoppable_paxos.accord:
+    yield Attempt(FIRST, "near universal", "forward", MEDIUM, when="only maps")
     yield Attempt(FIRST, "cached", "z3", MEDIUM, total=True)
     yield Attempt(FIRST, "stratified", "z3", SMALL)
-    yield Attempt(FIRST, "near", "both ways", MEDIUM)
+    # Needed by specs/bank_transfer.accord:
     yield Attempt(FIRST, "all", "model-based", WORK // 5, when="no sums")
     yield Attempt(FIRST, "all", "forward", MEDIUM)
     yield Attempt(FIRST, "all", "z3", MEDIUM, total=True)
+    # Needed by tests/prove/integers/ledger.accord:
     yield Attempt(FIRST, "all", "both ways", LARGE, total=True, sums=Depth.PAIRS)
-    yield from _larger_budgets("z3", collections=maps)
+    yield from _larger_budgets()
+    # For the retries:
+    yield Attempt(SHORT, "all", "z3", LARGE, total=True, seed=1)
+    # Only with the most lemmas about sums does a state end the attempts at a false claim.
+    yield Attempt(SHORT, "all", "z3", LARGE, total=True, seed=1, sums=Depth.TRIPLES)
 
 
-def _larger_budgets(last_engine: Engine, *, collections: bool) -> Iterator[Attempt]:
-    """Yield the last rows for integers, maps and lists. They all use every hypothesis."""
-    for retry in range(_RETRIES + 1):
-        steps = LARGE * 2**retry
-        work = 2 * WORK * 2**retry
-        row = partial(Attempt, LONG if retry else SHORT, "all", seed=1 + retry)
-        yield row("model-based", work, horizon=HORIZON + retry // 2, when="no sums")
-        yield row("both ways", 2 * steps, total=True, sums=Depth.TRIPLES)
-        with_most_terms = row("both ways", steps, total=True, owners=True, opened=True)
-        yield with_most_terms
-        if collections:
-            yield with_most_terms._replace(laws=Strength.EXTENSIONAL)
-        yield row(last_engine, steps, total=True)
-        yield row(last_engine, steps, total=True, sums=Depth.TRIPLES)
-
-
-def _maps() -> Iterator[Attempt]:
-    """Yield the rows for maps. These need few laws, so most rows are those for integers."""
-    yield Attempt(FIRST, "own", "forward", MEDIUM, when="only maps")
-    yield Attempt(FIRST, "near universal", "forward", MEDIUM, when="only maps")
-    yield from _integers(maps=True)
+def _larger_budgets() -> Iterator[Attempt]:
+    """Yield the rows for integers, maps and lists that have the most lemmas, terms and laws."""
+    row = partial(Attempt, SHORT, "all", seed=1)
+    # For the retries:
+    yield row("model-based", 2 * WORK, when="no sums")
+    # Needed by tests/prove/integers/ledger.accord:
+    yield row("both ways", 2 * LARGE, total=True, sums=Depth.TRIPLES)
+    # For the retries:
+    yield row("both ways", LARGE, total=True, opened=True, laws=Strength.EXTENSIONAL)
 
 
 def _lists_directly() -> Iterator[Attempt]:
     """Yield the rows of the direct encoding, which proves most obligations about lists."""
+    # Needed by tests/inference/derived/watermark_outline.accord:
     yield Attempt(BRIEF, "all", "direct", MEDIUM)
-    yield Attempt(FIRST, "cached", "direct", LARGE)
+    # Needed by specs/viewstamped_replication.accord:
     yield Attempt(FIRST, "cached", "direct", LARGE, reach=Reach.NORMAL)
+    # Needed by tests/inference/replication/raft_batches.accord, with its inferred invariants, both:
     yield Attempt(FIRST, "light", "direct", MEDIUM, when="heavy")
     yield Attempt(FIRST, "all", "direct", LARGE)
+    # Needed by specs/viewstamped_replication.accord, both:
     yield Attempt(FIRST, "all", "direct", LARGE, reach=Reach.NORMAL)
     yield Attempt(FIRST, "light", "direct", MEDIUM, reach=Reach.WIDE)
-    for retry in range(3):
-        steps = LARGE * 2**retry
-        row = partial(Attempt, LONG if retry else SHORT, seed=1 + retry)
-        yield row("all", "direct", steps, split=True)
-        yield row("all", "direct", steps, split=True, reach=Reach.NORMAL)
-        for _ in range(3):  # each row draws other hypotheses
-            yield row("random", "direct", steps, split=True, when="heavy")
-            yield row("random", "direct", steps, split=True, when="heavy", reach=Reach.NORMAL)
-        yield row("all", "direct", steps, reach=Reach.WIDE)
+    # Needed by tests/inference/replication/raft_batches.accord, with its inferred invariants:
+    yield Attempt(SHORT, "all", "direct", LARGE, seed=1, reach=Reach.NORMAL, split=True)
+    # For the retries:
+    yield Attempt(SHORT, "all", "direct", LARGE, seed=1, reach=Reach.WIDE)
 
 
 def _lists_by_laws() -> Iterator[Attempt]:
@@ -218,28 +230,32 @@ def _lists_by_laws() -> Iterator[Attempt]:
 
     Needed by tests/prove/lists/store.accord.
     """
+    # Needed by the checkout's migration in tests/services/test_checkout.py, all three:
     yield Attempt(ALONE, "alone", "forward", TINY)
     yield Attempt(BRIEF, "all", "both ways", SMALL, total=True)
-    for laws in Strength:
-        yield Attempt(FIRST, "cached", "both ways", MEDIUM, total=True, laws=laws)
+    yield Attempt(FIRST, "cached", "both ways", MEDIUM, total=True)
     extensional = Attempt(
         FIRST, "near universal", "both ways", MEDIUM, total=True, laws=Strength.EXTENSIONAL
     )
+    # Needed by benchmarks/rounds/billing.accord:
     yield extensional._replace(when="comprehension")
+    # Needed by the checkout's migration:
     yield Attempt(FIRST, "near universal", "forward", SMALL)
-    yield Attempt(FIRST, "universal", "forward", MEDIUM, total=True)
+    # Needed by specs/viewstamped_replication.accord, both:
     yield Attempt(FIRST, "all", "forward", MEDIUM, total=True)
     yield Attempt(FIRST, "one witness", "forward", MEDIUM, total=True)
+    # Needed by the checkout's migration:
     yield extensional
+    # Needed by tests/prove/lists/store.accord:
     yield Attempt(FIRST, "all", "model-based", WORK // 5, laws=Strength.ORDER)
+    # Needed by specs/viewstamped_replication.accord:
     yield Attempt(SHORT, "few witnesses", "forward", LARGE, total=True)
     yield Attempt(FIRST, "all", "both ways", LARGE, total=True, sums=Depth.PAIRS)
-    yield from _larger_budgets("forward", collections=True)
+    yield from _larger_budgets()
 
 
 TABLES: Final = {
-    "first-order": tuple(_first_order()),
-    "integers": tuple(_integers()),
-    "maps": tuple(_maps()),
-    "lists": (*_lists_directly(), *_lists_by_laws()),
+    "first-order": tuple(_with_retries(*_first_order())),
+    "integers": tuple(_with_retries(*_integers())),
+    "lists": tuple(_with_retries(*_lists_directly(), *_lists_by_laws())),
 }

@@ -11,16 +11,14 @@ for nothing. In the same way, a large theory is first cut down to the task's `pa
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
-from itertools import groupby
-from random import Random
 from typing import Final, Literal, assert_never
 
 from accordant.deadline import Deadline
 from accordant.model.term import INT, Join, is_nonlinear, subterms
-from accordant.prove.attempts import LONG, MEDIUM, SHORT, TABLES, Attempt
+from accordant.prove.attempts import LONG, MEDIUM, TABLES, Attempt
 from accordant.prove.engines import LONGEST, Counts, Engines, Outcome
 from accordant.prove.goals import Task
 from accordant.prove.light_encoding import digest
@@ -70,7 +68,6 @@ class Prover:
         self._engines = engines or Engines(theory, seed, counts)
         self._selector = Selector(theory)
         self._worked: dict[str, Attempt] = {}  # the movable row that last proved one, by action
-        self._total: set[str] = set()  # actions with a proof that took long, and then totality
         self._latest: tuple[Task, Prover | None] | None = None  # see `_for_parts`
         self._goals = RepeatedGoals()
 
@@ -103,7 +100,7 @@ class Prover:
     def table(self, task: Task) -> str:
         """Return the name of the table of attempts for a task."""
         if collections := self._engines.collections:
-            return "lists" if collections.has_lists else "maps"
+            return "lists" if collections.has_lists else "integers"
         integers = self._engines.integers or any(map(has_integers, task.formulas))
         return "integers" if integers else "first-order"
 
@@ -217,7 +214,7 @@ class Prover:
             # Identify an attempt by what the solver is given, not by the row that led to it.
             bare = attempt._replace(efforts=(), hypotheses="all", when="", movable=False)
             key = bare, whole, *(h.digest for h in hypotheses)
-            if key in made and attempt.engine != "direct":
+            if key in made:
                 continue  # two selections have given the same hypotheses
             made.add(key)
             memo = digest(repr((table, self._seed, task.inductive, key)))
@@ -226,10 +223,11 @@ class Prover:
             else:
                 outcome = engines.run(task, hypotheses, attempt, left)
             if outcome.status == "unsat":
-                self._remember(_action(task), attempt)
+                if attempt.movable:
+                    self._worked[_action(task)] = attempt
                 return Finding("unsat", outcome.core, "", 0.0)
-            # One that the clock has ended may yet succeed. Later rows ask for the steps of a split.
-            if deadline.seconds_left > 0 and not attempt.split:
+            # One that the clock has ended may yet succeed.
+            if deadline.seconds_left > 0:
                 failed[memo] = outcome.status, outcome.why
             if attempt.engine != "z3" and not model_based:
                 continue  # E-matching assumes less than is known
@@ -275,8 +273,6 @@ class Prover:
             case "openable":  # `opened` has constants or next values to add
                 counters = not all(symbol.mutable for symbol in self._theory.total)
                 return counters or opened(task.formulas) != task.formulas
-            case "cyclic":  # the stratified hypotheses include some that are on a cycle
-                return len(selector.acyclic(task, usable)) < len(selector.stratified(task, usable))
             case "heavy":  # not all properties are light
                 return len(selector.light(task, usable)) < len(usable)
         assert_never(row.when)
@@ -284,46 +280,20 @@ class Prover:
     def _attempts(
         self, task: Task, rows: list[Attempt], usable: Hypotheses, cores: Sequence[frozenset[str]]
     ) -> Iterator[tuple[Attempt, Hypotheses]]:
-        """Yield each row with each of its sets of hypotheses. Adjacent rows take a core in turn."""
-        rng, exhausted = Random(self._seed), False
-        for (_, direct), group in groupby(
-            rows, lambda row: (row.hypotheses == "cached" or object(), row.engine == "direct")
-        ):
-            some = list(group)
-            selection, among = (
-                some[0].hypotheses,
-                self._selector.direct(usable) if direct else usable,
-            )
-            if selection == "random" and not exhausted:
-                continue  # fewer hypotheses help only where all of them used up the budget
-            for hypotheses in self._selector.select(selection, task, among, cores, rng):
-                yield from ((row, hypotheses) for row in some)
-            if direct and selection == "all":
-                exhausted = self._engines.direct.steps >= some[0].budget
-
-    def _remember(self, action: str, attempt: Attempt) -> None:
-        """What a proof takes depends more on its action than on its property."""
-        if attempt.movable:
-            self._worked[action] = attempt
-        elif attempt.total:
-            self._total.add(action)
+        """Yield each row with each of its sets of hypotheses."""
+        for row in rows:
+            among = self._selector.direct(usable) if row.engine == "direct" else usable
+            for hypotheses in self._selector.select(row.hypotheses, task, among, cores):
+                yield row, hypotheses
 
     def _reordered(self, rows: list[Attempt], action: str) -> list[Attempt]:
-        """Return the rows with those earlier that have proved obligations of the same action."""
-        rows = _promoted(rows, lambda row: row.movable, lambda row: row == self._worked.get(action))
-        return _promoted(
-            rows,
-            lambda row: row.efforts == SHORT and not row.is_model_based,
-            lambda row: row.total and action in self._total,
-        )
+        """Permute the movable rows, so that the one that last proved something of an action leads.
 
-
-def _promoted(
-    rows: list[Attempt], among: Callable[[Attempt], bool], first: Callable[[Attempt], bool]
-) -> list[Attempt]:
-    """Permute some of the rows within their positions, so that the `first` ones lead."""
-    moved = iter(sorted(filter(among, rows), key=lambda row: not first(row)))
-    return [next(moved) if among(row) else row for row in rows]
+        What a proof takes depends more on its action than on its property.
+        """
+        movable = (row for row in rows if row.movable)
+        moved = iter(sorted(movable, key=lambda row: row != self._worked.get(action)))
+        return [next(moved) if row.movable else row for row in rows]
 
 
 def _has_product(task: Task, hypotheses: Hypotheses) -> bool:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import chain, combinations, islice
-from random import Random
 from typing import Final, Literal, TypeAlias, assert_never
 
 from accordant.model.term import Quantified, Term, subterms, symbols_of
@@ -18,21 +17,17 @@ Selection: TypeAlias = Literal[
     "all",
     "cached",  # each core of an earlier proof of the same formulas
     "stratified",  # those that add no cycle to the alternation graph, nearest first
-    "acyclic",  # those that are on no cycle by themselves
     "alone",  # the axioms and the task's own property
     "near",  # those that read one variable at most that the task does not
     # A witness is an `exists` inside a `forall`. Such hypotheses feed each other without end, and a
     # proof needs few of them. The task's own property counts as universal.
-    "universal",
     "universal or own",  # also the other invariants of the same liveness proof
     "near universal",
-    "own",  # of those, the task's own property and what is about one symbol
     "one witness",
     "few witnesses",
     "one of many witnesses",
     # For the direct encoding:
     "light",  # the task's own property, and those without any `exists`
-    "random",  # the light ones and most of the others
 ]
 
 _SINGLES, _GROUPS = 8, 24
@@ -86,7 +81,6 @@ class Selector:
         task: Task,
         usable: Hypotheses,
         cores: Sequence[frozenset[str]],
-        rng: Random,
     ) -> Iterator[Hypotheses]:
         """Yield each set of hypotheses that a selection stands for."""
         name = task.obligation.name
@@ -100,8 +94,6 @@ class Selector:
                 yield from (tuple(h for h in usable if h.digest in core) for core in cores)
             case "stratified":
                 yield self.stratified(task, usable)
-            case "acyclic":
-                yield self.acyclic(task, usable)
             case "near" | "near universal":
                 yield tuple(
                     h
@@ -110,8 +102,6 @@ class Selector:
                     or h.name == name
                     or sum(symbol.mutable for symbol in h.symbols - task.symbols) <= 1
                 )
-            case "universal":
-                yield universal
             case "universal or own":
                 claim = name.partition(": ")[0] + ": "
                 yield tuple(
@@ -119,9 +109,6 @@ class Selector:
                     for h in usable
                     if h.name.startswith(claim) or not self._alternations[h.digest]
                 )
-            case "own":
-                others = {h.digest for h in self._theory.properties if h.name != name}
-                yield tuple(h for h in universal if h.digest not in others or len(h.symbols) == 1)
             case "one witness" | "few witnesses":
                 rest = [h for h in usable if h not in universal]
                 rest.sort(key=lambda h: -len(h.symbols & task.symbols))
@@ -134,9 +121,6 @@ class Selector:
                 yield from self._one_of_many(task, usable)
             case "light":
                 yield self.light(task, usable)
-            case "random":
-                light = self.light(task, usable)
-                yield tuple(h for h in usable if h in light or rng.random() < 0.75)
             case _:
                 assert_never(selection)
 
@@ -164,20 +148,6 @@ class Selector:
                 edges |= new
                 chosen.add(hypothesis)
         return tuple(h for h in usable if h in chosen)
-
-    def acyclic(self, task: Task, usable: Hypotheses) -> Hypotheses:
-        """Return the hypotheses that are on no cycle by themselves, and the task's own property.
-
-        Where the task closes a cycle, the stratified ones include all that are on the same one.
-        """
-        edges = self._functions.union(*(self._alternations[digest] for digest in self._axioms))
-        return tuple(
-            h
-            for h in usable
-            if h.name == task.obligation.name
-            or h.digest in self._axioms
-            or adds_no_cycle(self._alternations[h.digest], edges)
-        )
 
     def _one_of_many(self, task: Task, usable: Hypotheses) -> Iterator[Hypotheses]:
         given = (h for h in self._theory.properties if h in usable)
