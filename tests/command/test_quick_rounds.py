@@ -224,3 +224,11 @@ def test_wrong_guesses_leave_the_failing_step_and_the_next_round_selects_once(ve
     selections.clear()
     assert len(failing(verify(DRIFT + WITH_A_LEMMA + "invariant loose: Node.a > -5\n"))) == 1
     assert len(selections) == 1
+
+
+def test_an_edited_assumption_is_searched_again(verify):
+    hop = "on request Hop(n) when a = 0:\n        assume n = 0\n        b += n\n"
+    text = DRIFT.replace("on request Hop:\n        a += 2\n        b += 4\n", hop)
+    text = text.replace("request Hop\n", "request Hop(n: int)\n") + WITH_A_LEMMA
+    assert verify(text, search=None).status == "not inductive"
+    assert verify(text.replace("assume n = 0", "assume n >= 0"), search=None).status == "refuted"

@@ -13,6 +13,7 @@ from random import Random
 from typing import Final
 
 from accordant.finite.structure import Structure
+from accordant.model.calls import CallSite
 from accordant.model.system import Action, Crashed, Model, Requested
 from accordant.model.term import Symbol
 
@@ -35,18 +36,15 @@ class TaskOrder:
 
     def __init__(self, model: Model, rng: Random) -> None:
         self._rng = rng
-        awaits = {(task.role, task.name): task.variables[0] for task in model.tasks}
-        variables = {(symbol.holder, symbol.declared): symbol for symbol in model.symbols}
         faults = rng.choice(_FAULTS)
         usual: dict[str | None, float] = {}
-        calls: dict[str | None, tuple[Symbol, str]] = {}
+        calls: dict[str | None, CallSite] = {}
         for site in model.calls:
             usual[site.lands] = rng.choice(_LANDS)
             own = dict.fromkeys((site.runs, site.answered), _CONTINUES)
             own |= dict.fromkeys((site.delayed, site.unknown), faults)
             usual |= own
-            variable = variables[site.role, awaits[site.role, site.task]]
-            calls |= dict.fromkeys(own, (variable, site.label))
+            calls |= dict.fromkeys(own, site)
         self._rates: dict[str, float] = {}
         self._anytime: list[Action] = []
         self._during: dict[Symbol, dict[object, list[Action]]] = {}
@@ -59,8 +57,9 @@ class TaskOrder:
                 continue
             self._rates[action.name] = rate * rng.lognormvariate(0, _SPREAD)
             if event and event in calls:
-                variable, label = calls[event]
-                self._during.setdefault(variable, {}).setdefault(label, []).append(action)
+                site = calls[event]
+                for variable in _awaits(model, site):
+                    self._during.setdefault(variable, {}).setdefault(site.label, []).append(action)
             else:
                 self._anytime.append(action)
 
@@ -71,3 +70,9 @@ class TaskOrder:
             for label in dict.fromkeys(state.functions[variable].values()):
                 possible += by_label.get(label, ())
         return sorted(possible, key=lambda action: self._rng.expovariate(self._rates[action.name]))
+
+
+def _awaits(model: Model, site: CallSite) -> list[Symbol]:
+    """Return the variable that says where a site's task waits; in an upgrade there may be two."""
+    names = {t.variables[0] for t in model.tasks if (t.role, t.name) == (site.role, site.task)}
+    return [one for one in model.symbols if one.holder == site.role and one.declared in names]

@@ -89,11 +89,8 @@ def failed_obligations(one: Compiled, cache: Cache | None) -> frozenset[Key]:
 
 def quick_round(one: Compiled, options: VerifyOptions) -> QuickRound:
     """Return a round that continues the last one on a file, if that had the same options."""
-    from accordant.emit.identity import spec_hash
-
     chosen = (options.seed, options.only, options.search_seconds, options.skipped)
-    code = spec_hash(one.protocol)  # unlike the model's steps, it ignores outlines
-    return QuickRound(options.cache, key_of(_key(one), chosen), _claims(one), code)
+    return QuickRound(options.cache, key_of(_key(one), chosen), _claims(one), _code(one))
 
 
 def earlier_formulas(one: Compiled, cache: Cache | None) -> tuple[Term, ...]:
@@ -114,6 +111,17 @@ def _names(one: Compiled) -> frozenset[str]:
     declared = [symbol.declared for symbol in one.model.symbols]
     declared += (declaration.sort.name for declaration in one.model.sorts)
     return frozenset(_NAME.findall(" ".join(declared)))
+
+
+def _code(one: Compiled) -> str:
+    """Return a digest of the text without its claims. In the model, an outline changes a step."""
+    spans = [claim.span for claim in one.model.properties]
+    spans += (outline.span for outline in one.model.outlines)
+    own = (span for span in spans if span is not None and span.source.path == one.source.path)
+    claimed = {line for span in own for line in range(span.line, span.end_line + 1)}
+    lines = (text for line, text in enumerate(one.source.lines, 1) if line not in claimed)
+    code = [text for text in lines if text.strip() and not text.lstrip().startswith("#")]
+    return key_of(code, [source.text for source in one.protocol.imports])
 
 
 def _claims(one: Compiled) -> str:
