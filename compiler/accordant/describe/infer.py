@@ -55,9 +55,10 @@ def exhausted_note(names: Collection[str], seconds: float) -> str:
 def postponed_notes(report: Report) -> tuple[str, ...]:
     """Return why the open claims of a refuted spec have no inferred invariants."""
     names = [result.property.name for result in report.properties if result.status == "unknown"]
+    names = [name for name in names if name not in report.inferred.derived]
     if not names:
         return ()
-    listed = ", ".join(names) if len(names) <= _LISTED else f"the {len(names)} open claims"
+    listed = ", ".join(names) if len(names) <= _LISTED else "the open claims"
     text = (
         f"Inference stops when a claim is refuted, so {listed} may still be provable. "
         "Fix or remove what is refuted, and verify again."

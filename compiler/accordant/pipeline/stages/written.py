@@ -64,11 +64,14 @@ def derived_lemmas(state: SpecState) -> None:
 
 
 def verdicts(state: SpecState) -> None:
-    """Verify the spec with the selected lemmas. One with a known bug gets none."""
+    """Verify the spec with the selected lemmas."""
     if state.report is not None:
         return
     chosen, options = state.selected, state.first_options
-    if chosen is None or options.has_violation:
+    # A known execution lacks the histories that a lemma may have added to the model.
+    if chosen is None or (
+        options.has_violation and chosen.spec.model.symbols != state.one.model.symbols
+    ):
         _conclude(state, _verified(state, state.one, (), options), (), is_inferred=False)
         return
     options = replace(options, likely=chosen.likely, unsettled=chosen.unsettled)
