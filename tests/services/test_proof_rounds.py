@@ -6,6 +6,7 @@ from accordant.deadline import Deadline
 from accordant.inference.derived import sampling
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.modelcheck.evaluated import EvaluatedSearch
+from accordant.prove.engines import Engines
 
 from tests.compiling import compile_spec, model_of
 
@@ -89,6 +90,34 @@ def test_a_step_names_all_variables_of_its_claim_and_a_profile_keeps_the_advice(
     assert [one.split(" = ")[0] for one in instance] == ["a", "b"]
     assert "stages:" in result.text
     assert "\nNext: " in result.text
+
+
+def test_a_sum_over_a_table_does_not_send_its_other_claims_to_the_prover(verify, monkeypatch):
+    text = """protocol Files
+opaque Id
+record File(bytes: int, open: bool)
+request Put(id: Id, bytes: int)
+request Close(id: Id)
+role Db single never crashes:
+    files: map Id to option File
+    used: int
+    on request Put(id, bytes) when id not in files and bytes > 0:
+        files[id] := some File(bytes, true)
+        used += bytes
+    on request Close(id) when id in files: files[id].open := false
+safety exact: Db.used = sum(Db.files[f].bytes for f in Db.files)
+safety stays_open: forall f in Db.files: Db.files[f].open
+"""
+    asked = set()
+    run = Engines.run
+
+    def noting(engines, task, *rest):
+        asked.add(task.obligation.name)
+        return run(engines, task, *rest)
+
+    monkeypatch.setattr(Engines, "run", noting)
+    assert "does not preserve stays_open" in verify(text, search=1e-9).text
+    assert asked == {"exact"}
 
 
 def test_walks_drop_a_false_guess_and_keep_a_true_one(monkeypatch):

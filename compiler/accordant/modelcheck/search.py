@@ -103,6 +103,7 @@ class SearchOptions:
 
     `shorter`: the work of each search for a shorter execution, if not the usual ones. `seed`: of
     the random walks and the deep search. `compiles`: whether the engines in C get turns.
+    `unsearched`: what a report says if no engine has had a turn.
     """
 
     seconds: float = 20.0
@@ -110,6 +111,7 @@ class SearchOptions:
     shorter: float | None = None
     seed: int = 0
     compiles: bool = True
+    unsearched: str = "nothing was searched within the time limit"
 
 
 class Search:
@@ -386,9 +388,7 @@ class Search:
     def _layers_seen(self, name: str | None) -> str:
         if words := self._bounded.describe(name):
             return f"{words}, and {self.walks.bound}"
-        return (
-            self.walks.bound if self.walks.number else "nothing was searched within the time limit"
-        )
+        return self.walks.bound if self.walks.number else self.options.unsearched
 
     # --- what can happen ------------------------------------------------------------------
 

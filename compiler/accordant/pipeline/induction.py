@@ -144,7 +144,7 @@ class Induction:
         progress(0, 1, "generating proof obligations")
         self.work = work_of(model, self.axioms, counted=True)
         if options.round is not None:
-            self.work.light.share_failures(options.round.failed_queries)
+            self.work.light.join_round(options.round.failed_queries)
         self.abstraction: Induction | None = None
         self._corollaries = Corollaries(self.work, self.solve)
         self._limit = Deadline(options.timeout)
@@ -181,6 +181,8 @@ class Induction:
         # With integers or lists, compiling one instance can take longer than all of a quick run.
         compiles = not (self.options.quick and has_computed_values(self.model))
         options = SearchOptions(seed=self.options.seed, compiles=compiles)
+        if self.options.round is not None and self.options.round.is_repeated:
+            options = replace(options, unsearched="the last round's short search was not repeated")
         return Search(self.model, options, hints, self.options.begun)
 
     def decided(self, abstract: Model | None = None) -> Decided:
@@ -385,7 +387,7 @@ class Induction:
         is_cheap = effort == "quick" and len(open_) <= _FEW_CLAIMS and not self.options.brief
         is_wanted = self._patience > 0 or is_cheap
         if len(open_) > 1 and self.options.round is not None and self.options.round.is_stuck:
-            effort = "glimpse"
+            effort = "capped"
         if has_integers(self.model) and not self.options.has_violation and is_wanted:
             refuted = {answers[i].obligation.name for i in found if isinstance(found[i], Refuted)}
             refuted.update(one.obligation.name for one in answers if one.outcome is SUSPECTED)
@@ -610,7 +612,7 @@ class Induction:
         effort: Effort = "quick"
         if self.options.is_hurried:
             most = _HURRIED_REPROOFS
-            effort = "glimpse"
+            effort = "capped"
         until = self._limited(Deadline(None), most, _REPROOF_SHARE)
         while until.remaining > 0:
             again = [

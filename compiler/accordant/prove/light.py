@@ -19,7 +19,18 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 from accordant.cache import Cache
 from accordant.deadline import Deadline, meter
 from accordant.model.system import Action, Model, Update
-from accordant.model.term import TRUE, Quantified, Symbol, Term, Var, children, subterms, symbols_of
+from accordant.model.term import (
+    TRUE,
+    AtMost,
+    Quantified,
+    Sum,
+    Symbol,
+    Term,
+    Var,
+    children,
+    subterms,
+    symbols_of,
+)
 from accordant.prove.breakage import Breakage
 from accordant.prove.columns import Columns
 from accordant.prove.goals import Goal, Hypothesis, Question
@@ -115,6 +126,7 @@ class Light:
         self._failures: dict[str, str] = {}
         self._named: tuple[object, dict[str, str]] | None = None
         """The last hypotheses that `cached` was asked about, and their names by their digests."""
+        self._is_quick = False
         self._credit = _CREDIT
         self._small_credit = _SMALL_CREDIT
         self._model_credit = _MODEL_CREDIT
@@ -162,9 +174,10 @@ class Light:
         tried = sorted(one.digest for one in self._hypotheses(goal, usable))
         cache.put(f"in vain {way} {self._query(goal).label}", tried)
 
-    def share_failures(self, failures: dict[str, str]) -> None:
-        """Skip the queries that have failed elsewhere, and add to them."""
+    def join_round(self, failures: dict[str, str]) -> None:
+        """Work for a quick round: skip the queries that have failed in it, and add to them."""
         self._failures = failures
+        self._is_quick = True
 
     def label(self, goal: Goal) -> str:
         """Return a digest of a goal's formulas, without its hypotheses."""
@@ -193,7 +206,7 @@ class Light:
         matching = meter().done - begun
         result = Result("unsat", core) if status == "unsat" else Result("unknown")
         if status in ("saturated", "sat") and self.is_worthwhile:
-            result = self._by_models(query, every, deadline, is_sat=status == "sat")
+            result = self._by_models(goal, every, deadline, is_sat=status == "sat")
         self._credit += -matching if result.status == "unknown" else _REWARD
         return result
 
@@ -210,9 +223,8 @@ class Light:
 
     def seems_false(self, goal: Goal, usable: Set[str], deadline: Deadline) -> bool:
         """Whether E-matching runs out of instances. In a service there is then mostly a model."""
-        query = self._query(goal)
         hypotheses = self._hypotheses(goal, usable)
-        if self._meaning_of_sat(query, hypotheses) == "unknown":
+        if self._meaning_of_sat(goal, hypotheses) == "unknown":
             return False
         status, _ = self._by_matching(goal, hypotheses, deadline)
         return status in ("saturated", "sat")
@@ -266,10 +278,11 @@ class Light:
         return answer.status, frozenset(hypotheses[position].name for position in answer.core)
 
     def _by_models(
-        self, query: _Query, hypotheses: Sequence[_Hypothesis], deadline: Deadline, *, is_sat: bool
+        self, goal: Goal, hypotheses: Sequence[_Hypothesis], deadline: Deadline, *, is_sat: bool
     ) -> Result:
         """Decide a query that E-matching has not proved, unless that is mostly in vain."""
-        meaning = self._meaning_of_sat(query, hypotheses)
+        query = self._query(goal)
+        meaning = self._meaning_of_sat(goal, hypotheses)
         if is_sat:
             return Result(meaning)
         # Most such queries are satisfiable, and a small model is found soonest.
@@ -306,13 +319,34 @@ class Light:
                 self._failures[key] = "unknown"
         return self._failures.get(key) == "sat"
 
-    def _meaning_of_sat(self, query: _Query, hypotheses: Iterable[_Hypothesis]) -> Status:
+    def _meaning_of_sat(self, goal: Goal, hypotheses: Iterable[_Hypothesis]) -> Status:
         """Return what a model shows. The other engines know more of counters, sums and lists."""
-        inexact = [one.formula.reads for one in hypotheses if not one.formula.is_exact]
-        is_apart = all(reads and reads.isdisjoint(query.reads) for reads in inexact)
+        query = self._query(goal)
+        inexact = [one for one in hypotheses if not one.formula.is_exact]
+        is_apart = all(self._is_apart(one, goal) for one in inexact)
         if not (query.is_exact and is_apart) or len(self._axioms) < len(self._given_axioms):
             return "unknown"
         return "probably sat" if inexact or self._model.counters else "sat"
+
+    def _is_apart(self, hypothesis: _Hypothesis, goal: Goal) -> bool:
+        """Whether the sums or lists in a hypothesis are unlikely to matter to a goal.
+
+        Nearly every step of a service reads the table of `used[u] = sum(files[f].bytes …)`. A quick
+        round supposes that this matters only if `used` is read, or the claim compares numbers.
+        """
+        reads = hypothesis.formula.reads
+        query = self._query(goal)
+        if reads.isdisjoint(query.reads):
+            return bool(reads)
+        if not self._is_quick or (formula := self._sources.get(hypothesis.name)) is None:
+            return False
+        summed = [symbols_of(part) for part in subterms(formula) if type(part) is Sum]
+        variables = self._variables(reads)
+        totals = variables.difference(*summed)
+        claim = goal.question.goal
+        compares = any(type(part) is AtMost for part in subterms(claim))
+        is_claimed = compares and not variables.isdisjoint(symbols_of(claim))
+        return bool(totals) and totals.isdisjoint(self._variables(query.reads)) and not is_claimed
 
     # --- texts --------------------------------------------------------------------------------
 

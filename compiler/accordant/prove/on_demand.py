@@ -99,7 +99,7 @@ class OnDemand(Fixpoint[str, Goal]):
         self._options = options
         self._round = options.round
         if self._round is not None:
-            self._light.share_failures(self._round.failed_queries)
+            self._light.join_round(self._round.failed_queries)
         self._patience = options.patience
         self._is_quick = options.quick
         self._properties = frozenset(one.name for one in self._work.properties)
@@ -401,7 +401,7 @@ class OnDemand(Fixpoint[str, Goal]):
         else:
             live = self._candidates.keys() & self._relevant(goal)
             was_hard = self._round is not None and self._round.was_too_hard(self._light.label(goal))
-            if (core := attempt("glimpse" if was_hard else "quick", live)) is not None:
+            if (core := attempt("capped" if was_hard else "quick", live)) is not None:
                 core = self._shrunk(goal, core, given, live - given, briefly)
         if core is None:
             return "open" if due is Pass.BRIEF else "fails"

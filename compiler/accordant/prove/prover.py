@@ -36,9 +36,9 @@ from accordant.prove.without_maps import FirstOrder
 _GUESSES: Final[tuple[Effort, ...]] = ("alone", "brief")
 """Efforts that are expected to fail often, and are not repeated with the whole theory."""
 
-_GLIMPSE_STEPS: Final = 100_000
-_GLIMPSE_WORK: Final = 3_000
-"""The most budget in a glimpse, for Z3 and for model-based instantiation. Most proofs need less,
+_CAPPED_STEPS: Final = 100_000
+_CAPPED_WORK: Final = 3_000
+"""The largest "capped" budgets, for Z3 and for model-based instantiation. Most proofs need less,
 while an attempt that fails often uses all that it gets."""
 
 _STEP_WORK: Final = 3e-7
@@ -168,7 +168,7 @@ class Prover:
         rows = [
             row
             for row in TABLES[table]
-            if row.is_part_of("quick" if effort == "glimpse" else effort)
+            if row.is_part_of("quick" if effort == "capped" else effort)
             and (sums or row.sums == Depth.STEP)
             and self._applies(row, task, usable, bool(left_out))
         ]
@@ -207,8 +207,8 @@ class Prover:
             if not model_based and attempt.budget > 2 * most:
                 attempt = attempt._replace(budget=round(most))
                 is_cut = True
-            small = _GLIMPSE_WORK if model_based else _GLIMPSE_STEPS
-            if effort == "glimpse" and attempt.budget > small:
+            small = _CAPPED_WORK if model_based else _CAPPED_STEPS
+            if effort == "capped" and attempt.budget > small:
                 attempt = attempt._replace(budget=small)
                 is_cut = True
             # Identify an attempt by what the solver is given, not by the row that led to it.

@@ -381,10 +381,14 @@ class _Run:
         work = turn.work
         if self._quick is not None and effort == "quick":
             if work < math.inf:
-                effort = "glimpse"
+                effort = "capped"
             elif len(self.open) > 1:  # a proof of this goal would not complete the round
                 work = _SHARED_WORK
-        return Question(number, task, effort, near, left, work, turn.failed)
+        without: frozenset[str] = frozenset()
+        if self._quick is not None:
+            claims = frozenset(one.name for one in self._work.source.model.properties)
+            without = claims - self._work.light.relevant(turn.goal, self._usable)
+        return Question(number, task, effort, near, left, work, turn.failed, without)
 
     @cached_property
     def _prover(self) -> Prover:

@@ -15,7 +15,7 @@ Effort = Literal[
     "alone",
     "brief",
     "triage",
-    "glimpse",
+    "capped",
     "quick",
     "short",
     "long",
@@ -25,7 +25,7 @@ Effort = Literal[
 ]
 """How much is tried, least first. `short only` and `long only` leave out the attempts of the effort
 before, which have failed. `triage` sorts out the obligations for which hints are worth asking.
-`z3 only` is `quick` without model-based instantiation, and `glimpse` is `quick` with small budgets.
+`z3 only` is `quick` without model-based instantiation, and `capped` is `quick` with small budgets.
 `brief` is for hypotheses that may well be too few, and `alone` for an obligation that may need no
 other property."""
 

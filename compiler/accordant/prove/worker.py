@@ -34,12 +34,14 @@ class Question:
     seconds: float
     work: float
     failed: Failures
+    without: frozenset[str] = frozenset()
+    """The properties that cannot matter to the task."""
 
     def answered_by(self, prover: Prover, deadline: Deadline) -> Finding:
         """Return what a prover finds until a deadline."""
         failed, begun = dict(self.failed), meter().done
         limit = deadline if self.work == math.inf else deadline.after_work(self.work)
-        found = prover.prove(self.task, self.effort, self.near, limit, failed=failed)
+        found = prover.prove(self.task, self.effort, self.near, limit, self.without, failed)
         found = replace(found, work=meter().done - begun)
         return found if found.status == "unsat" else replace(found, failed=failed)
 
