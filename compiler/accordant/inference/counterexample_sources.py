@@ -158,7 +158,7 @@ class General(_Guided):
     restarts from the lemmas that are inductive by themselves. A last run uses concrete quorums and
     counters, so that the reported state is meaningful to a reader.
 
-    Needed by tests/inference/protocols/consistent_broadcast.accord.
+    Needed by specs/reliable_broadcast.accord without its proof.
     """
 
     def _search(self) -> str:

@@ -17,7 +17,7 @@ has promised". Each instance of one creates a new term, its *witness*, at which 
 instantiates the other invariants, and so on without end. A proof needs few of them, but we do not
 know which. So the rows try different subsets; "one of many witnesses" tries such invariants singly.
 
-A comment names a spec that needs the row below it. Without that row, some obligation of the spec
+Most rows have a comment with a spec that needs them. Without the row, some obligation of the spec
 takes at least twice as long, or is left to a greater effort. The selection of lemmas makes no
 effort beyond "quick", so there such a proof would be lost.
 """
@@ -179,11 +179,15 @@ def _integers() -> Iterator[Attempt]:
 
     # Needed by benchmarks/papers/stoppable_paxos.accord:
     yield Attempt(FIRST, "near universal", "forward", MEDIUM, when="only maps")
+    # After an edit, this finds again a proof that took a greater effort.
     yield Attempt(FIRST, "cached", "z3", MEDIUM, total=True)
+    # Needed by specs/job_queue.accord:
     yield Attempt(FIRST, "stratified", "z3", SMALL)
     # Needed by specs/bank_transfer.accord:
     yield Attempt(FIRST, "all", "model-based", WORK // 5, when="no sums")
+    # Needed by specs/job_queue.accord:
     yield Attempt(FIRST, "all", "forward", MEDIUM)
+    # A state that this row finds ends the attempts at a false claim.
     yield Attempt(FIRST, "all", "z3", MEDIUM, total=True)
     # Needed by tests/prove/integers/ledger.accord:
     yield Attempt(FIRST, "all", "both ways", LARGE, total=True, sums=Depth.PAIRS)
@@ -207,12 +211,13 @@ def _larger_budgets() -> Iterator[Attempt]:
 
 def _lists_directly() -> Iterator[Attempt]:
     """Yield the rows of the direct encoding, which proves most obligations about lists."""
-    # Needed by tests/inference/derived/watermark_outline.accord:
+    # Needed by tests/inference/replication/raft_batches.accord, with its inferred invariants:
     yield Attempt(BRIEF, "all", "direct", MEDIUM)
     # Needed by specs/viewstamped_replication.accord:
     yield Attempt(FIRST, "cached", "direct", LARGE, reach=Reach.NORMAL)
-    # Needed by tests/inference/replication/raft_batches.accord, with its inferred invariants, both:
+    # Needed by tests/inference/replication/raft_batches.accord, with its inferred invariants:
     yield Attempt(FIRST, "light", "direct", MEDIUM, when="heavy")
+    # Inference finds many of its proofs with this reach, and they must be found again here.
     yield Attempt(FIRST, "all", "direct", LARGE)
     # Needed by specs/viewstamped_replication.accord, both:
     yield Attempt(FIRST, "all", "direct", LARGE, reach=Reach.NORMAL)
@@ -230,9 +235,10 @@ def _lists_by_laws() -> Iterator[Attempt]:
 
     Needed by tests/prove/lists/store.accord.
     """
-    # Needed by the checkout's migration in tests/services/test_checkout.py, all three:
+    # Needed by the checkout's migration in tests/services/test_checkout.py, both:
     yield Attempt(ALONE, "alone", "forward", TINY)
     yield Attempt(BRIEF, "all", "both ways", SMALL, total=True)
+    # After an edit, this finds again a proof that took a greater effort.
     yield Attempt(FIRST, "cached", "both ways", MEDIUM, total=True)
     extensional = Attempt(
         FIRST, "near universal", "both ways", MEDIUM, total=True, laws=Strength.EXTENSIONAL
@@ -250,6 +256,7 @@ def _lists_by_laws() -> Iterator[Attempt]:
     yield Attempt(FIRST, "all", "model-based", WORK // 5, laws=Strength.ORDER)
     # Needed by specs/viewstamped_replication.accord:
     yield Attempt(SHORT, "few witnesses", "forward", LARGE, total=True)
+    # As for integers, so that a list elsewhere in a spec does not cost a proof about sums.
     yield Attempt(FIRST, "all", "both ways", LARGE, total=True, sums=Depth.PAIRS)
     yield from _larger_budgets()
 
