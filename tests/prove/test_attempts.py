@@ -3,6 +3,7 @@
 from dataclasses import replace
 from pathlib import Path
 
+import accordant
 import pytest
 from accordant.deadline import Deadline
 from accordant.prove.assumed import work_of
@@ -18,6 +19,38 @@ SPECS = {
     "integers": "specs/money_transfer.accord",
     "lists": "tests/prove/lists/store.accord",
 }
+
+OWNED_BALLOTS = """protocol Own
+opaque Key
+ordered Ballot owned by Node
+request Offer(k: Key, n: int)
+request Book(b: Ballot, k: Key, n: int)
+message Pay(b: Ballot, k: Key, n: int)
+role Node never crashes:
+    last: map Key to Ballot
+    x: int
+    y: int
+    on request Offer(k, n) when n >= 0:
+        pick b in Ballot where b > last[k] and b.owner = self
+        last[k] := b
+        x += 2 * n
+        y += n
+        send Pay(b, k, x - y) to Bank
+role Bank single never crashes:
+    got: map Key to int
+    held: set (Ballot, Key, int)
+    on Pay(b, k, n):
+        held += (b, k, n)
+    on request Book(b, k, n) when (b, k, n) in held:
+        got[k] += n
+invariant used: forall b: Ballot, k: Key, n: int: sent Pay(b, k, n) implies b <= b.owner.last[k]
+invariant pay: forall b: Ballot, k: Key, n: int:
+    sent Pay(b, k, n) and b <= b.owner.last[k] implies n >= 0
+safety pos: sum(Bank.got[k] for k: Key) >= 0
+invariant more: forall p: Node: p.x >= p.y
+invariant was_sent: forall b: Ballot, k: Key, n: int:
+    (b, k, n) in Bank.held implies sent Pay(b, k, n)
+"""
 
 
 def made(monkeypatch, table, effort, answer="unknown", hinted=False):
@@ -59,6 +92,13 @@ def test_a_state_of_the_hinted_hypotheses_does_not_end_the_attempts(monkeypatch)
     assert finding.status == "sat"
     assert found[0][0].when == "hinted"
     assert found[-len(unhinted) :] == unhinted
+
+
+@pytest.mark.ci
+def test_a_proof_may_read_a_table_at_the_owner_of_a_ballot(tmp_path):
+    (path := tmp_path / "spec.accord").write_text(OWNED_BALLOTS)
+    result = accordant.verify(path, jobs=1, cache=False, infer=False, search=1e-9)
+    assert result.claim("pos").status == "proved"
 
 
 @pytest.mark.slow

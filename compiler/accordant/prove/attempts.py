@@ -55,6 +55,8 @@ class Attempt(NamedTuple):
     total: bool = False
     """Whether functions have values at the obligation's constants. They are total, so that is
     sound; general totality makes instantiation diverge, and is never asserted."""
+    owners: bool = False
+    """Whether they also have values at the owners of those constants, such as a ballot's."""
     opened: bool = False
     """Whether they also have values at the Skolem constants inside disjunctions, and at all noticed
     terms. Values of counters then have successors."""
@@ -205,8 +207,8 @@ def _larger_budgets() -> Iterator[Attempt]:
     yield row("model-based", 2 * WORK, when="no sums")
     # Needed by tests/prove/integers/ledger.accord:
     yield row("both ways", 2 * LARGE, total=True, sums=Depth.TRIPLES)
-    # For the retries:
-    yield row("both ways", LARGE, total=True, opened=True, laws=Strength.EXTENSIONAL)
+    # Needed by `OWNED_BALLOTS` in tests/prove/test_attempts.py:
+    yield row("both ways", LARGE, total=True, owners=True, opened=True, laws=Strength.EXTENSIONAL)
 
 
 def _lists_directly() -> Iterator[Attempt]:

@@ -99,6 +99,14 @@ class Engines:
         keep_memory()
         self._theory, self._seed, self._counts = theory, seed, counts
         self._singles = tuple(s for s in theory.symbols if s.kind == "the")
+        roles = {s.result for s in self._singles}.union(
+            s.arguments[0] for s in theory.total if s.mutable
+        )
+        self.owners = tuple(
+            s
+            for s in theory.symbols
+            if not s.mutable and len(s.arguments) == 1 and s.result in roles
+        )
         self.collections = Collections(theory.sorts, theory.members)
         orders = frozenset(s for s in theory.symbols if s.kind == "less")
         weight = _WITNESS if self.collections else 1
@@ -233,7 +241,7 @@ class Engines:
             functions = [
                 f for f in self._theory.total if f in used and (f.mutable or attempt.opened)
             ]
-            for symbol, rows in self._totality(formulas, functions):
+            for symbol, rows in self._totality(formulas, functions, attempt.owners):
                 total = [translator.term(row) for row in rows]
                 if form is not None:
                     total += [translator.term(noticed(row.arguments[-1])) for row in rows]
@@ -322,15 +330,23 @@ class Engines:
                 yield self._matching.translator.term(noticed(Apply(symbol, ())))
 
     def _totality(
-        self, formulas: Iterable[Term], functions: Iterable[Symbol]
+        self, formulas: Iterable[Term], functions: Iterable[Symbol], owners: bool
     ) -> Iterator[tuple[Symbol, list[Apply]]]:
-        """Yield for each function the rows `f(c, v)` for constants `c` of a task's formulas."""
+        """Yield for each function the rows `f(c, v)` for constants `c` of a task's formulas.
+
+        `owners`: and for the nodes that belong to these, as the owner of a ballot does.
+        """
         constants: dict[Sort, list[Term]] = {}
         free = frozenset().union(*map(free_variables, formulas))
         for variable in sorted(free, key=lambda v: (len(v.name), v.name)):
             constants.setdefault(variable.sort, []).append(variable)
         for node in self._singles:  # a handler of another role has no constant for it
             constants.setdefault(node.result, [Apply(node, ())])
+        if owners:
+            given = {sort: tuple(terms) for sort, terms in constants.items()}
+            for owner in self.owners:
+                found = [Apply(owner, (term,)) for term in given.get(owner.arguments[0], ())]
+                constants.setdefault(owner.result, []).extend(found)
         count = 0
         for symbol in functions:
             rows: list[Apply] = []
