@@ -128,8 +128,8 @@ class _Reader:
         elif isinstance(term, Implies) and isinstance(term.right, Quantified):
             # So it is with `forall a, b in rows`, whose second variable is bound within.
             if evaluate(term.left, self._state, environment):
-                for right, inner in self._false_instances(term.right, environment):
-                    yield Implies(term.left, right), inner
+                for right, values in self._false_instances(term.right, environment):
+                    yield Implies(term.left, right), values
         elif isinstance(term, And):
             for operand in term.operands:
                 yield from self._false_instances(operand, environment)

@@ -41,8 +41,8 @@ class TaskOrder:
         calls: dict[str | None, CallSite] = {}
         for site in model.calls:
             usual[site.lands] = rng.choice(_LANDS)
-            own = dict.fromkeys((site.runs, site.answered), _CONTINUES)
-            own |= dict.fromkeys((site.delayed, site.unknown), faults)
+            own: dict[str | None, float] = {site.runs: _CONTINUES, site.answered: _CONTINUES}
+            own |= {site.delayed: faults, site.unknown: faults}
             usual |= own
             calls |= dict.fromkeys(own, site)
         self._rates: dict[str, float] = {}
