@@ -7,7 +7,7 @@ returns an unsat core, as the digests of hypotheses, or None. All may raise `Out
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import cached_property
 from typing import TypeAlias
@@ -24,7 +24,6 @@ from accordant.prove.goals import Hypothesis, Question, Task
 from accordant.prove.instantiation import WORK, Instantiation, Result
 from accordant.prove.obligations import Transition, has_sums, hypothesis, obligations
 from accordant.prove.prover import Prover
-from accordant.prove.quick import Quick
 from accordant.prove.relational import relationalise
 from accordant.prove.rules import Signature
 from accordant.prove.selection import Selector
@@ -110,10 +109,6 @@ class Session:
         return Signature(self.work.model.symbols, self.work.total, self.work.members)
 
     @cached_property
-    def _quick(self) -> Quick:
-        return Quick(self.signature)
-
-    @cached_property
     def _selector(self) -> Selector:
         return Selector(self._theory)
 
@@ -150,19 +145,6 @@ class Session:
         if attempt.engine != "direct":  # the caller may ask for its `steps`
             self._failed.add(question)
         return None
-
-    def quickly(self, task: Task, given: Sequence[Hypothesis], deadline: Deadline) -> Core:
-        """Try a task without integers or lists in `quick`, with the axioms of its symbols."""
-        if (question := (task.digest, frozenset(h.digest for h in given))) in self._failed:
-            return None
-        deadline.check()
-        given, work = given if task.inductive else (), self.work
-        symbols = task.symbols.union(*(one.symbols for one in given))
-        known = (*work.axioms, *(work.properties if task.inductive else ()))
-        core = self._quick.core(task, [*given, *(h for h in known if h.symbols & symbols)])
-        if core is None:
-            self._failed.add(question)
-        return core
 
     def instantiate(
         self,

@@ -239,7 +239,7 @@ class DenialSearch(Search):
         if claim in proofs.derived and self._is_implied(claim, self._pools()):
             return True
         hard = self._hard[claim]
-        while action := proofs.open_action(claim, attempts.given(claim), argument.plain):
+        while action := proofs.open_action(claim, [*attempts.given(claim), *argument.plain]):
             if self._proves_step(claim, action, self._instances.first, WORK // 6):
                 continue
             if action not in hard:

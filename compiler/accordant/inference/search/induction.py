@@ -66,21 +66,16 @@ class Proofs(Selection[Lemma]):
         for task in self._tasks_of(claim):
             if self._is_known(task, ranks):
                 continue
-            if not (self._quickly(task, ranks) or self._attempt(task, ranks, work)):
+            if not self._attempt(task, ranks, work):
                 return None
         return [*dict.fromkeys(other for other, _ in self.uses(claim))]
 
-    def open_action(
-        self, claim: Claim, likely: Sequence[Claim], allowed: Collection[Claim]
-    ) -> Action | None:
-        """Return the first action that a claim has no proof for, not even a quick one.
-
-        A proof that uses a claim which is neither `likely` nor `allowed` does not count.
-        """
-        known, ranks = _ranked(claim, likely, allowed), _ranked(claim, likely, ())
+    def open_action(self, claim: Claim, allowed: Sequence[Claim]) -> Action | None:
+        """Return the first action for which a claim has no proof from the `allowed` claims."""
+        ranks = _ranked(claim, allowed, ())
         for task in self._tasks_of(claim):
             action = task.obligation.action
-            if action and not (self._is_known(task, known) or self._quickly(task, ranks)):
+            if action and not self._is_known(task, ranks):
                 return action
         return None
 
@@ -88,9 +83,7 @@ class Proofs(Selection[Lemma]):
         """Try the obligations of one action from some claims; return whether that does it."""
         ranks = _ranked(claim, given, ())
         return all(
-            self._is_known(task, ranks)
-            or self._quickly(task, ranks)
-            or self._attempt(task, ranks, work)
+            self._is_known(task, ranks) or self._attempt(task, ranks, work)
             for task in self._tasks_of(claim)
             if task.obligation.action == action
         )
@@ -106,9 +99,9 @@ class Proofs(Selection[Lemma]):
         return self._cores[task.digest] if proved or self.insist(long=False) else None
 
     def at_once(self, claim: Claim, given: Sequence[Claim]) -> list[Claim] | None:
-        """Like `needed`, but with only the quick attempt."""
+        """Like `needed`, but only from the proofs that are known already."""
         ranks = _ranked(claim, given, ())
-        if all(self._is_known(t, ranks) or self._quickly(t, ranks) for t in self._tasks_of(claim)):
+        if all(self._is_known(t, ranks) for t in self._tasks_of(claim)):
             return [*dict.fromkeys(other for other, _ in self.uses(claim))]
         return None
 
@@ -138,12 +131,6 @@ class Proofs(Selection[Lemma]):
     def _discharge(self, claim: Claim, task: Task, needed: Sequence[Claim]) -> bool:
         likely = [other for other in self._likely.get(claim, needed) if other in needed]
         return self.needed(claim, likely, needed) is not None
-
-    def _quickly(self, task: Task, ranks: Mapping[Claim, int]) -> bool:
-        """Try a task with the claims that it probably needs."""
-        likely = [claim for claim, rank in ranks.items() if rank < _SPARE]
-        core = self._session.quickly(task, self._hypotheses(likely), self.deadline)
-        return self._keep(task, likely, core)
 
     def _attempt(self, task: Task, ranks: Mapping[Claim, int], work: int) -> bool:
         result = self._instantiate(task, ranks, HORIZON, work, self._kinds)
