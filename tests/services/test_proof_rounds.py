@@ -2,13 +2,10 @@
 
 import accordant
 import pytest
-from accordant.deadline import Deadline
-from accordant.inference.derived import sampling
-from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.prove.engines import Engines
 
-from tests.compiling import compile_spec, model_of
+from tests.compiling import compile_spec
 
 REAPER = """protocol Reaper
 opaque Key
@@ -118,14 +115,6 @@ safety stays_open: forall f in Db.files: Db.files[f].open
     monkeypatch.setattr(Engines, "run", noting)
     assert "does not preserve stays_open" in verify(text, search=1e-9).text
     assert asked == {"exact"}
-
-
-def test_walks_drop_a_false_guess_and_keep_a_true_one(monkeypatch):
-    monkeypatch.setattr(sampling, "_MANY", 0)
-    model = model_of(REAPER + "invariant never: forall k: Key: k not in Vault.destroyed\n")
-    guesses = {p.name: Candidate(Kind.CARRIED, p.name, p.formula) for p in model.properties}
-    left = sampling.unrefuted(model, [guesses["only_dead"], guesses["never"]], Deadline(None))
-    assert left == [guesses["only_dead"]]
 
 
 @pytest.mark.ci

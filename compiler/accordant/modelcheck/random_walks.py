@@ -156,7 +156,10 @@ class Walker:
 
 
 class _ServiceWalker(Walker):
-    """Walks in a spec with services; see `task_order`."""
+    """Walks in a spec with services; see `task_order`.
+
+    Needed by tests/services/certificate_revoked_in_use.accord, in a quick round.
+    """
 
     def swarm(self, start: Structure) -> Iterator[tuple[Structure, Step, Structure]]:
         order = TaskOrder(self.model, self._rng)
@@ -228,14 +231,6 @@ class Walks:
             if deadline.remaining <= 0:
                 break
         return wanted - missing
-
-    def states(self, deadline: Deadline) -> Iterator[Structure]:
-        """Yield the states of one walk after another, until a deadline."""
-        while deadline.remaining > 0 and (begin := self._begin(deadline)):
-            for _, _, state in self._walker.swarm(begin[1]):
-                yield state
-                if deadline.remaining <= 0:
-                    return
 
     def violation(self, name: str | None, work: float) -> Reachable | None:
         """Return an execution that breaks a property or assertion, any if None.

@@ -11,7 +11,6 @@ from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.late_calls import of_late_calls, of_outputs
 from accordant.inference.derived.lemmas import lemmas
 from accordant.inference.derived.preconditions import of_preconditions, preconditions
-from accordant.inference.derived.sampling import unrefuted
 from accordant.model.system import Model
 
 
@@ -39,10 +38,9 @@ def further(flow: Flow, deadline: Deadline) -> list[Candidate]:
     """
     flow.deadline = deadline
     numbered = [*places.of_variables(flow)]
-    guesses: list[Candidate] = []
+    found = [*fresh.lemmas(flow, numbered)]
     for supply in (*places.of_fresh(flow), *numbered):
-        guesses += (*agreement.lemmas(flow, supply), *consumed.lemmas(flow, supply))
-    found = [*fresh.lemmas(flow, numbered), *unrefuted(flow.model, guesses, deadline)]
+        found += (*agreement.lemmas(flow, supply), *consumed.lemmas(flow, supply))
     outputs = [*of_outputs(flow, flow.model.outlines)]
     if outputs:
         found += (*outputs, *preconditions(flow, outputs))
