@@ -78,7 +78,7 @@ def name_of(attempt: Attempt) -> str:
     fields = (
         field if value is True else f"{field}={getattr(value, 'name', value)}"
         for field, value in attempt._asdict().items()
-        if usual.get(field, value) != value and field != "movable"
+        if usual.get(field, value) != value and field not in ("movable", "repeated")
     )
     head = (attempt.efforts[0], attempt.hypotheses, attempt.engine, str(attempt.budget))
     return ", ".join((*head, *fields))

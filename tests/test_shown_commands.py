@@ -72,6 +72,7 @@ ARGUMENTS = {
     "python -m benchmarks.sharding": "--keys 100",
     "python -m benchmarks.editor": "--names 2",
     "python -m benchmarks.ablation": "livelocks",
+    "python -m benchmarks.ablation.rows": "tests/prove/integers/ledger.accord",
     "python -m benchmarks.refute": "limiter_broken",
     "python -m benchmarks.refute --flawed": "pn_counter_one_total",
     "python -m benchmarks.operations": "variables --sizes 2",

@@ -7,7 +7,7 @@ gets the spec that its docstring names, unless `--spec` gives another. The exit 
 part is not needed: then find a spec that needs it, or delete it.
 
 With `--spec`, a part may also be one row of `prove/attempts.py`, in the words of
-`python -m benchmarks.prover --attempts`. That command shows which rows prove anything of a spec.
+`python -m benchmarks.ablation.rows`. That command measures all rows on single obligations.
 
 Each run has a new process, an empty cache and one job. CPU time includes the C compiler.
 """
@@ -16,58 +16,48 @@ from __future__ import annotations
 
 import argparse
 import sys
-import time
 from collections.abc import Sequence
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
-from accordant.diagnostics import SpecError
-from accordant.diagnostics.render import render
-from accordant.frontend import compile_file
+from benchmarks.ablation.parts import PARTS, part_named, spec_needing
+from benchmarks.ablation.runs import SLOWER, run
+from benchmarks.ablation.specs import Spec, spec_file
 
-from benchmarks.ablation.parts import PARTS, Spec, part_named, spec_needing
-from benchmarks.ablation.runs import run
-
-_SLOWER = 2
-"""A verdict that takes more than so many times as long counts as lost."""
-
-_PATIENCE = 3
-"""The run without a part is stopped after so many times the elapsed time of the run with it."""
+_PATIENCE = 1.25 * SLOWER
+"""The run without a part is stopped after so many times the CPU time of the run with it."""
 
 
-def compare(name: str, spec: Spec) -> bool:
-    """Print the line of a part; return whether the spec needs it."""
-    start = time.monotonic()
-    on = run(spec)
-    assert on is not None
-    off = run(spec, name, _PATIENCE * (time.monotonic() - start))
-    is_needed = off is None or off.status != on.status or off.seconds > _SLOWER * on.seconds
-    title = spec.constant or Path(spec.path).stem
-    verdict = "needed" if is_needed else "NOT NEEDED"
-    print(f"{name:21} {title:26} {on!s:18} {off or 'stopped'!s:22} {verdict}", flush=True)
-    return is_needed
+def compare(spec: Spec, names: Sequence[str]) -> bool:
+    """Print the line of each of some parts; return whether the spec needs them all."""
+    needed = []
+    with TemporaryDirectory() as folder:
+        file = spec.file(Path(folder))
+        on = run(spec, file)
+        for name in names:
+            off = run(spec, file, name, _PATIENCE * on.seconds)
+            needed.append(off.is_worse_than(on))
+            verdict = "needed" if needed[-1] else "NOT NEEDED"
+            print(f"{name:21} {spec.title:26} {on!s:18} {off!s:22} {verdict}", flush=True)
+    return all(needed)
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Print the table; return 1 if some part is not needed."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.ablation")
     parser.add_argument("parts", nargs="*", metavar="PART", help=", ".join(PARTS))
-    parser.add_argument("--spec", type=Path, metavar="FILE")
+    parser.add_argument("--spec", type=spec_file, metavar="FILE")
     options = parser.parse_args(arguments)
-    if options.spec is not None:
-        try:
-            compile_file(options.spec)
-        except SpecError as error:
-            parser.exit(2, render(error.diagnostics, color=False))
-    specs = {}
+    parts_of: dict[Spec, list[str]] = {}
     for name in options.parts or PARTS:
         if (part := part_named(name)) is None:
             parser.error(f"unknown part `{name}`; the parts are {', '.join(PARTS)}")
-        spec = Spec(str(options.spec.resolve())) if options.spec else spec_needing(part)
+        spec = options.spec or spec_needing(part)
         if spec is None:
             parser.error(f"no docstring names a spec for `{name}`; give one with --spec")
-        specs[name] = spec
+        parts_of.setdefault(spec, []).append(name)
     print(f"{'part':21} {'spec':26} {'with':18} without")
-    needed = [compare(name, spec) for name, spec in specs.items()]
+    needed = [compare(spec, names) for spec, names in parts_of.items()]
     return 0 if all(needed) else 1
 
 

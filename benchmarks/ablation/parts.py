@@ -1,69 +1,23 @@
-"""The parts that can be switched off, and the spec that needs each one.
-
-That spec is named where a reader of the part looks: in the docstring of its function, class or
-module. The sentence has one of these forms:
-
-    Needed by tests/inference/derived/outbox.accord.
-    Needed by tests/inference/logs/terms.accord without its proof.
-    Needed by `GUARD` in tests/inference/derived/specs.py.
-
-It may end in ", in a quick round" or in ", for `infer`". Otherwise it is about a plain `verify`.
-"""
+"""The parts that can be switched off, and the spec that needs each one."""
 
 from __future__ import annotations
 
 import inspect
-import re
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
-from importlib import import_module
-from pathlib import Path
 from pkgutil import resolve_name
 from typing import Final, NamedTuple
 from unittest.mock import patch
 
 from accordant.deadline import spend
-from accordant.diagnostics import Source
 from accordant.modelcheck.liveness.new_values.search import Findings
+from accordant.modelcheck.random_walks import Walker
 from accordant.native.build import NoCompiler
-from accordant.prove.attempts import TABLES, Attempt
+from accordant.prove.attempts import LONG, TABLES, Attempt
 from accordant.verdict import Unknown
 
-from benchmarks.proofless import without_proof
+from benchmarks.ablation.specs import Spec, specs_named_in
 from benchmarks.prover import name_of
-from benchmarks.refute import without_scenarios
-
-ROOT: Final = Path(__file__).parents[2]
-
-_NEEDED_BY: Final = re.compile(
-    r"Needed by (?:`(?P<constant>\w+)` in )?(?P<path>[\w/]+\.(?:accord|py))"
-    r"(?P<bare> without its proof)?(?P<quick>, in a quick round)?(?P<inferred>, for `infer`)?"
-)
-
-
-class Spec(NamedTuple):
-    """A file, or a `constant` of a Python module. A `bare` one loses its proof and scenarios."""
-
-    path: str
-    constant: str | None = None
-    bare: bool = False
-    quick: bool = False
-    inferred: bool = False
-
-    def file(self, folder: Path) -> Path:
-        """Return the file to verify. If the repository has none, write it into a folder."""
-        if self.constant is not None:
-            module = import_module(self.path.removesuffix(".py").replace("/", "."))
-            text = getattr(module, self.constant)
-        elif self.bare:
-            text = (ROOT / self.path).read_text("utf-8")
-        else:
-            return ROOT / self.path
-        if self.bare:
-            text = without_scenarios(without_proof(Source(self.path, text)).text)
-        copy = folder / "spec.accord"
-        copy.write_text(text, "utf-8")
-        return copy
 
 
 class Stubbed(NamedTuple):
@@ -116,6 +70,7 @@ def _no_compiler(*arguments: object) -> None:
 PARTS: Final[dict[str, Stubbed | Rows]] = {
     # Searches for counterexamples.
     "walks": Stubbed("modelcheck.random_walks.Walks.violations", _empty),
+    "service-walks": Stubbed("modelcheck.random_walks._ServiceWalker", Walker),
     "width": Stubbed("modelcheck.width.instances.WidthSearch.violation", _none),
     "few-faults": Stubbed("modelcheck.width.instances.WidthSearch.add", _none),
     "beam": Stubbed("modelcheck.explicit.reachability._PASSES", ((0, float("inf")),)),
@@ -142,6 +97,8 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "simplifications": Stubbed("inference.schedule.simplifications", _empty),
     "quorum-facts": Stubbed("inference.quorum_facts._claims", _empty),
     "liveness-inference": Stubbed("pipeline.infer.infer_proofs", _empty),
+    "seeds": Stubbed("inference.source.seeds", lambda *_: []),
+    "liveness-lemmas": Stubbed("pipeline.liveness_additions._derived", lambda *_: []),
     # Families of derived lemmas.
     "write-once": Stubbed("inference.derived.write_once.WriteOnce.conditions", _empty),
     "dataflow": Stubbed("inference.derived.derivation.lemmas", _empty),
@@ -156,7 +113,16 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "counters": Stubbed("inference.derived.places.of_variables", _empty),
     "issuers": Stubbed("inference.derived.places.kept", _none),
     "stages": Stubbed("inference.derived.stages.Stages.passed", _empty),
-    # Engines of the prover.
+    "sent-outlines": Stubbed("pipeline.stages.selection.of_messages", lambda _: []),
+    # Engines of the prover, and its choices of what to give them.
+    "light": Stubbed("prove.light.Light._by_matching", lambda *_: ("unknown", frozenset())),
+    "relevance": Stubbed("prove.relevance.Relevance._holds_without", _none),
+    "parts": Stubbed("prove.parts.Parts.theory_for", _none),
+    "without-maps": Stubbed("prove.without_maps.FirstOrder.task", _none),
+    "corollaries": Stubbed("prove.corollaries.Corollaries.derive", _none),
+    "corollaries-first": Stubbed("prove.corollaries.Corollaries.beforehand", lambda *_: {}),
+    "advisor": Stubbed("pipeline.induction.lacks_hints", _none),
+    "retries": Rows("prove.attempts._with_retries", lambda _, row: row.efforts == LONG),
     "direct": Stubbed("prove.direct.Direct.prove", _none),
     "e-matching": Rows("prove.triggers", lambda _, row: row.engine in ("forward", "both ways")),
     "model-based": Rows("prove.instantiation", lambda _, row: row.is_model_based),
@@ -167,27 +133,29 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
 }
 
 
+def row_name(table: str, row: Attempt) -> str:
+    """Return a row in words. A repetition in the long effort has the name of its original."""
+    if row.efforts == LONG:
+        repetitions = [one for one in TABLES[table] if one.efforts == LONG]
+        originals = [one for one in TABLES[table] if one.repeated]
+        row = originals[repetitions.index(row) % len(originals)]
+    return f"{table}: {name_of(row)}"
+
+
+def _single(name: str) -> Rows:
+    return Rows("prove.attempts", lambda table, row: row_name(table, row) == name)
+
+
+ROWS: Final = {
+    row_name(table, row): _single(row_name(table, row))
+    for table, rows in TABLES.items()
+    for row in rows
+}
+
+
 def part_named(name: str) -> Stubbed | Rows | None:
-    """Return one of the `PARTS`, or a single row as `benchmarks.prover --attempts` prints it."""
-
-    def matches(table: str, row: Attempt) -> bool:
-        return name == f"{table}: {name_of(row)}"
-
-    if any(matches(table, row) for table, rows in TABLES.items() for row in rows):
-        return Rows("prove.attempts", matches)
-    return PARTS.get(name)
-
-
-def specs_named_in(text: str) -> Iterator[Spec]:
-    """Yield the spec of each sentence that begins with "Needed by"."""
-    for found in _NEEDED_BY.finditer(" ".join(text.split())):
-        yield Spec(
-            found["path"],
-            found["constant"],
-            bare=bool(found["bare"]),
-            quick=bool(found["quick"]),
-            inferred=bool(found["inferred"]),
-        )
+    """Return one of the `PARTS` or `ROWS`."""
+    return PARTS.get(name) or ROWS.get(name)
 
 
 def spec_needing(part: Stubbed | Rows) -> Spec | None:

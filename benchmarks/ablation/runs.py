@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
+import math
 import multiprocessing
 import os
 import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
 from pathlib import Path
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
-import accordant
+from benchmarks.ablation.parts import part_named
+from benchmarks.ablation.specs import Spec
 
-from benchmarks.ablation.parts import Spec, part_named
+SLOWER: Final = 2
+"""A verdict that takes more than so many times as long counts as lost."""
 
 
 class Run(NamedTuple):
-    """The status of `verify`, or whether `infer` has proved liveness, and the CPU seconds."""
+    """A status, which is "stopped" if the time ran out, and the CPU seconds."""
 
     status: str
     seconds: float
@@ -23,29 +28,34 @@ class Run(NamedTuple):
     def __str__(self) -> str:
         return f"{self.status}, {self.seconds:.1f} s"
 
+    def is_worse_than(self, other: Run) -> bool:
+        """Whether another run's verdict is lost in this one, or comes too late."""
+        if other.status == "unknown":
+            return False
+        if self.status == other.status:
+            return self.seconds > SLOWER * other.seconds
+        return self.status not in ("proved", "refuted")
 
-def _verify(spec: Spec, without: str, folder: Path) -> Run:
-    path = spec.file(folder)
+
+def _cpu_seconds() -> float:
+    return sum(os.times()[:4])
+
+
+def _verify(spec: Spec, file: Path, without: str, cache: Path, seconds: float) -> Run:
     part = part_named(without)
     with nullcontext() if part is None else part.off():
-        before = sum(os.times()[:4])
-        if spec.inferred:
-            proofs = accordant.infer(path, jobs=1, cache=folder, time=3600).proofs
-            status = "proved" if proofs else "no proof"
-        else:
-            status = accordant.verify(
-                path, jobs=1, cache=folder, timeout=3600, quick=spec.quick
-            ).status
-        return Run(status, sum(os.times()[:4]) - before)
+        before = _cpu_seconds()
+        status = ThreadPoolExecutor().submit(spec.status, file, cache)
+        while not status.done() and _cpu_seconds() - before < seconds:
+            time.sleep(0.1)
+        return Run(status.result() if status.done() else "stopped", _cpu_seconds() - before)
 
 
-def run(spec: Spec, without: str = "", seconds: float | None = None) -> Run | None:
-    """Verify a spec in a new process; return None if that takes more than some seconds.
+def run(spec: Spec, file: Path, without: str = "", seconds: float = math.inf) -> Run:
+    """Verify the file of a spec in a new process, for at most some CPU seconds.
 
     The limit is not `--timeout`, because that would also change how the stages share their time.
     """
     context = multiprocessing.get_context("spawn")
-    with tempfile.TemporaryDirectory() as folder, context.Pool(1) as pool:
-        result = pool.apply_async(_verify, (spec, without, Path(folder)))
-        result.wait(seconds)
-        return result.get() if result.ready() else None
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as cache, context.Pool(1) as pool:
+        return pool.apply(_verify, (spec, file, without, Path(cache), seconds))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import accordant
 import pytest
 from accordant.deadline import Deadline
 from accordant.prove.assumed import work_of
@@ -10,9 +11,31 @@ from accordant.prove.parts import Parts
 from accordant.prove.prover import Prover
 from accordant.prove.theory import Theory
 
-from benchmarks.operations import messages, variables
+from benchmarks.operations import variables
 from tests.command.running import run as command
 from tests.compiling import model_of
+
+
+def each(text):
+    return "".join(text.replace("#", str(number)) for number in range(24))
+
+
+MANY_SUMS = (
+    "protocol Quotas\n"
+    + each("request Grant#(n: int)\nrequest Use#(n: int)\nghost granted#: int = 0\n")
+    + "role Server:\n"
+    + each("""    durable quota#: int
+    durable used#: int
+    on request Grant#(n) when n > 0:
+        quota# += n
+        granted# += n
+    on request Use#(n) when n <= quota#: used# := n
+""")
+    + each("""safety adds_up#: granted# = sum(s.quota# for s: Server)
+safety within#: forall s: Server: s.used# <= s.quota#
+safety bounded#: sum(s.used# for s: Server) <= granted#
+""")
+)
 
 
 def prepared(text):
@@ -54,16 +77,10 @@ def test_a_proof_that_needs_another_part_is_found_in_the_whole_theory():
     assert status(theory, task) == "unsat"
 
 
-def test_steps_with_the_same_goal_share_a_proof(monkeypatch):
-    theory, tasks = prepared(messages(12))
-    attempts = []
-    real = Engines.run
-    monkeypatch.setattr(Engines, "run", lambda *given: attempts.append(given) or real(*given))
-    prover = Prover(theory, 0)
-    for number in range(12):
-        task = tasks["stored", f"Server.on_put{number}"]
-        assert prover.prove(task, "alone", (), Deadline(None)).status == "unsat"
-    assert len(attempts) == 6
+@pytest.mark.ci
+def test_the_sums_of_other_operations_do_not_cost_a_proof(tmp_path):
+    (path := tmp_path / "quotas.accord").write_text(MANY_SUMS)
+    assert accordant.verify(path, quick=True, jobs=1, cache=False).status == "proved"
 
 
 def guarded(count, unguarded=None):

@@ -1,9 +1,7 @@
 """Hypothesis selection for the prover, by minimal unsat cores in a small instance.
 
 The prover often decides an obligation quickly from a minimal set, but not with ten more.
-
-tests/inference/logs/fetch.accord needs this once its inferred invariants are written out, as in
-tests/inference/test_logs.py. Without hints, obligations that take under a second take 20 or more.
+`prove/advice.py` names a spec that needs this.
 """
 
 from __future__ import annotations

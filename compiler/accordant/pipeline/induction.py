@@ -317,7 +317,7 @@ class Induction:
         solved |= self._corollaries.beforehand([g for g in goals if g not in solved], advise)
         work = replace(self.work, goals=tuple(goal for goal in goals if goal not in solved))
         if advise is not None:
-            solved |= {one.goal: one for one in self.solve(work, "triage", noted=True)}
+            solved |= {one.goal: one for one in self.solve(work, "brief", noted=True)}
             hard = tuple(g for g in work.goals if not isinstance(solved[g].outcome, Proved))
             work = advise(replace(work, goals=hard))
             self.work = replace(self.work, model=work.model)  # greater efforts follow them too

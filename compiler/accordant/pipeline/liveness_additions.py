@@ -3,6 +3,8 @@
 The steps are proved in their order, with the derived lemmas on demand. Where an obligation fails
 at a call, its form says which of the steps in `model/liveness/additions.py` would help. That one is
 added, and the proof goes on. The result is no verdict: the longer proof is checked like any other.
+
+Needed by `READS_BACK` in tests/features/liveness_proofs/test_additions.py.
 """
 
 from __future__ import annotations

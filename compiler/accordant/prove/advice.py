@@ -2,6 +2,8 @@
 
 Inferred invariants come with hints (see `prover`), but lose them when they are written into the
 spec. `inference.advisor` recovers them from unsat cores in a small instance.
+
+Needed by tests/inference/logs/terms.accord with its inferred invariants.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The prover's attempts at one obligation, in their order: a table for each kind of theory.
 
 Every attempt uses only consequences of the hypotheses. So these tables decide whether a proof is
-found and how soon, never whether it is valid. `python -m benchmarks.prover --attempts` counts what
-each row proves, and `python -m benchmarks.ablation` verifies a spec without a row or an engine.
+found and how soon, never whether it is valid.
 
 The time for one obligation has a heavy tail: where one seed diverges, the next mostly proves it in
 a fraction of a second. So budgets are small at first, and other seeds come before larger ones.
@@ -17,9 +16,10 @@ has promised". Each instance of one creates a new term, its *witness*, at which 
 instantiates the other invariants, and so on without end. A proof needs few of them, but we do not
 know which. So the rows try different subsets; "one of many witnesses" tries such invariants singly.
 
-Most rows have a comment with a spec that needs them. Without the row, some obligation of the spec
-takes at least twice as long, or is left to a greater effort. The selection of lemmas makes no
-effort beyond "quick", so there such a proof would be lost.
+Each row has a comment with a spec that needs it. Without the row, some obligation of the spec takes
+more than twice as long, or is not decided at the same effort. The selection of lemmas makes no
+effort beyond "quick", so there such a proof would be lost. `python -m benchmarks.ablation.rows`
+measures this, and `python -m benchmarks.prover --attempts` counts what each row proves.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ Engine: TypeAlias = Literal["z3", "forward", "both ways", "model-based", "blocki
 `triggers`; `instantiation`, without or with `blocking`; or E-matching in the `direct` encoding."""
 
 Condition: TypeAlias = Literal[
-    "", "hinted", "no sums", "only maps", "openable", "heavy", "probe", "comprehension"
+    "", "hinted", "sums", "no sums", "only maps", "openable", "heavy", "probe", "comprehension"
 ]
 """See `Prover._applies`."""
 
@@ -70,6 +70,8 @@ class Attempt(NamedTuple):
     when: Condition = ""
     movable: bool = False
     """Of these rows, the one that proved the last obligation of the same action comes first."""
+    repeated: bool = False
+    """Whether the long effort makes this attempt again; see `_with_retries`."""
 
     @property
     def is_model_based(self) -> bool:
@@ -83,14 +85,14 @@ class Attempt(NamedTuple):
         return effort in self.efforts
 
 
-ALONE: Final[tuple[Effort, ...]] = ("alone",)
 BRIEF: Final[tuple[Effort, ...]] = ("brief",)
-TRIAGE: Final[tuple[Effort, ...]] = ("triage",)
 FIRST: Final[tuple[Effort, ...]] = ("quick", "short", "long")
 SHORT: Final[tuple[Effort, ...]] = ("short", "long", "short only")
 LONG: Final[tuple[Effort, ...]] = ("long", "long only")
 
-TINY, SMALL, MEDIUM, LARGE = 30_000, 100_000, 500_000, 2_000_000
+SMALL: Final = 100_000
+MEDIUM: Final = 500_000
+LARGE: Final = 2_000_000
 """Budgets in Z3's steps. The last is about half a second."""
 
 _RETRIES: Final = (2, 8, 32)
@@ -100,18 +102,18 @@ _RETRIES: Final = (2, 8, 32)
 def _with_retries(*rows: Attempt) -> Iterator[Attempt]:
     """Yield the rows of a table, and then those of the long effort.
 
-    It repeats each row of the short effort that has all hypotheses, with other seeds and larger
-    budgets. Few proofs get this far, but which ones do changes with `--seed` and with any edit. So
-    the repeated rows cover the engines, whether or not a spec needs each one today.
+    It makes the `repeated` attempts again, with other seeds and larger budgets. Few proofs get this
+    far, but which ones do changes with `--seed` and with any edit. So these cover the engines.
 
-    Needed by tests/prove/fixes/paxos_pruning.accord.
+    Needed by tests/inference/replication/raft_batches.accord with its inferred invariants.
     """
     yield from rows
-    repeated = [row for row in rows if row.efforts == SHORT and row.hypotheses == "all"]
+    repeated = [row for row in rows if row.repeated]
     for retry, factor in enumerate(_RETRIES, 1):
         for row in repeated:
             yield row._replace(
                 efforts=LONG,
+                repeated=False,
                 budget=factor * row.budget,
                 seed=row.seed + retry,
                 horizon=HORIZON + retry if row.is_model_based else HORIZON,
@@ -120,13 +122,11 @@ def _with_retries(*rows: Attempt) -> Iterator[Attempt]:
 
 def _first_order() -> Iterator[Attempt]:
     """Yield the rows for a theory without integers, lists or maps, such as that of Paxos."""
-    # The only rows of their efforts.
-    yield Attempt(ALONE, "alone", "z3", TINY)
+    # Needed by benchmarks/rounds/paxos_owned_ballots.accord:
     yield Attempt(BRIEF, "all", "model-based", WORK // 10)
-    yield Attempt(TRIAGE, "all", "model-based", WORK // 10)
 
     # Hints come from inference, so begin with the engine with which it has found the proof.
-    # Needed by tests/inference/logs/fetch.accord, with its inferred invariants:
+    # Needed by tests/inference/logs/fetch.accord with its inferred invariants:
     yield Attempt(FIRST, "all", "model-based", WORK, when="hinted")
 
     # A step of a liveness proof assumes all earlier steps, whose witnesses need more elements.
@@ -138,21 +138,23 @@ def _first_order() -> Iterator[Attempt]:
     # Most obligations end here, with a part of the hypotheses or with few instances.
     # Needed by specs/raft.accord:
     yield Attempt(FIRST, "cached", "z3", LARGE)
-    # Needed by tests/released/c13b8567/specs/bucket_log.accord:
+    # Needed by specs/consistent_hashing.accord:
     yield Attempt(FIRST, "stratified", "z3", SMALL, movable=True)
-    # Needed by specs/raft.accord, both:
+    # Needed by tests/survey/tendermint.accord:
     yield Attempt(FIRST, "near", "both ways", MEDIUM, movable=True)
+    # Needed by specs/raft.accord:
     yield Attempt(FIRST, "one of many witnesses", "both ways", 2 * SMALL)
     # Needed by tests/survey/etcd_raft.accord:
     yield Attempt(FIRST, "all", "model-based", WORK // 10, movable=True)
-    # Needed by specs/raft.accord:
+    # Needed by tests/survey/etcd_raft.accord:
     yield Attempt(FIRST, "all", "blocking", WORK // 5, movable=True)
 
     # E-matching, with more hypotheses and more terms to match from row to row.
     # Needed by tests/survey/tendermint.accord:
     yield Attempt(FIRST, "stratified", "both ways", MEDIUM, movable=True)
-    # Needed by benchmarks/papers/vertical_paxos.accord, both:
+    # Needed by tests/prove/fixes/paxos_pruning.accord:
     yield Attempt(FIRST, "all", "forward", MEDIUM, movable=True)
+    # Needed by tests/inference/fenced_log.accord:
     yield Attempt(FIRST, "all", "both ways", MEDIUM, total=True, movable=True)
     # Needed by specs/causal_broadcast.accord, for its liveness proof:
     yield Attempt(
@@ -163,71 +165,65 @@ def _first_order() -> Iterator[Attempt]:
     # Needed by tests/survey/paxos_register.accord:
     yield Attempt(FIRST, "all", "model-based", WORK, seed=1)
     # Needed by specs/consistent_hashing.accord:
-    yield Attempt(SHORT, "stratified", "z3", LARGE)
-    # For the retries:
-    yield Attempt(SHORT, "all", "model-based", WORK, seed=2)
-    yield Attempt(SHORT, "all", "both ways", LARGE, total=True, seed=2)
-    yield Attempt(SHORT, "all", "z3", LARGE)
+    yield Attempt(SHORT, "stratified", "z3", LARGE, repeated=True)
+    # Needed by tests/survey/etcd_raft.accord:
+    yield Attempt(SHORT, "all", "model-based", WORK, seed=2, repeated=True)
+    # Needed by tests/prove/fixes/paxos_pruning.accord:
+    yield Attempt(SHORT, "all", "both ways", LARGE, total=True, seed=2, repeated=True)
 
 
 def _integers() -> Iterator[Attempt]:
     """Yield the rows for a theory with arithmetic, such as that of a bank, or with maps.
 
-    A row that asks for more lemmas about `sums` is skipped if there is no sum.
+    None is brief: attempts with few lemmas about sums mostly fail, and use up a quick round.
     """
-    # The only rows of their efforts.
-    yield Attempt(ALONE, "alone", "z3", TINY)
-    yield Attempt(BRIEF, "all", "both ways", SMALL, total=True)
-
     # Needed by benchmarks/papers/stoppable_paxos.accord:
     yield Attempt(FIRST, "near universal", "forward", MEDIUM, when="only maps")
-    # After an edit, this finds again a proof that took a greater effort.
-    yield Attempt(FIRST, "cached", "z3", MEDIUM, total=True)
     # Needed by specs/job_queue.accord:
     yield Attempt(FIRST, "stratified", "z3", SMALL)
     # Needed by specs/bank_transfer.accord:
     yield Attempt(FIRST, "all", "model-based", WORK // 5, when="no sums")
     # Needed by specs/job_queue.accord:
     yield Attempt(FIRST, "all", "forward", MEDIUM)
-    # A state that this row finds ends the attempts at a false claim.
-    yield Attempt(FIRST, "all", "z3", MEDIUM, total=True)
     # Needed by tests/prove/integers/ledger.accord:
-    yield Attempt(FIRST, "all", "both ways", LARGE, total=True, sums=Depth.PAIRS)
+    yield Attempt(FIRST, "all", "both ways", LARGE, total=True, sums=Depth.PAIRS, when="sums")
+    # Needed by `INTEGER_PAXOS` in benchmarks/ablation/mutants.py:
+    yield Attempt(SHORT, "all", "model-based", 2 * WORK, seed=1, when="no sums", repeated=True)
     yield from _larger_budgets()
-    # For the retries:
-    yield Attempt(SHORT, "all", "z3", LARGE, total=True, seed=1)
     # Only with the most lemmas about sums does a state end the attempts at a false claim.
-    yield Attempt(SHORT, "all", "z3", LARGE, total=True, seed=1, sums=Depth.TRIPLES)
+    # Needed by tests/prove/integers/ledger.accord:
+    yield Attempt(SHORT, "all", "z3", LARGE, total=True, seed=1, sums=Depth.TRIPLES, repeated=True)
 
 
 def _larger_budgets() -> Iterator[Attempt]:
     """Yield the rows for integers, maps and lists that have the most lemmas, terms and laws."""
-    row = partial(Attempt, SHORT, "all", seed=1)
-    # For the retries:
-    yield row("model-based", 2 * WORK, when="no sums")
-    # Needed by tests/prove/integers/ledger.accord:
-    yield row("both ways", 2 * LARGE, total=True, sums=Depth.TRIPLES)
-    # Needed by `OWNED_BALLOTS` in tests/prove/test_attempts.py:
+    row = partial(Attempt, SHORT, "all", seed=1, repeated=True)
+    # Needed by tests/prove/integers/ledger.accord.
+    # Needed by `LEDGER_AND_LIST` in benchmarks/ablation/mutants.py:
+    yield row("both ways", 2 * LARGE, total=True, sums=Depth.TRIPLES, when="sums")
+    # Needed by `OWNED_BALLOTS` in tests/prove/test_attempts.py.
+    # Needed by `BALLOTS_AND_LIST` in benchmarks/ablation/mutants.py:
     yield row("both ways", LARGE, total=True, owners=True, opened=True, laws=Strength.EXTENSIONAL)
 
 
 def _lists_directly() -> Iterator[Attempt]:
     """Yield the rows of the direct encoding, which proves most obligations about lists."""
-    # Needed by tests/inference/replication/raft_batches.accord, with its inferred invariants:
+    # Needed by tests/inference/replication/raft_batches.accord with its inferred invariants:
     yield Attempt(BRIEF, "all", "direct", MEDIUM)
     # Needed by specs/viewstamped_replication.accord:
     yield Attempt(FIRST, "cached", "direct", LARGE, reach=Reach.NORMAL)
-    # Needed by tests/inference/replication/raft_batches.accord, with its inferred invariants:
+    # Needed by tests/inference/replication/raft_batches.accord with its inferred invariants:
     yield Attempt(FIRST, "light", "direct", MEDIUM, when="heavy")
-    # Inference finds many of its proofs with this reach, and they must be found again here.
+    # Needed by specs/viewstamped_replication.accord:
     yield Attempt(FIRST, "all", "direct", LARGE)
-    # Needed by specs/viewstamped_replication.accord, both:
+    # Needed by specs/viewstamped_replication.accord:
     yield Attempt(FIRST, "all", "direct", LARGE, reach=Reach.NORMAL)
-    yield Attempt(FIRST, "light", "direct", MEDIUM, reach=Reach.WIDE)
-    # Needed by tests/inference/replication/raft_batches.accord, with its inferred invariants:
-    yield Attempt(SHORT, "all", "direct", LARGE, seed=1, reach=Reach.NORMAL, split=True)
-    # For the retries:
-    yield Attempt(SHORT, "all", "direct", LARGE, seed=1, reach=Reach.WIDE)
+    # Needed by specs/viewstamped_replication.accord:
+    yield Attempt(FIRST, "light", "direct", MEDIUM, reach=Reach.WIDE, repeated=True)
+    # Needed by tests/inference/replication/raft_batches.accord with its inferred invariants:
+    yield Attempt(
+        SHORT, "all", "direct", LARGE, seed=1, reach=Reach.NORMAL, split=True, repeated=True
+    )
 
 
 def _lists_by_laws() -> Iterator[Attempt]:
@@ -237,29 +233,24 @@ def _lists_by_laws() -> Iterator[Attempt]:
 
     Needed by tests/prove/lists/store.accord.
     """
-    # Needed by the checkout's migration in tests/services/test_checkout.py, both:
-    yield Attempt(ALONE, "alone", "forward", TINY)
+    # Needed by benchmarks/rounds/billing_with_ledger.accord, in a quick round:
     yield Attempt(BRIEF, "all", "both ways", SMALL, total=True)
-    # After an edit, this finds again a proof that took a greater effort.
-    yield Attempt(FIRST, "cached", "both ways", MEDIUM, total=True)
     extensional = Attempt(
         FIRST, "near universal", "both ways", MEDIUM, total=True, laws=Strength.EXTENSIONAL
     )
     # Needed by benchmarks/rounds/billing.accord:
     yield extensional._replace(when="comprehension")
-    # Needed by the checkout's migration:
-    yield Attempt(FIRST, "near universal", "forward", SMALL)
-    # Needed by specs/viewstamped_replication.accord, both:
-    yield Attempt(FIRST, "all", "forward", MEDIUM, total=True)
+    # Needed by specs/viewstamped_replication.accord:
     yield Attempt(FIRST, "one witness", "forward", MEDIUM, total=True)
-    # Needed by the checkout's migration:
+    # Needed by `EQUAL_BATCHES` in benchmarks/ablation/mutants.py:
     yield extensional
     # Needed by tests/prove/lists/store.accord:
-    yield Attempt(FIRST, "all", "model-based", WORK // 5, laws=Strength.ORDER)
+    yield Attempt(FIRST, "all", "model-based", WORK // 5, laws=Strength.ORDER, repeated=True)
     # Needed by specs/viewstamped_replication.accord:
     yield Attempt(SHORT, "few witnesses", "forward", LARGE, total=True)
     # As for integers, so that a list elsewhere in a spec does not cost a proof about sums.
-    yield Attempt(FIRST, "all", "both ways", LARGE, total=True, sums=Depth.PAIRS)
+    # Needed by `LEDGER_AND_LIST` in benchmarks/ablation/mutants.py:
+    yield Attempt(FIRST, "all", "both ways", LARGE, total=True, sums=Depth.PAIRS, when="sums")
     yield from _larger_budgets()
 
 

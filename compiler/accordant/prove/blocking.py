@@ -6,8 +6,6 @@ equal a known element, until that assumption is in an unsat core (Baumgartner an
 and Other Enhancements for Bottom-Up Model Generation Methods, 2006).
 
 Why it is sound: these are solver assumptions, and `unsat` counts only if its core has none of them.
-
-Without its row in `attempts`, some obligations of specs/raft.accord take several times as long.
 """
 
 from __future__ import annotations

@@ -7,6 +7,8 @@ then it leads to P. So P's obligations count as proved, and P depends on Q.
 That would be circular if Q were in turn derived from P. So a property is never used as a premise
 once it has been derived, or while it is being derived. Hence in a chain of derivations each premise
 is derived later than its conclusion, if at all.
+
+Needed by tests/prove/integers/counter.accord.
 """
 
 from __future__ import annotations
@@ -42,6 +44,8 @@ class Corollaries:
 
         With histories that is the usual case, and its proof across a step is often out of reach.
         `advise` adds hints for a second attempt.
+
+        Needed by tests/inference/logs/fetch.accord with its inferred invariants.
         """
         model, found = self._work.model, dict[Goal, Answer]()
         invariants = {p.name for p in model.properties if p.kind == "invariant"}

@@ -9,7 +9,7 @@ A clause is instantiated where all the atoms that it assumes occur. Its other va
 the terms that are *noticed*: the constants of the obligation, and witnesses. `noticed` can be read
 as true, and triggers only leave instances out, so neither matters to soundness.
 
-Needed by benchmarks/papers/raft_figure_2.accord, whose lemmas are selected with this engine alone.
+Needed by specs/viewstamped_replication.accord.
 """
 
 from __future__ import annotations

@@ -56,8 +56,6 @@ class Task:
     symbols: frozenset[Symbol]
     given: tuple[str, ...] = ()
     question: Question | None = field(default=None, compare=False)
-    guards: int = 0
-    """How many of the first `formulas` come from the guard."""
     is_unchanged: bool = False
     """Whether the weakest precondition is the property itself, so that no solver is needed."""
 

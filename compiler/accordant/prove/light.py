@@ -7,6 +7,8 @@ Proofs of both kinds make one induction. Each shows that a step of the model its
 property, if the properties of its core hold before the step.
 
 Z3 is loaded only for a proof that is not in the cache.
+
+Needed by benchmarks/rounds/certificates.accord, in a quick round.
 """
 
 from __future__ import annotations

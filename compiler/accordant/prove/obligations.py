@@ -436,10 +436,7 @@ class Transition:
         formulas = [_apart(part) for part in dict.fromkeys(formulas)]
         found = frozenset().union(*(symbols_of(part) for part in formulas))
         text = digest(formulas, self.enums)
-        guards = len(set(self.guard))
-        return Task(
-            obligation, tuple(formulas), self.inductive, text, found, self.given, guards=guards
-        )
+        return Task(obligation, tuple(formulas), self.inductive, text, found, self.given)
 
     def _after(self, term: Term) -> Term:
         """Substitute the updates."""

@@ -396,8 +396,7 @@ class OnDemand(Fixpoint[str, Goal]):
 
         briefly = partial(attempt, "brief")
         if due is Pass.BRIEF:
-            if (core := attempt("alone", given)) is None:
-                core = self._with_fewest(goal, given, briefly)
+            core = self._with_fewest(goal, given, briefly)
         else:
             live = self._candidates.keys() & self._relevant(goal)
             was_hard = self._round is not None and self._round.was_too_hard(self._light.label(goal))

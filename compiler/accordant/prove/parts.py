@@ -7,6 +7,8 @@ task nor a remaining hypothesis has them, so every formula keeps its meaning.
 
 Hypotheses are in one part if they share a symbol, unless that symbol is common to many. This is
 the idea of SInE (Hoder and Voronkov, Sine Qua Non for Large Theory Reasoning, 2011).
+
+Needed by `MANY_SUMS` in tests/prove/test_parts.py.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
-from functools import cached_property, partial
+from functools import cached_property
 from typing import Final, Literal, assert_never
 
 from accordant.deadline import Deadline
@@ -24,7 +24,6 @@ from accordant.prove.goals import Task
 from accordant.prove.light_encoding import digest
 from accordant.prove.obligations import has_integers, opened
 from accordant.prove.parts import Parts
-from accordant.prove.repeated_goals import RepeatedGoals
 from accordant.prove.selection import Hypotheses, Selector
 from accordant.prove.sum_lemmas import Depth
 from accordant.prove.theory import Effort as Effort
@@ -32,9 +31,6 @@ from accordant.prove.theory import Failures
 from accordant.prove.theory import Finding as Finding
 from accordant.prove.theory import Theory as Theory
 from accordant.prove.without_maps import FirstOrder
-
-_GUESSES: Final[tuple[Effort, ...]] = ("alone", "brief")
-"""Efforts that are expected to fail often, and are not repeated with the whole theory."""
 
 _CAPPED_STEPS: Final = 100_000
 _CAPPED_WORK: Final = 3_000
@@ -69,7 +65,6 @@ class Prover:
         self._selector = Selector(theory)
         self._worked: dict[str, Attempt] = {}  # the movable row that last proved one, by action
         self._latest: tuple[Task, Prover | None] | None = None  # see `_for_parts`
-        self._goals = RepeatedGoals()
 
     @cached_property
     def _without_maps(self) -> tuple[FirstOrder, Prover] | None:
@@ -119,15 +114,12 @@ class Prover:
         Attempts that fail are added to `failed`, so that a later call continues after them.
         """
         failed = {} if failed is None else failed
-        if task.obligation.name not in without:
-            alone = partial(self.prove, effort="alone", near=(), deadline=deadline, without=without)
-            if (shared := self._goals.proof(task, alone)) is not None:
-                return shared
         start, cores = time.process_time(), tuple(near)
         # Try weaker theories first. A proof in one of them is a proof in the whole.
         if (smaller := self._for_parts(task)) is not None:
             found = smaller.prove(task, effort, cores, deadline, without, failed)
-            if found.status in ("unsat", "late") or effort in _GUESSES:
+            # Brief attempts often fail, and are not worth repeating with the whole theory.
+            if found.status in ("unsat", "late") or effort == "brief":
                 return found
         if self._without_maps and (part := self._without_maps[0].task(task)):
             found = self._without_maps[1].prove(part, effort, cores, deadline, without, failed)
@@ -162,14 +154,11 @@ class Prover:
         """
         usable = tuple(h for h in self._selector.usable(task, without) if h.name not in left_out)
         table, engines = self.table(task), self._engines
-        sums = table != "first-order" and (
-            engines.has_sums(task.formulas) or engines.summing(usable)
-        )
+        sums = table != "first-order" and self._has_sums(task, usable)
         rows = [
             row
             for row in TABLES[table]
             if row.is_part_of("quick" if effort == "capped" else effort)
-            and (sums or row.sums == Depth.STEP)
             and self._applies(row, task, usable, bool(left_out))
         ]
         if table == "first-order":
@@ -199,7 +188,6 @@ class Prover:
                 and len(hypotheses) == len(usable)
                 and (attempt.engine == "z3" or (model_based and table == "first-order"))
                 and attempt.when != "hinted"
-                and effort != "triage"
             )
             # Shrink a budget that is far beyond the work that remains. A failure then says nothing
             # about the obligation, so it is reported as a lack of time.
@@ -212,7 +200,9 @@ class Prover:
                 attempt = attempt._replace(budget=small)
                 is_cut = True
             # Identify an attempt by what the solver is given, not by the row that led to it.
-            bare = attempt._replace(efforts=(), hypotheses="all", when="", movable=False)
+            bare = attempt._replace(
+                efforts=(), hypotheses="all", when="", movable=False, repeated=False
+            )
             key = bare, whole, *(h.digest for h in hypotheses)
             if key in made:
                 continue  # two selections have given the same hypotheses
@@ -253,6 +243,9 @@ class Prover:
             reason = _PRODUCTS
         return Finding(status, frozenset(), reason, 0.0)
 
+    def _has_sums(self, task: Task, usable: Hypotheses) -> bool:
+        return self._engines.has_sums(task.formulas) or self._engines.summing(usable)
+
     def _applies(self, row: Attempt, task: Task, usable: Hypotheses, hinted: bool) -> bool:
         selector = self._selector
         if row.engine == "direct" and task.question is None:
@@ -266,7 +259,9 @@ class Prover:
                 return (action := task.obligation.action) is not None and action.is_probe
             case "comprehension":  # the rows before it say little of the list that one builds
                 return any(isinstance(part, Join) for f in task.formulas for part in subterms(f))
-            case "no sums":
+            case "sums":  # otherwise, more lemmas about them change nothing
+                return self._has_sums(task, usable)
+            case "no sums":  # in the task itself
                 return not self._engines.has_sums(task.formulas)
             case "only maps":
                 return self._without_maps is not None

@@ -12,6 +12,8 @@ hypotheses relevant. In SAT solving, such a partial assignment is called an auta
 
 A proof from fewer hypotheses is a proof, so nothing here is trusted. No proof is lost either: a
 counterexample with the relevant hypotheses satisfies all, once the other variables are reset.
+
+Needed by benchmarks/ablation/drive.accord, in a quick round.
 """
 
 from __future__ import annotations

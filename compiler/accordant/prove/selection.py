@@ -17,13 +17,12 @@ Selection: TypeAlias = Literal[
     "all",
     "cached",  # each core of an earlier proof of the same formulas
     "stratified",  # those that add no cycle to the alternation graph, nearest first
-    "alone",  # the axioms and the task's own property
     "near",  # those that read one variable at most that the task does not
     # A witness is an `exists` inside a `forall`. Such hypotheses feed each other without end, and a
     # proof needs few of them. The task's own property counts as universal.
     "universal or own",  # also the other invariants of the same liveness proof
     "near universal",
-    "one witness",
+    "one witness",  # all hypotheses, if none has a witness
     "few witnesses",
     "one of many witnesses",
     # For the direct encoding:
@@ -88,8 +87,6 @@ class Selector:
         match selection:
             case "all":
                 yield usable
-            case "alone":
-                yield tuple(h for h in usable if h.digest in self._axioms or h.name == name)
             case "cached":
                 yield from (tuple(h for h in usable if h.digest in core) for core in cores)
             case "stratified":
@@ -111,6 +108,8 @@ class Selector:
                 )
             case "one witness" | "few witnesses":
                 rest = [h for h in usable if h not in universal]
+                if not rest and selection == "one witness":
+                    yield universal
                 rest.sort(key=lambda h: -len(h.symbols & task.symbols))
                 sizes, most = (
                     ((1,), _SINGLES) if selection == "one witness" else ((1, 2, 3), _GROUPS)

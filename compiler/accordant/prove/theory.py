@@ -12,9 +12,7 @@ from accordant.prove.goals import Hypothesis
 from accordant.prove.obligations import Obligations
 
 Effort = Literal[
-    "alone",
     "brief",
-    "triage",
     "capped",
     "quick",
     "short",
@@ -24,10 +22,9 @@ Effort = Literal[
     "z3 only",
 ]
 """How much is tried, least first. `short only` and `long only` leave out the attempts of the effort
-before, which have failed. `triage` sorts out the obligations for which hints are worth asking.
-`z3 only` is `quick` without model-based instantiation, and `capped` is `quick` with small budgets.
-`brief` is for hypotheses that may well be too few, and `alone` for an obligation that may need no
-other property."""
+before, which have failed. `z3 only` is `quick` without model-based instantiation, and `capped` is
+`quick` with small budgets. `brief` is for attempts that are expected to fail often, such as those
+with few candidate lemmas, or without hints."""
 
 
 Failures: TypeAlias = dict[str, tuple[Literal["sat", "unknown"], str]]

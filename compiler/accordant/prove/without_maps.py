@@ -6,6 +6,8 @@ first with lookups as uninterpreted functions, by the faster methods for first-o
 Why it is sound. The encoding is that of `collection_encoding`, without its laws. Formulas are then
 only weakened: below conjunctions, disjunctions and quantifiers, parts are replaced by `true`. If
 the result has no model, the original has none. A model of the result is no counterexample.
+
+Needed by benchmarks/papers/stoppable_paxos.accord.
 """
 
 from __future__ import annotations

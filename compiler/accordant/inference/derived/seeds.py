@@ -1,4 +1,7 @@
-"""The derived candidates as lemmas, from which every search of inference starts."""
+"""The derived candidates as lemmas, from which every search of inference starts.
+
+Needed by tests/services/specs/commit.accord.
+"""
 
 from __future__ import annotations
 
