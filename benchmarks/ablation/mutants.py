@@ -1,13 +1,13 @@
 """Edited specs that need a part which their originals do not."""
 
 from pathlib import Path
+from pkgutil import resolve_name
 
 from accordant.diagnostics import Source
 
 from benchmarks.proofless import without_proof
 from benchmarks.refute import flawed_specs
 from benchmarks.rewrites import REWRITES
-from tests.prove.test_attempts import OWNED_BALLOTS
 
 _ROOT = Path(__file__).parents[2]
 
@@ -52,5 +52,5 @@ role Auditor single:
 """
 
 LEDGER_AND_LIST = (_ROOT / "tests/prove/integers/ledger.accord").read_text("utf-8") + _AUDIT_LOG
-BALLOTS_AND_LIST = OWNED_BALLOTS + _AUDIT_LOG
+BALLOTS_AND_LIST = resolve_name("tests.prove.test_attempts:OWNED_BALLOTS") + _AUDIT_LOG
 """Two proofs about sums, for which an unrelated list selects another table of attempts."""
