@@ -98,7 +98,7 @@ def test_a_short_run_loses_nothing(built, tmp_path, name, place):  # noqa: F811
     run(built(name), tmp_path, place, nodes=nodes, kills=1, calls=10)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "place"),
     [
