@@ -185,7 +185,7 @@ def variable_of(
         return bad_initial_value(place, node.span, None)
     own = place.symbols.variables.get(role.name, {})
     variable = own.get(node.field.text)
-    group = groups.named(place, node.subject, role)
+    group = groups.keys_of(place, node.subject, role, variable)
     if variable is None and node.field.text == "now":
         return clocks.now(place, subject, node.field, node.span)
     if variable is None:

@@ -106,6 +106,21 @@ def named(place: Context, node: tree.Expression, role: RoleType) -> tuple[checke
     return () if type_ is None else (place.asking(False).check(indices[0], type_),)
 
 
+def keys_of(
+    place: Context, node: tree.Expression, role: RoleType, variable: checked.Variable | None
+) -> tuple[checked.Expression, ...]:
+    """Return the group before a dot as the keys of a variable, if that has a value for each.
+
+    What the composition of versions adds to a service, such as its flag, has one value for all
+    groups. A formula may name a group for it or not.
+    """
+    if variable is None or variable.grouped:
+        return named(place, node, role)
+    if isinstance(node, tree.IndexExpression):
+        named(place, node, role)  # for its errors
+    return ()
+
+
 def are_counted_right(place: Context, role: str, given: int, span: Span) -> bool:
     """Whether one group is given if a role has groups, and otherwise none; report it if not."""
     type_ = place.symbols.groups.get(role)
