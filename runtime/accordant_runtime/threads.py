@@ -23,6 +23,8 @@ from queue import Empty
 from time import monotonic
 from typing import Any, Final, Generic, Protocol, TypeVar
 
+from accordant_common.errors import AccordantError
+
 __all__ = [
     "Future",
     "Lock",
@@ -30,6 +32,7 @@ __all__ = [
     "SimpleQueue",
     "is_patched",
     "mailbox",
+    "refuse_eventlet",
     "run_on",
     "start",
     "start_in_program",
@@ -42,6 +45,16 @@ def is_patched() -> bool:
     """Whether `threading` makes greenlets."""
     monkey = sys.modules.get("gevent.monkey")
     return monkey is not None and bool(monkey.is_module_patched("threading"))
+
+
+def refuse_eventlet() -> None:
+    """Raise `AccordantError` if eventlet has replaced threads; a wait for one would never end."""
+    patcher = sys.modules.get("eventlet.patcher")
+    if patcher is not None and patcher.is_monkey_patched("thread"):
+        raise AccordantError(
+            "eventlet is not supported, and it has patched this program's threads; use gevent or "
+            "plain threads instead, as with `gunicorn -k gevent` or `celery worker -P threads`"
+        )
 
 
 def _original(name: str) -> Any:
@@ -66,6 +79,7 @@ _AT_EXIT: Final = 2.0
 
 def start(target: Callable[[], object], name: str) -> Future[None]:
     """Run a function in a daemon thread. The result is set when it has ended, in whatever way."""
+    refuse_eventlet()
     ended = Future[None]()
     gevent = import_module("gevent") if is_patched() else None
     program = gevent and gevent.get_hub()
@@ -138,6 +152,7 @@ class Mailbox(Protocol[T]):
 
 def mailbox() -> Mailbox[Any]:
     """Return an empty `Mailbox`."""
+    refuse_eventlet()  # the program may have been patched after the node has started
     return _GreenletMailbox() if is_patched() else SimpleQueue()
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import signal
 import socket
@@ -12,13 +13,15 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from http.client import HTTPConnection
 from pathlib import Path
+from types import SimpleNamespace
 
 import psutil
 import pytest
-from accordant_runtime import start
+from accordant_runtime import AccordantError, replicated, start
 
 from generated import job_queue as jobs
 from tests.embedding.shops import cluster_file
+from tests.embedding.tallies import Store, front
 from tests.manual import ROOT, block
 from tests.servers.postgresql import wait_until
 
@@ -203,6 +206,30 @@ def test_celery_with_a_new_child_for_each_task(deployed):
         wait_for_backlog(deployed)
         stop(server, deployed)
     assert len({path.read_text() for path in deployed.glob("done *")}) == 3
+
+
+class Counter:
+    n = 0
+
+
+def test_eventlet_is_refused_once_it_has_patched_threads(tmp_path, monkeypatch):
+    patched = {"socket"}
+    patcher = SimpleNamespace(is_monkey_patched=patched.__contains__)
+    monkeypatch.setitem(sys.modules, "eventlet.patcher", patcher)
+
+    def new():
+        return front(Store())
+
+    async def in_asyncio():
+        async with new():
+            pass
+
+    new().open().close()
+    patched.add("thread")
+    replica = replicated.start(Counter, "r1", {"r1": "127.0.0.1:0"}, tmp_path)
+    for begin in (new().open, lambda: asyncio.run(in_asyncio()), replica.__enter__):
+        with pytest.raises(AccordantError, match="eventlet is not supported"):
+            begin()
 
 
 GREENLETS = """

@@ -155,6 +155,7 @@ class Blocking:
             raise RequestError(
                 f"a blocking call would stall the event loop of {self.id}; use await"
             )
+        threads.refuse_eventlet()  # before the work begins, since nothing could wait for it
 
         async def awaited() -> T:
             return await work()

@@ -82,7 +82,7 @@ from accordant_runtime.storage.counter_file import CountFile, read_count
 from accordant_runtime.storage.directory import APPLICATION, StorageError, is_full
 from accordant_runtime.storage.memory import NO_DIRECTORY, NoStore
 from accordant_runtime.storage.store import Identity, OtherVersion, SqliteStore, Store, notes_of
-from accordant_runtime.threads import run_on
+from accordant_runtime.threads import refuse_eventlet, run_on
 from accordant_runtime.wire.fragments import Large
 from accordant_runtime.wire.frames import FrameError
 from accordant_runtime.wire.hello import NEWEST, Hello
@@ -283,6 +283,7 @@ class Host:
     async def _start(self) -> None:
         self._loop = loop = asyncio.get_running_loop()
         self._ended = loop.create_future()
+        refuse_eventlet()
         alone = self._file.alone
         if not self.options.insecure_listen:
             check_addresses(self.config, has_tls=alone or self._tls is not None)
