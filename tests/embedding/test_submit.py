@@ -639,6 +639,53 @@ def test_each_library_rolls_back_commits_and_notices_another_database(library, n
     assert next(outputs).key == f"50% of $1 by :{library}"
 
 
+ORDERS = "CREATE TABLE orders (id integer PRIMARY KEY, instance text CHECK (instance = 'a'))"
+
+
+@pytest.mark.parametrize("table", ["orders", "missing", f"{TABLE}_log"])
+def test_an_error_of_a_sessions_own_flush_is_left_as_it_is(database, table):
+    import sqlalchemy
+    from sqlalchemy import orm
+
+    class Base(orm.DeclarativeBase):
+        pass
+
+    class Order(Base):
+        __tablename__ = table
+        id = sqlalchemy.Column(sqlalchemy.Integer, primary_key=True)
+        instance = sqlalchemy.Column(sqlalchemy.Text)
+
+    database.sql(ORDERS)
+    url = database.url.replace("postgresql:", "postgresql+psycopg:")
+    engine = sqlalchemy.create_engine(url, poolclass=sqlalchemy.NullPool)
+    own = sqlalchemy.exc.IntegrityError if table == "orders" else sqlalchemy.exc.DatabaseError
+    with database.front(Store()) as node, orm.Session(engine) as session:
+        session.add(Order(id=1, instance=TABLE))
+        with pytest.raises(own, match=table):
+            node.submit(tally().Add("k"), session)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("library", ["psycopg pipeline", "psycopg async pipeline"])
+def test_an_earlier_error_in_a_pipeline_is_left_as_it_is(library, node_and_databases):
+    node, _, ours, _ = node_and_databases
+
+    async def main():
+        async with transaction_of(library, ours) as connection:
+            for text in (
+                ORDERS.replace("TABLE", "TEMPORARY TABLE"),
+                # The pause keeps the error from arriving before `submit`.
+                f"INSERT INTO orders SELECT 1, '{TABLE}' FROM pg_sleep(0.2)",
+            ):
+                sent = connection.execute(text)
+                if "async" in library:
+                    await sent
+            await node.asubmit(tally().Add("lost"), connection)
+
+    with pytest.raises(psycopg.errors.CheckViolation):
+        asyncio.run(main())
+
+
 def test_a_session_with_several_binds(sqlite, tmp_path):
     import sqlalchemy
     from sqlalchemy import orm

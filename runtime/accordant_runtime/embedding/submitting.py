@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Awaitable, Generator
 from typing import Final
 
@@ -11,8 +12,11 @@ from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.host import Host
 from accordant_runtime.services.submission_table import Target
 
-_OTHER_DATABASE: Final = ("42P01", "3F000", "23514")
-"""PostgreSQL's codes for a missing table, a missing schema and a failed `CHECK`."""
+_OTHER_DATABASE: Final = ("42P01", "23514")
+"""PostgreSQL's codes for a missing table, also in a missing schema, and for a failed `CHECK`."""
+
+_OTHER_INSTANCE: Final = re.compile("CHECK constraint failed: instance = '[0-9a-f]{16}'")
+"""SQLite names the condition. Its older versions name the table instead."""
 
 
 class _Done:
@@ -63,7 +67,7 @@ def _check_database(error: BaseException, target: Target) -> None:
     """Raise `RequestError` if an error shows that the connection leads to another database."""
     cause: BaseException | None = error
     while cause is not None:
-        if _shows_other_database(cause):
+        if _shows_other_database(cause, target):
             raise RequestError(
                 f"nothing was submitted: the connection's database does not have this node's table "
                 f"{target.table}. The node uses that of the first service that its role calls in a "
@@ -72,11 +76,21 @@ def _check_database(error: BaseException, target: Target) -> None:
         cause = cause.__cause__
 
 
-def _shows_other_database(error: BaseException) -> bool:
+def _shows_other_database(error: BaseException, target: Target) -> bool:
+    """Whether the error is about the node's table.
+
+    A session's flush, or a pipeline, also raises here for the application's earlier statements.
+    """
     if isinstance(error, OtherDatabase):
         return True
-    if str(error).startswith(("no such table", "CHECK constraint failed")):  # SQLite
+    code = getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
+    message = str(error).partition("\n")[0]  # further lines may quote a row
+    if error.args and isinstance(fields := error.args[0], dict):  # pg8000
+        code = fields.get("C")
+        message = str(fields.get("M"))
+    if _OTHER_INSTANCE.fullmatch(message):
         return True
-    codes = [getattr(error, "sqlstate", None), getattr(error, "pgcode", None)]
-    codes += [fields.get("C") for fields in error.args if isinstance(fields, dict)]  # pg8000
-    return any(code in _OTHER_DATABASE for code in codes)
+    is_of_sqlite = message.startswith(("no such table", "CHECK constraint failed"))
+    name = target.table.rpartition(".")[2].strip('"')
+    names_table = name in re.findall(r"[\w$]+", message)
+    return names_table and (is_of_sqlite or code in _OTHER_DATABASE)
