@@ -78,6 +78,9 @@ def test_what_monitors_ask_for(nodes: Nodes, client: Any) -> None:
     assert told["total_connections_received"] == before["total_connections_received"] + 1
     assert told["total_commands_processed"] > before["total_commands_processed"] + 1
     assert told["blocked_clients"] == 0
+    assert told["arch_bits"] == client.info("server")["arch_bits"] == sys.maxsize.bit_length() + 1
+    assert told["cluster_enabled"] == 0
+    assert client.info("cluster") == {"cluster_enabled": 0}
     if sys.platform == "linux":
         assert told["used_memory"] > 10**7
 

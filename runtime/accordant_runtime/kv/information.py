@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import struct
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -28,6 +29,7 @@ def information(
         "server": {
             "redis_version": VERSION.decode(),
             "redis_mode": "standalone",
+            "arch_bits": 8 * struct.calcsize("P"),
             "accordant_node": node.id,
             "process_id": os.getpid(),
             "uptime_in_seconds": uptime,
@@ -49,6 +51,7 @@ def information(
             "total_commands_processed": clients.executed,
         },
         "replication": {"role": "master", "connected_slaves": 0},
+        "cluster": {"cluster_enabled": 0},  # Redis Cluster, whose keys are sharded
         "raft": {
             "raft_state": state,
             "raft_leader": code.leads or "",
