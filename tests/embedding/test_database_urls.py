@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections import deque
 from contextlib import closing
 from types import SimpleNamespace
 
@@ -141,6 +142,15 @@ def test_alembic_changes_only_the_applications_tables(kind, tmp_path):
         changes = compare_metadata(MigrationContext.configure(connection, opts=options), models)
     found = {(change, table.name) for change, table in changes}
     assert found == {("add_table", "job_queue__new"), ("remove_table", "job_queues")}
+
+
+@pytest.mark.parametrize("sequence", [list, tuple, deque])
+def test_the_filter_takes_a_sequence_of_metadata(sequence):
+    models = sqlalchemy.MetaData()
+    sqlalchemy.Table("job_queue__kept", models)
+    include = alembic_filter(jobs, metadata=sequence([sqlalchemy.MetaData(), models]))
+    assert include("job_queue__kept", "table", {})
+    assert not include("job_queue__database", "table", {})
 
 
 @pytest.mark.parametrize("protocol", ["Shop", "HTTPShop", "shop_2", "SqliteShop", "Long" * 20, "Ü"])

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from accordant_runtime.load import ModuleLike, load
@@ -17,16 +17,19 @@ def alembic_filter(
 ) -> Callable[..., bool]:
     """Return an `include_name` for Alembic, with which it drops no table of these protocols.
 
-    That covers the tables of their earlier versions. It hides no table that is in `metadata`.
+    That covers the tables of their earlier versions. It hides no table that is in `metadata`,
+    which is one `MetaData` or a sequence of them, like Alembic's `target_metadata`.
     """
     protocols = [load(one, prefer_imported=True).PROTOCOL for one in (module, *others)]
     prefixes = tuple(prefix for protocol in protocols for prefix in _prefixes(protocol))
+    if not isinstance(metadata, Sequence):
+        metadata = () if metadata is None else (metadata,)
 
     # `include_object` would come after the reflection, which warns of the views' indexes.
     def include_name(name: str | None, kind: str, parents: object) -> bool:
         if kind != "table" or not (name or "").startswith(prefixes):
             return True
-        return metadata is not None and any(one.name == name for one in metadata.tables.values())
+        return any(table.name == name for one in metadata for table in one.tables.values())
 
     return include_name
 
