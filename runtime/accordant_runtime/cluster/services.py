@@ -18,8 +18,9 @@ from accordant_runtime.groups import (
     wrong_label,
 )
 from accordant_runtime.host.config import ClusterConfig
+from accordant_runtime.services.database_urls import scheme, sqlite_url_in
 
-_RELATIVE: Final = re.compile(r"^(sqlite:///|file:|raft:)(?=[^/:])|\?certificate=(?=[^/].*\.pem$)")
+_RELATIVE: Final = re.compile(r"^(file:|raft:)(?=[^/:])|\?certificate=(?=[^/].*\.pem$)")
 
 _DEFAULT_GROUPS: Final = 3
 
@@ -56,7 +57,13 @@ def _default_labels(module: Module, service: str, named: Mapping[str, str]) -> l
 def absolute(urls: Mapping[str, str], directory: Path) -> dict[str, str]:
     """Return URLs that mean from anywhere what these mean in `directory`."""
     start = f"{directory.absolute()}/"
-    return {n: _RELATIVE.sub(lambda found: found[0] + start, url) for n, url in urls.items()}
+    return {name: _starting_from(start, url) for name, url in urls.items()}
+
+
+def _starting_from(start: str, url: str) -> str:
+    if scheme(url) == "sqlite":
+        return sqlite_url_in(start, url)
+    return _RELATIVE.sub(lambda found: found[0] + start, url)
 
 
 def refuse(config: ClusterConfig, what: str) -> None:

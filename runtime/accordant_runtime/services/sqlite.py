@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import re
 import sqlite3
@@ -14,7 +15,7 @@ from typing import Final
 from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.database import DatabaseConnection
-from accordant_runtime.services.database_urls import RefusedOption, sqlite_file
+from accordant_runtime.services.database_urls import sqlite_file
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.fork_guard import ForkGuard
 from accordant_runtime.services.identity import admit
@@ -107,7 +108,7 @@ _PERMANENT: Final = (
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
     """Open `sqlite:///FILE`. Raises `ServiceError`."""
     try:
-        if caller.instance is not None and not _path(place, caller.directory).exists():
+        if caller.instance is not None and not _exists(sqlite_file(place, caller.directory)):
             admit(declaration, None, caller.instance)  # refuses, before the file is created
         database = open_database(place, caller.directory)
     except Unusable as error:
@@ -119,7 +120,7 @@ async def read(reading: Reading, place: str) -> Role:
     """Return the state in a file, without the write lock. Raises `ServiceError`."""
     declaration = reading.provisional
     try:
-        path = _path(place, reading.directory).resolve()
+        path = sqlite_file(place, reading.directory).resolve()
         if not path.exists():
             reading.declared(None)  # refuses
         if problem := other_name(path):
@@ -147,29 +148,27 @@ async def read(reading: Reading, place: str) -> Role:
 
 def open_database(url: str, directory: Path) -> Database:
     """Return the database at a URL, whose file is created if necessary. Raises `Unusable`."""
-    path = _path(url, directory)
+    path = sqlite_file(url, directory)
     try:
         create(path)
         if problem := other_name(path):
             raise Unusable(f"{path}: {problem}")
         return _SQLite(path)
     except OSError as error:
-        raise Unusable(f"{path}: {error.strerror}; {_INTACT}") from None
+        raise _unusable(path, error) from None
 
 
-def _path(url: str, directory: Path) -> Path:
-    if url.partition("?")[0].endswith(":///:memory:") or "mode=memory" in url:
-        raise Unusable(
-            "its URL should be sqlite:///FILE, since nodes cannot share a database in memory; give "
-            "a test database a file too"
-        )
+def _exists(path: Path) -> bool:
     try:
-        name = sqlite_file(url)
-    except RefusedOption as option:
-        raise Unusable(f"its URL should be sqlite:///FILE, without {option}") from None
-    if name is None:
-        raise Unusable("its URL should be sqlite:///FILE; an absolute path makes four slashes")
-    return (directory / name).absolute()
+        return path.exists()
+    except OSError as error:
+        raise _unusable(path, error) from None
+
+
+def _unusable(path: Path, error: OSError) -> Unusable:
+    is_too_long = error.errno == errno.ENAMETOOLONG
+    advice = "give it a URL with a shorter name for the file" if is_too_long else _INTACT
+    return Unusable(f"{path}: {error.strerror}; {advice}")
 
 
 def _without_triggers(

@@ -53,6 +53,10 @@ _creating: Final = Lock()
 
 def create(path: Path) -> None:
     """Create a private, empty file unless it exists. SQLite gives its log the same permissions."""
+    if not path.exists():
+        # This raises if the name leaves no room for SQLite's longest suffix.
+        with suppress(FileNotFoundError):
+            os.stat(f"{path}-journal")
     # The lock keeps other threads from opening the new file before the descriptor is closed.
     with _creating, suppress(FileExistsError):
         os.close(os.open(os.path.realpath(path), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
