@@ -1,4 +1,4 @@
-"""A node neither holds up the other clients of PostgreSQL, nor fills its log."""
+"""A node neither holds up the other clients of PostgreSQL, nor fills its log or its statistics."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.services.postgresql_script import CHECK
 from accordant_runtime.services.transaction import Conflict
 
-from tests.servers.postgresql import PgBouncer, shared, wait_until
+from tests.servers.postgresql import PgBouncer, PostgreSQL, shared, wait_until
 from tests.services.test_databases import (
     COUNTER,
     Gate,
@@ -47,14 +47,14 @@ role Client:
 
 
 @asynccontextmanager
-async def pausing_relay(port, armed, paused):
-    """Yield a port that leads to another. Once `armed`, a client pauses as it sends `COMMIT`."""
+async def pausing_relay(port, armed, paused, before=rb"COMMIT\b"):
+    """Yield a port that leads to another. Once `armed`, a client pauses `before` some bytes."""
 
     async def forward(reader, writer, *, may_pause):
         with suppress(ConnectionError):
             while data := await reader.read(1 << 20):
-                if may_pause and armed.is_set() and (commit := re.search(rb"COMMIT\b", data)):
-                    writer.write(data[: commit.start()])
+                if may_pause and armed.is_set() and (rest := re.search(before, data)):
+                    writer.write(data[: rest.start()])
                     paused.set()
                     return
                 writer.write(data)
@@ -93,6 +93,134 @@ def test_a_client_that_pauses_in_the_middle_of_a_commit_loses_its_locks():
                 assert await other.call("add", ()) == 2
 
     asyncio.run(main())
+
+
+@pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
+@pytest.mark.parametrize("operation", ["has", "add"], ids=["read", "commit"])
+def test_so_does_one_that_pauses_in_the_middle_of_a_large_value(pooled, operation):
+    """A key is read by its hash, so only many keys make a read large."""
+    url = shared().database()
+    hasty = "?options=-c%20idle_in_transaction_session_timeout%3D1000"
+    keys = ["x" * 100_000] if operation == "add" else [f"{number:060}" for number in range(120)]
+
+    async def main(target):
+        armed = asyncio.Event()
+        paused = asyncio.Event()
+        middle = b"x{100}" if operation == "add" else rb'(?<=\\" ",)"\\"0{57}100'
+        async with pausing_relay(target, armed, paused, middle) as port:
+            relayed = shared().url(url.rpartition("/")[2], port=port) + hasty
+            async with opened(of_text(KEYS), relayed) as one:
+                await one.call(operation, ("first",))
+                gate = Gate(one)  # so that the calls share a transaction
+                first = asyncio.ensure_future(one.call("add", ("other",)))
+                await gate.wait()
+                calls = asyncio.gather(*(one.call(operation, (key,)) for key in keys))
+                await asyncio.sleep(0)
+                armed.set()
+                gate.open.set()
+                await first
+                await paused.wait()
+                armed.clear()
+                with suppress(Unknown):
+                    await calls
+
+    before = ended_sessions()
+    with PgBouncer(shared(), ignore_startup_parameters="options") as pooler:
+        asyncio.run(main(pooler.port if pooled else shared().port))
+    assert ended_sessions() > before
+
+
+def ended_sessions():
+    return (shared().directory / "log").read_text().count("idle-in-transaction timeout")
+
+
+@pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
+def test_a_node_that_waits_ends_a_session_that_has_stopped_inside_a_pipeline(pooled):
+    """No timeout of the server applies before a pipeline's last message, `Sync`."""
+    server = shared()
+    url = server.database()
+    hasty = "?options=-c%20idle_in_transaction_session_timeout%3D1000%20-c%20lock_timeout%3D300"
+
+    async def main(target):
+        armed = asyncio.Event()
+        paused = asyncio.Event()
+        async with pausing_relay(target, armed, paused, rb"S\0\0\0\x04\Z") as port:
+            relayed = server.url(url.rpartition("/")[2], port=port)
+            async with opened(of_text(), relayed) as one, opened(of_text(), url + hasty) as other:
+                other._way = lambda *_, **__: overlaps.Way.ALONE
+                armed.set()
+                added = asyncio.ensure_future(one.call("add", ()))
+                await paused.wait()
+                armed.clear()
+                await asyncio.to_thread(wait_until, lambda: sql(url, HOLDERS))
+                assert await other.call("add", ()) == 1
+                assert await added == 2
+
+    with PgBouncer(server) as pooler:
+        asyncio.run(main(pooler.port if pooled else server.port))
+
+
+HOLDERS = "SELECT 1 FROM pg_locks WHERE relation = 'tally__store'::regclass"
+
+
+@pytest.fixture(scope="module")
+def observed():
+    """A server that keeps statistics of all statements, also of those inside a block."""
+    settings = {"shared_preload_libraries": "pg_stat_statements", "pg_stat_statements.track": "all"}
+    with PostgreSQL(**settings) as server:
+        yield server
+
+
+@pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
+def test_statistics_and_prepared_statements_have_no_values(observed, pooled):
+    direct = observed.database()
+    sql(direct, "CREATE EXTENSION pg_stat_statements")
+
+    def texts():
+        return {text for (text,) in sql(direct, "SELECT query FROM pg_stat_statements")}
+
+    async def work(connection, first):
+        for job in range(first, first + 5):
+            await connection.call("add", (0, job, -job))
+            await asyncio.gather(
+                connection.call("add", (0, job + 10, -job)), connection.call("claim", (0, HOUR))
+            )
+            await connection.call("overdue", (0,))
+            await connection.call("finish", (0, job))
+
+    async def main(url):
+        async with opened(of_text(QUEUE), url) as connection:
+            await work(connection, 7_654_321_000)
+            before = texts()
+            await work(connection, 7_654_321_100)
+            after = texts()
+            assert len(after - before) < 10  # a few statements are sent only now and then
+            query = "SELECT statement FROM pg_prepared_statements"
+            [prepared] = await connection._ask(lambda: connection._database.run([(query, ())]))
+            assert bool(prepared) != pooled
+            assert not [text for text in (*after, *prepared) if "7654321" in str(text)]
+
+    with PgBouncer(observed) as pooler:
+        asyncio.run(main(pooler.url(direct) if pooled else direct))
+
+
+@pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pooled"])
+def test_a_commit_that_fails_logs_no_value(pooled):
+    direct = shared().database()
+    refuse = """CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql
+        AS $$ BEGIN RAISE 'the disk is full'; END $$;
+        CREATE TRIGGER refuse BEFORE INSERT ON keys__store__keys EXECUTE FUNCTION refuse()"""
+
+    async def main(url):
+        async with opened(of_text(KEYS), url) as connection:
+            sql(direct, refuse)
+            with pytest.raises(Unknown, match="the disk is full"):
+                await connection.call("add", ("confidential",))
+
+    with PgBouncer(shared()) as pooler:
+        asyncio.run(main(pooler.url(direct) if pooled else direct))
+    assert "the disk is full" in errors_in_log()[-1]
+    assert "confidential" not in (shared().directory / "log").read_text()
 
 
 def errors_in_log():

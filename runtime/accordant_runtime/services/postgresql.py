@@ -1,9 +1,8 @@
 """A service in PostgreSQL.
 
-Statements go through psycopg's interface to libpq, one message for each round trip
-(postgresql_script.py). Unlike its cursors, that lets us stop waiting for a server that hangs. They
-are prepared only on a direct connection: behind a pooler nothing may outlive its transaction
-(postgresql_session.py).
+Statements go through psycopg's interface to libpq (postgresql_link.py), in the forms that
+postgresql_script.py gives them. They are prepared only on a direct connection: behind a pooler
+nothing may outlive its transaction (postgresql_session.py).
 
 A commit that is visible can still be missing on a synchronous standby: if the primary has restarted
 since, or if the wait for the standby was cancelled. So every transaction, even one that only reads,
@@ -23,24 +22,22 @@ from __future__ import annotations
 
 import math
 import re
-import selectors
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from typing import Any, Final
 
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
-from psycopg.pq import Conninfo, DiagnosticField, ExecStatus, TransactionStatus
-from psycopg.pq.abc import PGconn, PGresult
+from psycopg.pq import Conninfo
 
 from accordant_runtime.contract import Role
 from accordant_runtime.services import database, postgresql_session
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.database_urls import RefusedOption, postgresql_address
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.postgresql_script import CHECK, CONFLICTS, TURN, UNLOCK, Script
+from accordant_runtime.services.postgresql_link import RIGHTS, Link, one_line
+from accordant_runtime.services.postgresql_script import CHECK, END_PAUSED, TURN, UNLOCK
 from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.services.table_names import table_names
 from accordant_runtime.services.tables import table_name
@@ -214,12 +211,6 @@ _URL: Final = (
     "its URL should be postgresql://USER:PASSWORD@HOST:PORT/DATABASE, with libpq's options if any; "
     "write @ / ? % in a password as %40 %2F %3F %25"
 )
-_DENIED: Final = "42501"
-_RIGHTS: Final = (
-    "the user needs USAGE on the schema, and SELECT, INSERT, UPDATE and DELETE on the service's "
-    "tables, with no row-level security. The first start and an upgrade also need CREATE on the "
-    "schema. So does the first start with indexes, whose user must own the tables"
-)
 _CONNECTION_ADVICE: Final = {
     "unsupported startup parameter": "add it to `ignore_startup_parameters` in the pooler's "
     "configuration",
@@ -229,12 +220,6 @@ _CONNECTION_ADVICE: Final = {
     "database does not exist; see its log",
 }
 """By parts of libpq's message; a failure to connect has no code."""
-
-_ADVICE: Final = {
-    "3F000": "correct the URL, or restore the service's schema",
-    "42P01": "correct the URL, or restore the service's tables",
-    "42P07": "it does not belong to this state; drop it, or use another schema or database",
-}
 
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
@@ -267,7 +252,7 @@ async def read(reading: Reading, place: str) -> Role:
         [exists] = server.run([(_SQL["exists"], [own])])
         return reading.of_tables(select, is_used=bool(exists))
     except Failure as error:
-        reason = str(error).replace(_RIGHTS, "the user needs SELECT on the service's tables")
+        reason = str(error).replace(RIGHTS, "the user needs SELECT on the service's tables")
         raise ServiceError(f"{declaration.name}: {reason}") from None
     finally:
         server.close()
@@ -304,19 +289,6 @@ def _parse(url: str) -> dict[str, Any]:
     raise Unusable(_URL)
 
 
-def _rows(result: PGresult) -> Result:
-    get = result.get_value
-    columns = range(result.nfields)
-    return [tuple([(get(r, c) or b"").decode() for c in columns]) for r in range(result.ntuples)]
-
-
-def _one_line(text: str) -> str:
-    """Nothing is masked. No message quotes the password of a URL that `_parse` has accepted, and
-    hiding a name that happens to contain it would give it away.
-    """
-    return " ".join(text.split())
-
-
 class _PostgreSQL:
     """A `Database` for these tables, of which the service's own is the first."""
 
@@ -332,43 +304,35 @@ class _PostgreSQL:
         self._given_schema: str | None = options.get("schema")
         self._tables = tables
         self._schema: str | None = None  # chosen once, so that it never changes under a node
-        self._connection: psycopg.Connection[Any] | None = None
-        self._prepared: set[str] = set()
+        self._link: Link | None = None
         self._listens = False
-        self._was_notified = False
-        self._has_written = False  # in the open transaction
         self._pooled = False
         self._settings: list[Statement] = []
-        self._wait_was_cancelled = False
 
     def run(self, statements: Sequence[Statement]) -> list[Result]:
         try:
-            server = (self._connection or self._connect()).pgconn
-            return self._run(server, statements)
+            return self._run(self._link or self._connect(), statements)
         except Conflict:
             raise
         except Exception as error:
-            was_connected = self._connection is not None
+            was_connected = self._link is not None
             self.close()  # unread results must not pass for those of later statements
             if isinstance(error, Failure):
                 raise
-            text = _one_line(str(error))
+            text = one_line(str(error))
             if not was_connected:
                 known = (advice for part, advice in _CONNECTION_ADVICE.items() if part in text)
                 text += "; " + next(known, "check the URL, and that the server runs")
             raise Failure(text) from None
 
-    def _connect(self) -> psycopg.Connection[Any]:
+    def _connect(self) -> Link:
         connection = psycopg.connect(autocommit=True, **self._options)
-        self._connection, self._selector = connection, selectors.DefaultSelector()
-        self._selector.register(connection.fileno(), selectors.EVENT_READ)
+        link = self._link = Link(connection)
         if connection.info.parameter_status("server_encoding") not in ("UTF8", "SQL_ASCII"):
             raise Unusable("its database must have the encoding UTF8")
-        connection.add_notice_handler(self._notice)
-        run = partial(self._exchange, connection.pgconn, prepare=False)
         try:
             info = connection.info
-            session = postgresql_session.inspect(run, info.backend_pid, info.options)
+            session = postgresql_session.inspect(link.run, info.backend_pid, info.options)
             if self._options["target_session_attrs"] == "standby":
                 read_only = {**session.settings, "transaction_read_only": "on"}
                 session = replace(session, settings=read_only)
@@ -378,20 +342,17 @@ class _PostgreSQL:
             self._pooled = session.pooled
             self._settings = session.statements()
             if not session.pooled:
-                run(self._settings)
+                link.run(self._settings)
             if self._schema is None:
-                self._schema = postgresql_session.choose_schema(run, session, self._tables[0])
-            postgresql_session.check_tables(run, self._schema, self._tables)
+                self._schema = postgresql_session.choose_schema(link.run, session, self._tables[0])
+            postgresql_session.check_tables(link.run, self._schema, self._tables)
         except Conflict as error:  # the connection must not be used without all this
             raise Failure(str(error)) from None
-        return connection
+        link.schema = self._schema
+        link.prepared = None if session.pooled else set()
+        return link
 
-    def _notice(self, notice: psycopg.errors.Diagnostic) -> None:
-        # That warning has no code of its own, and its text may be translated.
-        if notice.source_function == "SyncRepWaitForLSN":
-            self._wait_was_cancelled = True
-
-    def _run(self, server: PGconn, statements: Sequence[Statement]) -> list[Result]:
+    def _run(self, link: Link, statements: Sequence[Statement]) -> list[Result]:
         """Run statements, of which those after `unlock` get a transaction of their own.
 
         Behind a pooler, each transaction begins with the settings.
@@ -407,120 +368,41 @@ class _PostgreSQL:
                 committed_after = len(extended)
             if self._pooled and text.startswith(("BEGIN", UNLOCK)):
                 extended += self._settings
-        results = self._exchange(
-            server, extended, prepare=not self._pooled, committed_after=committed_after
-        )
+        results = link.run(extended, committed_after)
         return [results[at] for at in positions]
 
-    def _exchange(
-        self,
-        server: PGconn,
-        statements: Sequence[Statement],
-        *,
-        prepare: bool,
-        committed_after: float = math.inf,
-    ) -> list[Result]:
-        """After an error the server skips the other statements, so also a `COMMIT`.
-
-        Writes are `committed_after` so many statements. A later error is no `Conflict`, since the
-        caller would repeat them.
-        """
-        if not statements:
-            return []
-        has_written = self._has_written and server.transaction_status != TransactionStatus.IDLE
-        prepared = self._prepared if prepare else None
-        script = Script(statements, self._schema or "", prepared, has_written=has_written)
-        self._has_written = has_written or script.may_write
-        self._wait_was_cancelled = False
-        server.send_query(script.message)
-        while server.flush():
-            self._selector.modify(server.socket, selectors.EVENT_READ | selectors.EVENT_WRITE)
-            self._wait(server)
-            self._selector.modify(server.socket, selectors.EVENT_READ)
-        received: list[Result] = []
-        done = 0
-        failure: Failure | None = None
-        for result in self._results(server):
-            if result.status not in (ExecStatus.TUPLES_OK, ExecStatus.COMMAND_OK):
-                failure = self._failure(result)
-                if not isinstance(failure, Conflict):
-                    raise failure
-                if done >= committed_after:
-                    raise Failure(str(failure))
-                continue
-            command = script.commands[len(received)]
-            if command.prepares is not None:
-                self._prepared.add(command.prepares)
-            if command.answers is not None:
-                done = command.answers + 1
-            received.append(_rows(result))
-        self._take_notifications(server)
-        if self._wait_was_cancelled:
-            raise Failure("the wait for the synchronous standby was cancelled")
-        if failure is not None:
-            raise failure
-        return script.results(received)
-
-    def _results(self, server: PGconn) -> Iterator[PGresult]:
-        while True:
-            while server.is_busy():
-                self._wait(server)
-            if (result := server.get_result()) is None:
-                return
-            yield result
-
-    def _wait(self, server: PGconn) -> None:
-        if not self._selector.select(database.PATIENCE):
-            raise TimeoutError("the server does not answer")
-        server.consume_input()
-
-    def _failure(self, result: PGresult) -> Failure:
-        code = (result.error_field(DiagnosticField.SQLSTATE) or b"").decode()
-        message = result.error_field(DiagnosticField.MESSAGE_PRIMARY) or result.error_message
-        text = _one_line(message.decode(errors="replace"))
-        if code == _DENIED:  # rights can come back, so this does not stop a running node
-            return Failure(f"{text}; {_RIGHTS}")
-        if code in _ADVICE:
-            return Unusable(f"{text}; {_ADVICE[code]}")
-        return Conflict(text) if code in CONFLICTS else Failure(text)
-
     def may_be_notified(self, channel: str) -> bool:
-        if self._connection is None or self._pooled:
+        if self._link is None or self._pooled:
             return True
         if not self._listens:
             self.run([(f"LISTEN {postgresql_session.identifier(channel)}", ())])
             self._listens = True
             return True
-        server = self._connection.pgconn
         try:
-            server.consume_input()
+            return self._link.take_notifications()
         except psycopg.Error:
             self.close()
             return True
-        self._take_notifications(server)
-        was_notified = self._was_notified
-        self._was_notified = False
-        return was_notified
-
-    def _take_notifications(self, server: PGconn) -> None:
-        """Empty libpq's list, which would grow while nobody asks."""
-        while server.notifies() is not None:
-            self._was_notified = True
 
     def rollback(self) -> None:
-        connection = self._connection
-        if connection and connection.pgconn.transaction_status != TransactionStatus.IDLE:
-            try:
+        link = self._link
+        if link is None:
+            return
+        try:
+            if link.is_in_transaction:
                 self.run([("ROLLBACK", ())])
-            except Failure:
-                self.close()
+            if link.has_missed_lock:
+                link.has_missed_lock = False
+                self.run([(_SQL["setup"], ()), (END_PAUSED, ()), (_SQL["commit"], ())])
+        except Failure:
+            self.close()
 
     def holds_locks(self) -> bool:
         return False
 
     def close(self) -> None:
-        connection, self._connection, self._prepared = self._connection, None, set()
+        link = self._link
+        self._link = None
         self._listens = False
-        if connection is not None:
-            self._selector.close()
-            connection.close()
+        if link is not None:
+            link.close()

@@ -1,29 +1,39 @@
-"""The statements of one round trip to PostgreSQL, as the text of a single message.
+"""How statements travel to PostgreSQL.
 
-Between two messages of a pipeline, no timeout of a server before 17 ends a session, so a client
-that paused there would keep its locks. The server begins a message only once it has all of it, and
-until then `idle_in_transaction_session_timeout` applies. Such a message has no parameters, so the
-values are literals.
+Their text is constant, and values are parameters. The server keeps the text of a statement in its
+statistics, in its log after an error, and with a prepared statement.
+
+A paused client must not keep its locks. `idle_in_transaction_session_timeout` ends its session
+until the server has the whole first message of a round trip, but not between that and the last.
+And a statement with parameters takes several messages. So statements travel in one of three ways:
+
+- Those without values are a `Script`: a single message.
+- Those with values form `pipelines`. Each is so small that libpq hands it to the kernel at once, or
+  else it is a single statement, whose values are its first message.
+- The writes of a commit take the locks that all writers need, so they are a `Script` too. It reads
+  their values from settings of the transaction, where the statement `UPLOAD` has put them.
+
+A proxy or a network can still stop inside a pipeline. `END_PAUSED` is for that case.
 
 The server logs every error that ends a statement. So the writes of a commit run in a block that
 catches a conflict, undoes them all, and reports it as a result. The `COMMIT` then commits nothing.
-If an earlier round trip has written, the block cannot undo that, and lets the error pass.
+If an earlier round trip has written, the block cannot undo that, and lets the error pass. The block
+reads its statements from a setting too, or each combination would have its own statistics.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence, Set
-from dataclasses import dataclass
+import struct
+from collections.abc import Iterator, Sequence, Set
 from functools import lru_cache
-from random import randrange
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 
 from accordant_runtime.services.postgresql_session import identifier, literal
 from accordant_runtime.services.tables import digest
-from accordant_runtime.services.transaction import SQL, Conflict, Result, Statement
+from accordant_runtime.services.transaction import SQL, Statement
 
 UNLOCK: Final = "SET LOCAL synchronous_commit = off"
 """The statement `unlock`; see postgresql.py."""
@@ -31,11 +41,34 @@ UNLOCK: Final = "SET LOCAL synchronous_commit = off"
 CHECK: Final = "SELECT /* whether it conflicts */"
 """The beginning of a query whose one value says that the transaction must be repeated."""
 
+OVERLAPPED: Final = "the transaction has overlapped another one"
+
 TURN: Final = "DO $turn$"
 """The beginning of the statement `turn`, which only takes a lock."""
 
-CONFLICTS: Final = ("40001", "40P01", "55P03")
+LOCK_TIMEOUT: Final = "55P03"
+CONFLICTS: Final = ("40001", "40P01", LOCK_TIMEOUT)
 """The codes of a serialization failure, a deadlock, and a lock that did not come in time."""
+
+UPLOAD: Final = (
+    "SELECT count(set_config('accordant.value_' || number, value, true)) "
+    "FROM unnest($1::text[]) WITH ORDINALITY AS given (value, number)"
+)
+
+_MARK: Final = "/* accordant */"
+"""The beginning of every text that a node sends."""
+
+END_PAUSED: Final = f"""SELECT pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity
+    WHERE usename = current_user AND datname = current_database() AND query LIKE '{_MARK}%'
+    AND state = 'active' AND wait_event = 'ClientRead' AND clock_timestamp() - state_change
+        > nullif(current_setting('idle_in_transaction_session_timeout'), '0')::interval"""
+"""This ends the sessions of nodes that have been silent inside a pipeline for too long."""
+
+_SENT_AT_ONCE: Final = 8000
+"""libpq begins to send when it has 8,192 bytes."""
+
+_FRAMING: Final = 100
+"""The bytes that a `Request` adds to its text and values."""
 
 _WRITES: Final = ("INSERT", "UPDATE", "DELETE", "WITH")
 _QUERIES: Final = ("SELECT", "(SELECT")
@@ -43,144 +76,230 @@ _PREPARABLE: Final = (*_QUERIES, *_WRITES)
 _WITHOUT_WRITES: Final = (*_QUERIES, "BEGIN", "COMMIT", "LOCK", "SET", TURN)
 _SCHEMA: Final = re.compile(r"\$schema\b|\$literal\b")
 _PARAMETER: Final = re.compile(r"""'[^']*'|"[^"]*"|\$(\d+)""")
+_TEXT_TYPE: Final = 25
 
 _OUTCOME: Final = "accordant.conflict"
 _REPORT: Final = f"SELECT current_setting('{_OUTCOME}')"
-_RAISE: Final = (
-    "IF conflicts THEN RAISE serialization_failure "
-    "USING MESSAGE = 'the transaction has overlapped another one'; END IF;"
-)
-_BEGIN: Final = f"DECLARE conflicts bool; BEGIN PERFORM set_config('{_OUTCOME}', '', true); "
-_CATCH: Final = (
-    " EXCEPTION WHEN "
-    + " OR ".join(f"SQLSTATE '{code}'" for code in CONFLICTS)
-    + f" THEN PERFORM set_config('{_OUTCOME}', SQLERRM || ' (' || SQLSTATE || ')', true);"
-)
+_IS_CHECK: Final = "/* check */"
+_STEPS: Final = f"""DECLARE step text; conflicts bool; BEGIN
+    PERFORM set_config('{_OUTCOME}', '', true);
+    FOREACH step IN ARRAY current_setting('accordant.value_1')::text[] LOOP
+        IF starts_with(step, '{_IS_CHECK}') THEN
+            EXECUTE step INTO STRICT conflicts;
+            IF conflicts THEN RAISE serialization_failure USING MESSAGE = '{OVERLAPPED}'; END IF;
+        ELSE
+            EXECUTE step;
+        END IF;
+    END LOOP;"""
+_BLOCK: Final = f"DO $commit$ {_STEPS} END $commit$"
+_CATCHING_BLOCK: Final = f"""DO $commit$ {_STEPS}
+    EXCEPTION WHEN {" OR ".join(f"SQLSTATE '{code}'" for code in CONFLICTS)} THEN
+        PERFORM set_config('{_OUTCOME}', SQLERRM || ' (' || SQLSTATE || ')', true);
+    END $commit$"""
 
 
-@dataclass(frozen=True, slots=True)
-class Command:
-    """A part of a script, for which the server sends one result.
+class Command(NamedTuple):
+    """Something for which the server sends one result.
 
-    It `prepares` a statement, `answers` for the one at a position, or `reports` a conflict.
+    It `prepares` the statement of a name, `answers` for the one at a position, or `reports` a
+    conflict.
     """
 
-    text: str
-    prepares: str | None = None
+    prepares: bytes | None = None
     answers: int | None = None
     reports: bool = False
 
 
-class Script:
-    """The `commands` for some statements on the tables of a `schema`.
+class Request(NamedTuple):
+    """A statement in a pipeline, which `answers` for a position. The `name` may be empty."""
 
-    `prepared` are the statements that the session has; None if it must be left without any.
-    `has_written` is whether an earlier script of the open transaction `may_write`.
+    name: bytes
+    text: bytes
+    values: Sequence[bytes]
+    answers: int | None
+    is_binary: bool = False
+
+    def size(self, prepared: Set[bytes]) -> int:
+        """Return an upper bound on the bytes that are sent for it."""
+        size = _FRAMING + sum(map(len, self.values)) + 4 * len(self.values)
+        return size if self.name in prepared else size + _FRAMING + len(self.text)
+
+    def is_large(self, prepared: Set[bytes]) -> bool:
+        """Whether libpq may send it in parts."""
+        return self.size(prepared) > _SENT_AT_ONCE
+
+
+def pipelines(
+    statements: Sequence[Statement], schema: str, prepared: Set[bytes] | None
+) -> Iterator[list[Request]]:
+    """Yield the requests of each round trip; see `Script` for the arguments."""
+    requests: list[Request] = []
+    size = 0
+    for position, (text, values) in enumerate(statements):
+        name, full = _named(text, schema)
+        request = Request(
+            b"" if prepared is None else name, full, [*map(_encode, values)], position
+        )
+        own_size = request.size(prepared or frozenset())
+        if requests and size + own_size > _SENT_AT_ONCE:
+            yield requests
+            requests = []
+            size = 0
+        requests.append(request)
+        size += own_size
+    yield requests
+
+
+class Script:
+    """One message for some statements on the tables of a `schema`, with its `commands`.
+
+    The first ones are `guarded` by the block, and have empty results. No other has values.
+    `prepared` has the names of the session's statements; None if it must be left without any.
+    `has_written` is whether an earlier round trip of the open transaction `may_write`.
     """
 
     def __init__(
         self,
         statements: Sequence[Statement],
         schema: str,
-        prepared: Set[str] | None,
+        prepared: Set[bytes] | None,
         *,
+        guarded: int,
         has_written: bool,
     ) -> None:
         self.commands: list[Command] = []
+        self.upload: Request | None = None
+        self._texts: list[str] = []
         self._schema = schema
         self._prepared = prepared
-        self._new: set[str] = set()
-        self._count = len(statements)
-        self._catch = "" if has_written else _CATCH
-        self.may_write = not all(
-            text.lstrip().startswith(_WITHOUT_WRITES) for text, _ in statements
-        )
-        guarded = _guarded(statements)
+        self._new: set[bytes] = set()
         if guarded:
-            self._add_block(statements[:guarded])
+            self._add_block(statements[:guarded], _BLOCK if has_written else _CATCHING_BLOCK)
         for position in range(guarded, len(statements)):
-            text = self._running(*statements[position])
-            self.commands.append(Command(text, answers=position))
+            text, values = statements[position]
+            if values:
+                raise ValueError("a statement with values follows a commit")
+            self._add(self._running(text, (), 0), Command(answers=position))
 
     @property
     def message(self) -> bytes:
-        """The text to send."""
-        return "\n;".join(command.text for command in self.commands).encode()
+        """The text to send, after the `upload`."""
+        return (_MARK + "\n;".join(self._texts)).encode()
 
-    def results(self, received: Sequence[Result]) -> list[Result]:
-        """Return the statements' results, given the commands'. Raises `Conflict`.
+    def _add(self, text: str, command: Command) -> None:
+        self._texts.append(text)
+        self.commands.append(command)
 
-        The statements that are sent with a commit have empty ones.
-        """
-        results: list[Result] = [[] for _ in range(self._count)]
-        for command, rows in zip(self.commands, received, strict=True):
-            if command.reports and (reason := rows[0][0]):
-                raise Conflict(reason)
-            if command.answers is not None:
-                results[command.answers] = rows
-        return results
-
-    def _add_block(self, statements: Sequence[Statement]) -> None:
-        lines = []
+    def _add_block(self, statements: Sequence[Statement], block: str) -> None:
+        steps: list[str] = []
+        settings: list[bytes] = []
         for text, values in statements:
-            line = f"EXECUTE {_quoted(self._running(text, values))}"
-            lines.append(f"{line} INTO STRICT conflicts; {_RAISE}" if _checks(text) else f"{line};")
-        block = f"{_BEGIN}{' '.join(lines)}{self._catch} END"
-        self.commands.append(Command(f"DO {_quoted(block)}"))
-        self.commands.append(Command(_REPORT, reports=True))
+            types = tuple("text" if isinstance(one, str) else "text[]" for one in values)
+            step = self._running(text, types, len(settings) + 2)  # the first setting has the steps
+            steps.append(f"{_IS_CHECK} {step}" if text.startswith(CHECK) else step)
+            settings += map(_encode, values)
+        name, upload = _named(UPLOAD, self._schema)
+        values = [_binary_array([_array_of_code(tuple(steps)), *settings])]
+        name = b"" if self._prepared is None else name
+        self.upload = Request(name, upload, values, answers=None, is_binary=True)
+        self._add(block, Command())
+        self._add(_REPORT, Command(reports=True))
 
-    def _running(self, text: str, values: Sequence[str | list[str]]) -> str:
-        """Return the SQL that runs a statement. If that must be prepared, add a command for it."""
-        given = [_quoted(one if isinstance(one, str) else _array(one)) for one in values]
+    def _running(self, text: str, types: tuple[str, ...], first: int) -> str:
+        """Return the SQL that runs a statement, whose values are the settings from the `first` on.
+
+        If it must be prepared, add a command for that.
+        """
         if self._prepared is None or not text.lstrip().startswith(_PREPARABLE):
-            return _with_values(self._with_schema(text), given)
-        name = _name(text)
-        if text not in self._prepared and text not in self._new:
-            self._new.add(text)
-            prepare = f"PREPARE {name} AS {self._with_schema(text)}"
-            self.commands.append(Command(prepare, prepares=text))
-        return f"EXECUTE {name}({', '.join(given)})" if given else f"EXECUTE {name}"
-
-    def _with_schema(self, text: str) -> str:
-        forms = {"$schema": identifier, "$literal": literal}
-        return _SCHEMA.sub(lambda found: forms[found[0]](self._schema), text)
+            return _inlined(text, self._schema, types, first)
+        name, prepare, execute = _executed(text, self._schema, types, first)
+        if name not in self._prepared and name not in self._new:
+            self._new.add(name)
+            self._add(prepare, Command(prepares=name))
+        return execute
 
 
-@lru_cache(maxsize=1024)
-def _name(text: str) -> str:
-    """Return the name of a prepared statement, which shows its kind in the server's views."""
-    return f"accordant_{text.split()[0].strip('(')}_{digest(text):.32}"
+def may_write(statements: Sequence[Statement]) -> bool:
+    """Whether a commit after some statements may store anything."""
+    return not all(text.lstrip().startswith(_WITHOUT_WRITES) for text, _ in statements)
 
 
-def _array(texts: list[str]) -> str:
-    """The texts are JSON, so only quotes and backslashes are escaped, as arrays need it."""
-    return f"{{{msgspec.json.encode(texts)[1:-1].decode()}}}"
-
-
-def _checks(text: str) -> bool:
-    return text.startswith(CHECK)
-
-
-def _guarded(statements: Sequence[Statement]) -> int:
-    """Return how many of the first statements run in the block that catches conflicts."""
+def count_guarded(statements: Sequence[Statement]) -> int:
+    """Return how many of the first statements run in the block, if the transaction may write."""
     texts = [text for text, _ in statements]
     end = next((at for at, one in enumerate(texts) if one in (UNLOCK, SQL["commit"])), len(texts))
     first = texts[:end]
-    if any(map(_checks, first)):
+    if any(one.startswith(CHECK) for one in first):
         return end
     commits_writes = end < len(texts) and any(one.startswith(_WRITES) for one in first)
     return end if commits_writes and not any(one.startswith("BEGIN") for one in first) else 0
 
 
-def _with_values(text: str, literals: Sequence[str]) -> str:
-    if not literals:
-        return text
-    return _PARAMETER.sub(lambda found: literals[int(found[1]) - 1] if found[1] else found[0], text)
+@lru_cache(maxsize=1024)
+def _named(text: str, schema: str) -> tuple[bytes, bytes]:
+    """Return the name and the text of a `Request`."""
+    name = _name(text, "") if text.lstrip().startswith(_PREPARABLE) else ""
+    return name.encode(), f"{_MARK} {_with_schema(text, schema)}".encode()
 
 
-def _quoted(text: str) -> str:
-    """Return a string as SQL. Unlike escapes, these quotes do not grow when they are nested."""
-    number = 0
-    while (tag := f"$q{number}") in text:
-        number += randrange(1, 2**32)  # so that no text can have all tags that are tried
-    return f"{tag}${text}{tag}$"
+@lru_cache(maxsize=4096)
+def _executed(text: str, schema: str, types: tuple[str, ...], first: int) -> tuple[bytes, str, str]:
+    """Return the name of a statement, and the SQL that prepares it and that runs it."""
+    signature = f"({', '.join(types)})" if types else ""
+    name = _name(text, signature)
+    arguments = f"({', '.join(_settings(types, first))})" if types else ""
+    prepare = f'PREPARE "{name}"{signature} AS {_with_schema(text, schema)}'
+    return name.encode(), prepare, f'EXECUTE "{name}"{arguments}'
+
+
+@lru_cache(maxsize=1024)
+def _inlined(text: str, schema: str, types: tuple[str, ...], first: int) -> str:
+    """Return a statement that reads its settings itself. The subqueries do that only once."""
+    settings = _settings(types, first)
+
+    def replace(found: re.Match[str]) -> str:
+        if not found[1]:
+            return found[0]
+        position = int(found[1]) - 1
+        return f"(SELECT {settings[position]})::{types[position]}"
+
+    return _with_schema(_PARAMETER.sub(replace, text) if types else text, schema)
+
+
+def _settings(types: Sequence[str], first: int) -> list[str]:
+    return [f"current_setting('accordant.value_{n}')::{one}" for n, one in enumerate(types, first)]
+
+
+def _with_schema(text: str, schema: str) -> str:
+    forms = {"$schema": identifier, "$literal": literal}
+    return _SCHEMA.sub(lambda found: forms[found[0]](schema), text)
+
+
+def _name(text: str, signature: str) -> str:
+    """Return the name of a prepared statement, which shows its kind in the server's views."""
+    return f"accordant_{text.split()[0].strip('(')}_{digest(signature + text):.32}"
+
+
+def _encode(value: str | list[str]) -> bytes:
+    """The texts in a list are JSON, so only quotes and backslashes are escaped, as arrays need."""
+    if isinstance(value, str):
+        if "\0" in value:  # libpq would cut the value there
+            raise ValueError("a value has a NUL character")
+        return value.encode()
+    return b"{%b}" % msgspec.json.encode(value)[1:-1]
+
+
+@lru_cache(maxsize=256)
+def _array_of_code(texts: tuple[str, ...]) -> bytes:
+    """Return an array of any texts."""
+    escaped = [text.replace("\\", "\\\\").replace('"', '\\"') for text in texts]
+    return ('{"' + '","'.join(escaped) + '"}').encode()
+
+
+def _binary_array(texts: Sequence[bytes]) -> bytes:
+    """Return a `text[]` in the binary format, in which large values need no second escaping."""
+    # The dimensions, whether it has NULL, the elements' type, the length, and the first index.
+    parts = [struct.pack("!5i", 1, 0, _TEXT_TYPE, len(texts), 1)]
+    for text in texts:
+        parts += len(text).to_bytes(4), text
+    return b"".join(parts)

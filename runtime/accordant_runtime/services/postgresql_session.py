@@ -30,6 +30,9 @@ _PREFERRED: Final = {
 }
 """The URL can give other values for these."""
 
+_DIRECT: Final = {"tcp_keepalives_idle": "10s", "tcp_keepalives_interval": "2s"}
+"""These are preferred too. They end the session of a machine that has died inside a pipeline."""
+
 IS_NODE: Final = "accordant.keeps_indexes"
 """With this setting, writes do not fire the triggers that leave work for the indexes."""
 
@@ -91,7 +94,7 @@ def inspect(run: Run, process: int, options: str) -> Session:
 
     A pooler announces an id of its own, since it must route requests to cancel a query.
     """
-    names = [*_PREFERRED, *_REQUIRED, "search_path", "statement_timeout"]
+    names = [*_PREFERRED, *_DIRECT, *_REQUIRED, "search_path", "statement_timeout"]
     names.append("default_transaction_read_only")
     [(actual, user)], rows = run(
         [("SELECT pg_backend_pid(), current_user", ()), (_SETTINGS, [names])]
@@ -100,8 +103,9 @@ def inspect(run: Run, process: int, options: str) -> Session:
     given = _parse_options(options)
     current = {name: setting for name, setting, _ in rows}
     configured = {name: default for name, _, default in rows} | given if pooled else current
+    preferred = _PREFERRED if pooled else _PREFERRED | _DIRECT
     settings = {
-        name: value for name, value in _PREFERRED.items() if name in current and name not in given
+        name: value for name, value in preferred.items() if name in current and name not in given
     }
     if pooled:  # it may have dropped the URL's options
         settings |= {name: value for name, value in given.items() if name not in _NOT_REPEATED}
@@ -127,6 +131,12 @@ def choose_schema(run: Run, session: Session, table: str) -> str:
     usable = {name for name, has_usage, _ in rows if has_usage == "t"}
     holders = {name for name, _, has_table in rows if has_table == "t"}
     schema = next((name for name in session.path if name in usable), None)
+    if schema is None and session.url_has_path and session.path:
+        raise Unusable(
+            f"the schema `{session.path[0]}`, which its URL names, is missing or lacks the right "
+            "USAGE; create it, grant that right, or correct the URL. The first start and an "
+            "upgrade also need CREATE on it"
+        )
     if schema is None:
         raise Unusable(
             "the user's search path needs a schema that exists, and on which it has the right "
