@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import socket
 import sqlite3
 from contextlib import closing
@@ -16,12 +17,14 @@ from accordant_runtime.host import service_groups
 from accordant_runtime.host.config import dump_config, read_config
 from accordant_runtime.host.logger import node_logger
 from accordant_runtime.host.service_overrides import find_unproved
+from accordant_runtime.node_command import run as node_command
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import Unreachable
 
 from tests.command.running import run
 from tests.compiling import compile_text
 from tests.features.live_upgrades.versions import build, edited
+from tests.services.test_indexes import identity_of
 from tests.services.test_torture import ask, judge
 
 ALONE = """\
@@ -325,6 +328,97 @@ def test_an_override_checks_all_groups_together(tmp_path):
     cluster = new.Cluster(store=("Store",), client=("c",))
     found = asyncio.run(find_unproved(new, cluster, located, node_logger("n")))
     assert {label: set(one.code.seen) for label, one in found.items()} == {"Store.b": {"a", "b"}}
+
+
+QUOTA = """\
+protocol Quota
+opaque Group
+request Use(group: Group, amount: int)
+output Used
+
+service Directory:
+    limit: int
+    operation raise_to(amount: int):
+        if amount > limit and amount <= 10: limit := amount
+
+service Usage by Group:
+    used: int
+    operation use(amount: int): used := amount
+
+role Front:
+    async on request Use(group, amount) by group:
+        await Directory.raise_to(amount)
+        await Usage[group].use(amount)
+        output Used
+"""
+WITHIN = "safety within: forall g: Group: Usage[g].used <= Directory.limit\n"
+
+
+def quota_places(*groups):
+    return {"Directory": url("directory")} | {f"Usage.{group}": url(group) for group in groups}
+
+
+@pytest.fixture
+def quota(tmp_path, monkeypatch):
+    """A version without a proof, whose claim only the stored state of the group `b` violates."""
+
+    def start_and_stop(module, _id, _config, _data, _app, options, _level):
+        with start(module, role="Front", options=options):
+            return 0
+
+    monkeypatch.setattr(node_command, "run_node", start_and_stop)
+    old = build(tmp_path, "old", QUOTA)
+    with start(old, role="Front", services=quota_places("a", "b")) as front:
+        front.call(old.Use("a", 5), old.Used)
+        front.call(old.Use("b", 50), old.Used)
+    newer = edited(QUOTA, (" and amount <= 10", "")) + WITHIN
+    return build(tmp_path, "new", newer, "old", proved=None)
+
+
+def overriding(places, *more):
+    services = [f"--service={label}={place}" for label, place in places.items()]
+    return run("node", "new.py", "--role", "Front", "--unproved-upgrade", *services, *more)
+
+
+def test_an_override_needs_every_recorded_group(quota, down):
+    result = overriding(quota_places("a"))
+    assert (result.code, "Usage.b has no URL" in result.err) == (2, True)
+    advised = re.search("`(--rebind) (.*?)`", result.err).groups()
+    assert "Usage.a has no URL" in overriding(quota_places()).err
+    assert "Usage.b leads to no state" in overriding(quota_places("a") | {"Usage.b": url("x")}).err
+    down.add(url("b"))
+    assert overriding(quota_places("a", "b")).code == 2
+    down.clear()
+    Path("cluster.toml").write_text(
+        'protocol = "Quota"\n'
+        f'[services]\nDirectory = "{url("directory")}"\nUsage.a = "{url("a")}"\n'
+        '[nodes.f]\nrole = "Front"\naddress = "127.0.0.1:1"\n'
+    )
+    result = run("cluster", "upgrade", "new.py", "--data", ".", "--unproved-upgrade")
+    assert (result.code, "Usage.b has no URL" in result.err) == (2, True)
+    assert len(identity_of(url("directory"), "quota__directory")["versions"]) == 1
+    assert overriding(quota_places("a"), *advised).code == 0
+
+
+def test_a_late_group_is_checked_with_the_services_that_are_upgraded_already(quota):
+    options = HostOptions(unproved_upgrade=True)
+    with (
+        start(quota, role="Front", services=quota_places("a"), options=options) as front,
+        pytest.raises(ServiceError, match="--unproved-upgrade"),
+    ):
+        front.add_group("Usage", "b", url("b"))
+    result = overriding(quota_places("a", "b"))
+    assert (result.code, "violates within" in result.err) == (2, True)
+
+
+def test_services_are_checked_together_although_another_node_is_not_at_hand(quota):
+    nodes = '[nodes.{0}]\nrole = "Front"\naddress = "127.0.0.1:{1}"\n'.format
+    Path("cluster.toml").write_text(f'protocol = "Quota"\n{nodes("f", 1)}{nodes("g", 2)}')
+    named = "--id", "f", "--cluster", "cluster.toml", "--data", "f"
+    assert run("node", "old.py", *named, "--init").code == 0
+    services = [f"--service={label}={place}" for label, place in quota_places("a", "b").items()]
+    result = run("node", "new.py", *named, *services, "--unproved-upgrade")
+    assert (result.code, "violates within" in result.err) == (2, True)
 
 
 @pytest.mark.ci

@@ -55,9 +55,13 @@ class StoredStateCheck:
             seen = {preview.code.ROLE for preview in nodes.values()}
             for role in module.ROLES.keys() - seen:  # none of its variables is known
                 volatile[role] = module.ROLES[role].VARIABLES
-            is_whole = all(id in nodes for id, one in code.items() if one.ROLE in seen)
-            for only in (None,) if is_whole else nodes:
-                for name, holds in evaluate_stored(model, module, cluster, code, only, volatile):
+            partial = seen & {one.ROLE for id, one in code.items() if id not in nodes}
+            # The roles whose nodes are all at hand are checked together, other nodes each alone.
+            together = volatile | {role: module.ROLES[role].VARIABLES for role in partial}
+            alone = [id for id, preview in nodes.items() if preview.code.ROLE in partial]
+            for only in (None, *alone):
+                unknown = together if only is None else volatile
+                for name, holds in evaluate_stored(model, module, cluster, code, only, unknown):
                     results[name] = holds and results.get(name, True)
 
         incomplete = ""

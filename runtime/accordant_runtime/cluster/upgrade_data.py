@@ -25,7 +25,12 @@ from accordant_runtime.host.config import (
 )
 from accordant_runtime.host.identity import identity
 from accordant_runtime.host.logger import node_logger
-from accordant_runtime.host.service_overrides import Unproved, find_unproved, upgrade_anyway
+from accordant_runtime.host.service_overrides import (
+    Unproved,
+    find_unproved,
+    states_to_check,
+    upgrade_anyway,
+)
 from accordant_runtime.host.upgrade import (
     TYPES_ONLY,
     Preview,
@@ -229,12 +234,15 @@ def upgrade_what_is_down(layout: Layout, module: Module, options: UpgradeOptions
         for upgrade in upgrades:
             require_proof(upgrade, override=options.unproved)
         previews = previews_of(layout, module, config)
-        unproved = _unproved_services(layout, module, config, previews) if options.unproved else {}
+        unproved: dict[str, Unproved] = {}
         override = None
-        if unproved or any(upgrade.proved is None for upgrade in upgrades):
-            for one in unproved.values():
-                previews[one.declaration.name] = Preview(one.code, one.declaration.cluster, config)
-            override = check_previews(previews, options)
+        if options.unproved:
+            lacks_proof = any(upgrade.proved is None for upgrade in upgrades)
+            unproved, states = asyncio.run(
+                _services_to_check(layout, module, config, previews, lacks_proof=lacks_proof)
+            )
+            if unproved or lacks_proof:
+                override = check_previews(previews | states, options)
         for one in unproved.values():
             asyncio.run(upgrade_anyway(one, override or TYPES_ONLY))
         save_config(layout, upgrades)
@@ -247,17 +255,32 @@ def upgrade_what_is_down(layout: Layout, module: Module, options: UpgradeOptions
     ]
 
 
-def _unproved_services(
-    layout: Layout, module: Module, config: ClusterConfig, previews: Mapping[NodeId, Preview]
-) -> dict[str, Unproved]:
-    """Return the services that the nodes could not upgrade when they start."""
+async def _services_to_check(
+    layout: Layout,
+    module: Module,
+    config: ClusterConfig,
+    previews: Mapping[NodeId, Preview],
+    *,
+    lacks_proof: bool,
+) -> tuple[dict[str, Unproved], dict[str, Preview]]:
+    """Return the services that the nodes could not upgrade when they start, and the states of all.
+
+    No state is read unless there is such a service, or the nodes' own upgrade `lacks_proof`.
+    """
     cluster = next(iter(previews.values())).cluster if previews else config.cluster(module)
     located = {
         name: (url, layout.config.parent)
         for name, url in config.services.items()
         if service_of(name) in services(module)
     }
-    return asyncio.run(find_unproved(module, cluster, located, node_logger("upgrade")))
+    logger = node_logger("upgrade")
+    unproved = await find_unproved(module, cluster, located, logger)
+    if not (unproved or lacks_proof):
+        return {}, {}
+    states = await states_to_check(
+        module, cluster, located, logger, unproved=unproved, called=services(module), rebind={}
+    )
+    return unproved, {name: Preview(code, cluster, config) for name, code in states.items()}
 
 
 def roll_back_what_is_down(layout: Layout, new: Module, old: Module, unproved: bool) -> list[str]:

@@ -6,15 +6,16 @@ services/identity.py admits such an upgrade, like one after a full stop, if the 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple, TypeAlias
 
 from accordant_runtime.contract import Module, Role, Write
-from accordant_runtime.groups import service_of
+from accordant_runtime.groups import group_of, service_of
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import (
+    ADAPTED,
     Caller,
     Connection,
     ServiceError,
@@ -22,9 +23,18 @@ from accordant_runtime.services.connection import (
     Unreachable,
 )
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.identity import Identity, needs_override, overrides
+from accordant_runtime.services.identity import (
+    INSTANCE_OF,
+    Identity,
+    described,
+    needs_override,
+    overrides,
+)
 from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.versions import MigrationError, rows_of, upgrade_from, upgrades
+
+Located: TypeAlias = Mapping[str, tuple[object, Path]]
+"""By label, a place and the directory from which a path starts."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,54 +50,127 @@ class Unproved:
     code: Role
 
 
+class _Stored(NamedTuple):
+    """A service or a group, and the identity that its place has."""
+
+    declaration: Declaration
+    place: str
+    caller: Caller
+    identity: Identity | None
+
+
 async def find_unproved(
-    module: Module, cluster: Any, located: Mapping[str, tuple[object, Path]], logger: Any
+    module: Module, cluster: Any, located: Located, logger: Any
 ) -> dict[str, Unproved]:
     """Return those of some services that need an override, and change nothing at their places.
 
-    Each has its place, and the directory from which a path starts. Raises `ServiceError`.
+    Raises `ServiceError`.
     """
+    stored = await _inspected(module, cluster, located, logger)
+    states: dict[str, Role] = {}
     found = {}
-    current = {}
-    for name, (place, directory) in located.items():
-        if not isinstance(place, str) or places.is_adapter(place):
-            continue
-        declaration = Declaration(module, name, cluster)
-        caller = Caller("upgrade", logger, directory)
-        identity = await places.stored_identity(declaration, place, caller)
+    for label, (declaration, place, caller, identity) in stored.items():
         if identity is not None and needs_override(declaration, identity):
-            code = await _upgraded(declaration, identity, place, directory)
+            name = declaration.name
+            if name not in states:
+                states[name] = await _state(Declaration(module, name, cluster), stored)
             caller = replace(caller, instance=identity.instance)
-            found[name] = Unproved(declaration, place, caller, code)
-        elif identity is not None and declaration.group is not None:
-            current[name] = declaration, identity, place, directory
-    for service in {one.declaration.name for one in found.values() if one.declaration.group}:
-        groups = {label: one for label, one in found.items() if service_of(label) == service}
-        states = [one.code for one in groups.values()]
-        for label, arguments in current.items():
-            if service_of(label) == service:
-                states.append(await _upgraded(*arguments))
-        rows = [row for state in states for row in rows_of(module, state)]
-        whole = Declaration(module, service, cluster).code(rows)
-        found |= {label: replace(one, code=whole) for label, one in groups.items()}
+            found[label] = Unproved(declaration, place, caller, states[name])
     return found
+
+
+async def states_to_check(
+    module: Module,
+    cluster: Any,
+    located: Located,
+    logger: Any,
+    *,
+    unproved: Mapping[str, Unproved],
+    called: Collection[str],
+    rebind: Mapping[str, str],
+) -> dict[str, Role]:
+    """Return the state of each located service, given those that were found `unproved`.
+
+    A claim can relate those to services that have the new version already. Raises `ServiceError`,
+    also if a group of a `called` service is missing, unless `rebind` gives up its instance.
+    """
+    stored = await _inspected(module, cluster, located, logger)
+    for label, instance in _recorded_groups(stored):
+        if service_of(label) in called and rebind.get(label) != instance:
+            _require_group(label, instance, located, stored)
+    states = {one.declaration.name: one.code for one in unproved.values()}
+    for name in sorted({*map(service_of, stored)} - states.keys()):
+        states[name] = await _state(Declaration(module, name, cluster), stored)
+    return states
+
+
+async def _inspected(
+    module: Module, cluster: Any, located: Located, logger: Any
+) -> dict[str, _Stored]:
+    """Return what all places but adapters have, by label."""
+    stored = {}
+    for label, (place, directory) in located.items():
+        if isinstance(place, str) and not places.is_adapter(place):
+            declaration = Declaration(module, label, cluster)
+            caller = Caller("upgrade", logger, directory)
+            identity = await places.stored_identity(declaration, place, caller)
+            stored[label] = _Stored(declaration, place, caller, identity)
+    return stored
+
+
+def _recorded_groups(stored: Mapping[str, _Stored]) -> Iterator[tuple[str, str]]:
+    """Yield the groups that nodes have used, with their instances (services/group_records.py)."""
+    for one in stored.values():
+        for key, instance in sorted(one.identity.founding.items()) if one.identity else ():
+            label = key.removeprefix(INSTANCE_OF)
+            if key != label and group_of(label) and instance != ADAPTED:
+                yield label, instance
+
+
+def _require_group(
+    label: str, instance: str, located: Located, stored: Mapping[str, _Stored]
+) -> None:
+    if label not in located:
+        problem = f"{label} has no URL"
+    elif label not in stored:
+        problem = f"{label} is given an adapter"
+    else:
+        identity = stored[label].identity
+        found = identity.instance if identity else None
+        if found == instance:
+            return
+        problem = f"the URL of {label} leads to {described(found)}"
+    raise ServiceError(
+        f"--unproved-upgrade checks all groups together, but {problem}. Nothing is changed. Give "
+        f"the URL of {described(instance)}, with `--service {label}=URL` or in the cluster file. "
+        f"If that group is gone for good, give `accordant node` `--rebind {label}={instance}`"
+    )
+
+
+async def _state(service: Declaration, stored: Mapping[str, _Stored]) -> Role:
+    """Return a service's state in the new version, with all of its groups."""
+    rows: list[Write] = []
+    for label, (declaration, place, caller, identity) in stored.items():
+        if service_of(label) == service.name and identity is not None:
+            rows += await _upgraded(declaration, identity, place, caller.directory)
+    return service.code(rows)
 
 
 async def _upgraded(
     declaration: Declaration, identity: Identity, place: str, directory: Path
-) -> Role:
-    """Read a service's state, and upgrade it in memory if it is of the previous version."""
+) -> list[Write]:
+    """Read the rows at a place, and upgrade them in memory if they are of the previous version."""
     name = declaration.name
     upgrade = upgrade_from(declaration.module, identity.versions[-1])
+    version = declaration.module if upgrade is None else upgrade.old
     try:
-        if upgrade is None:
-            return await places.read(Reading(declaration.module, name, directory), place)
-        old: Any = await places.read(Reading(upgrade.old, name, directory), place)
-        rows = rows_of(upgrade.old, old)
-        rows = upgrade.migrate(name, name, declaration.cluster, {}, rows, (old.cluster, {}))
+        code: Any = await places.read(Reading(version, name, directory), place)
+        rows = rows_of(version, code)
+        if upgrade is not None:
+            rows = upgrade.migrate(name, name, declaration.cluster, {}, rows, (code.cluster, {}))
     except (MigrationError, Unknown) as error:
         raise ServiceError(f"{name}: {error}. Its state is unchanged") from None
-    return declaration.code(_with_keys(declaration, rows))
+    return rows_of(declaration.module, declaration.code(_with_keys(declaration, rows)))
 
 
 def _with_keys(declaration: Declaration, rows: list[Write]) -> list[Write]:

@@ -22,8 +22,8 @@ from accordant_runtime.host.host import Options
 from accordant_runtime.host.joining import as_founders, is_empty, join
 from accordant_runtime.host.logger import node_logger
 from accordant_runtime.host.process import run_node
-from accordant_runtime.host.service_opening import check_names, labels_for, locate
-from accordant_runtime.host.service_overrides import find_unproved
+from accordant_runtime.host.service_opening import called_by, check_names, labels_for, locate
+from accordant_runtime.host.service_overrides import find_unproved, states_to_check
 from accordant_runtime.host.upgrade import Preview, migrate, pending, preview, roll_back
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.storage.directory import StorageError
@@ -210,23 +210,33 @@ def _override(
         return settings
     logger = node_logger(id)  # an override is logged at every level
     own: dict[NodeId, Preview] = {}
+    lacks_proof = False
     with suppress(MissingData):  # a new node, or one whose start will explain that
-        upgrade = pending(module, data) if options.data else None
-        if upgrade is not None and upgrade.proved is None:
+        if options.data:
+            upgrade = pending(module, data)
+            lacks_proof = upgrade is not None and upgrade.proved is None
             own[id] = preview(module, id, config, data)
     cluster = own[id].cluster if own else config.cluster(module)
     check_names(module, config, settings)
+    role = config.nodes[id].role
     located = {
         name: locate(module, name, config, settings, data, None)[:2]
-        for name in labels_for(module, config.nodes[id].role, config, settings)
+        for name in labels_for(module, role, config, settings)
     }
     unproved = asyncio.run(find_unproved(module, cluster, located, logger))
-    previews = own | {
-        one.declaration.name: Preview(one.code, cluster, config) for one in unproved.values()
-    }
-    if not previews:
+    if not (lacks_proof or unproved):
         return settings
-    checked = check(module, previews)
-    if own:
+    reading = states_to_check(
+        module,
+        cluster,
+        located,
+        logger,
+        unproved=unproved,
+        called=called_by(module, role),
+        rebind=settings.rebind,
+    )
+    states = {name: Preview(code, cluster, config) for name, code in asyncio.run(reading).items()}
+    checked = check(module, own | states)
+    if lacks_proof:
         migrate(module, id, config, data, logger=logger, override=checked)
     return replace(settings, unproved_upgrade=checked) if unproved else settings
