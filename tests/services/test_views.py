@@ -2,7 +2,9 @@
 
 import asyncio
 import json
+import re
 import sqlite3
+from base64 import b64decode, b64encode
 from contextlib import closing
 from functools import cache
 from random import Random
@@ -13,14 +15,17 @@ import pytest
 import structlog
 from accordant_runtime.payloads import pack
 from accordant_runtime.plain_json import PlainCodec
-from accordant_runtime.services import database, places, view_indexes
+from accordant_runtime.services import database, places, sqlite, view_indexes
 from accordant_runtime.services.connection import Caller
+from accordant_runtime.services.tables import dumps
+from accordant_runtime.services.view_dialects import SQLiteViews, document
 
 from tests.compiling import ROOT
 from tests.servers.postgresql import shared
 from tests.services import changes
 from tests.services.test_change_deployments import modules
-from tests.services.test_databases import declared, of_text, sql, upgraded
+from tests.services.test_databases import call, declared, of_text, sql, upgraded
+from tests.services.test_indexes import SMALL
 from tests.upgrade.verified import edited
 
 READABLE = (ROOT / "tests/services/specs/readable.accord").read_text()
@@ -302,6 +307,92 @@ def test_a_query_by_key_uses_an_index(url):
         for query, rows in queries.items():
             assert (sql(url, query), scans(url, query)) == (rows, []), query
     assert scans(url, "SELECT key FROM p__s__named__view WHERE value = 2")
+
+
+def test_a_query_within_a_group_uses_an_index(tmp_path):
+    url = f"sqlite:///{tmp_path}/s.db"
+    grouped = edited(KEYED, ("service S:", "service S by Id:"), ("await S.put", "await S[id].put"))
+    run(of_text(grouped, "S"), url, ("put", "g", "a", 1), ("put", "g", 'b"', 2))
+    for key, value in ("a", 1), ('b"', 2):
+        query = f"SELECT key_1, value FROM p__s__named__view WHERE key_2 = '{key}'"
+        assert (sql(url, query), scans(url, query)) == ([("g", value)], [])
+
+
+def random_json(random, depth):
+    if depth and random.random() < 0.7:
+        parts = [random_json(random, depth - 1) for _ in range(random.randint(1, 3))]
+        return random.choice([parts, dict(zip(random.sample("abc", 3), parts, strict=False))])
+    uuid = {"bytes": b64encode(pack(UUID(int=random.getrandbits(128)))).decode()}
+    text = "".join(random.choices(["é", '"a":', *'1-,[]"\\\0'], k=random.randrange(4)))
+    large = random.choice([1, -1]) * (10 ** random.choice([19, 400]) + random.randrange(9))
+    return random.choice([uuid, text, large, large, 2**63 - 1, -7, 0, 1.5, True, False, None])
+
+
+def test_sqlite_reads_keys_alike_for_views_and_indexes():
+    random = Random(0)
+    exact = SQLiteViews()
+    for_index = exact.for_index()
+    found = 0
+    with closing(sqlite3.connect(":memory:")) as connection:
+        for _ in range(1000):
+            whole = part = random_json(random, 3)
+            node = document(exact, "key")
+            while isinstance(part, list | dict) and "bytes" not in part:
+                step = random.choice([*part] if isinstance(part, dict) else range(len(part)))
+                part = part[step]
+                node = node.at(step)
+            if isinstance(part, dict):
+                part = str(UUID(bytes=b64decode(part["bytes"])[-16:]))
+            elif isinstance(part, str):
+                part = part.replace("\0", r"\u0000")
+            elif isinstance(part, int) and abs(part) > 2**63:
+                part = str(part)
+            query = f"SELECT {exact.opaque(node)}, {for_index.opaque(node)} FROM (SELECT ? AS key)"
+            [(shown, indexed)] = connection.execute(query, [dumps(whole)])
+            assert shown == part, whole
+            assert indexed in (part, None), whole
+            found += indexed is not None
+    assert found > 100
+
+
+def json_functions(url):
+    """Return what SQLite 3.40 refuses in a schema with `trusted_schema = OFF`."""
+    texts = " ".join(text or "" for (text,) in sql(url, "SELECT sql FROM sqlite_master"))
+    return set(re.findall(r"\bjson\w*(?=\()|->", texts)) - {"json_tree"}
+
+
+def test_a_connection_that_distrusts_the_schema_is_not_harmed(tmp_path):
+    url = f"sqlite:///{tmp_path}/s.db"
+    run(shop(), url, ("note", "a", 10**30))
+    assert call(of_text(SMALL), url, "waiting") == 0
+    assert not json_functions(url)
+    with closing(sqlite3.connect(tmp_path / "s.db", isolation_level=None)) as connection:
+        connection.executescript("""
+            PRAGMA trusted_schema = OFF;
+            CREATE TABLE mine (a);
+            ALTER TABLE mine RENAME TO orders;
+            SELECT * FROM sqlite_master AS m, pragma_table_info(m.name);
+            SELECT * FROM readable__shop__queue__view;
+            DELETE FROM small__store__stage;
+            VACUUM;
+        """)
+
+
+def test_any_node_repairs_the_indexes_and_triggers_of_0_3_0(tmp_path, monkeypatch):
+    url = f"sqlite:///{tmp_path}/s.db"
+    with monkeypatch.context() as patch:
+        patch.setattr(database, "refresh_views", lambda *_: None)
+        patch.setattr(sqlite, "note", "json_array({}, {}.key)".format)
+        patch.setitem(sqlite._SQL, "note_delete", sqlite._trigger("DELETE", "OLD"))
+        call(of_text(SMALL), url, "put", 'a"\\')
+    key = "json_extract(replace(key, 'a', 'b'), '$')"
+    sql(url, f'CREATE INDEX "view$1" ON small__store__stage ({key})')
+    assert json_functions(url) == {"json_array", "json_extract"}
+    assert run(shop(), url) == []
+    assert not json_functions(url)
+    assert call(of_text(SMALL), url, "waiting") == 1
+    sql(url, "DELETE FROM small__store__stage")
+    assert call(of_text(SMALL), url, "waiting") == 0
 
 
 def test_an_index_refuses_no_key(url):

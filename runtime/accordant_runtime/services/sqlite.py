@@ -21,6 +21,7 @@ from accordant_runtime.services.fork_guard import ForkGuard
 from accordant_runtime.services.identity import admit
 from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.services.sqlite_file import SharedFile, create, other_name
+from accordant_runtime.services.sqlite_schema import note
 from accordant_runtime.services.tables import table_name
 from accordant_runtime.services.transaction import (
     SQL,
@@ -42,7 +43,7 @@ def _trigger(event: str, *rows: str) -> str:
     """Return a trigger on the table {1} of the variable {2}, which leaves work in the table {0}."""
     inserts = (
         """INSERT INTO "{0}" SELECT value || '?write ' || hex(randomblob(16)), '', """
-        f"""json_array({{2}}, {row}.key) FROM "{{0}}" WHERE id >= '!{{1}} ' AND id < '!{{1}}!';"""
+        f"""{note("{2}", row)} FROM "{{0}}" WHERE id >= '!{{1}} ' AND id < '!{{1}}!';"""
         for row in rows
     )
     head = f'CREATE TRIGGER "{_TRIGGER}{event} {{1}}" AFTER {event} ON "{{1}}"'

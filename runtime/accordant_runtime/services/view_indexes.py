@@ -6,7 +6,7 @@ index's definition. Building one holds up all writes, so a node leaves large tab
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from accordant_runtime.services.declaration import Declaration
@@ -61,14 +61,10 @@ def plan_indexes(
     return plan
 
 
-def _creations(dialect: Dialect, table: str, columns: Iterable[str]) -> dict[str, str]:
+def _creations(dialect: Dialect, table: str, columns: Sequence[str]) -> dict[str, str]:
     """Return the statements that create a table's indexes, by their names."""
-    keys = ", ".join(f"({column})" for column in columns)
-    definitions = [f"({keys})"]
-    if sizes := dialect.sizes:  # the second one shows quickly that there are no long keys
-        definitions = [f"({keys}) WHERE {sizes.short}", f"(id) WHERE {sizes.long}"]
     creations = {}
-    for definition in definitions:
+    for definition in dialect.index_definitions(columns):
         name = _PREFIX + digest(f"{table} {definition}")[:32]
         creations[name] = f"CREATE INDEX {identifier(name)} ON {dialect.name(table)} {definition}"
     return creations

@@ -25,6 +25,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import takewhile
 from typing import Any, Final, NamedTuple
 
+from accordant_runtime.groups import grouped_services
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.postgresql_session import identifier
 from accordant_runtime.services.stored_identity import Fields
@@ -54,9 +55,6 @@ _LONGEST_NAME: Final = 63
 
 _MOST_COLUMNS: Final = 250
 """A key or value with more parts is one column of JSON."""
-
-_MOST_INDEXED: Final = 4
-"""So many columns of a key are in its index."""
 
 
 class _Column(NamedTuple):
@@ -112,7 +110,8 @@ def index_columns(
     """Return the expressions of the view's first columns, on which a table should have an index."""
     own = dialect.for_index()
     flattener = _Flattener(own, by_class(declaration.variables[table.variable], recorded))
-    columns = _key_columns(table, flattener, document(own, "key"))[:_MOST_INDEXED]
+    most = dialect.most_indexed(has_group=declaration.name in grouped_services(declaration.module))
+    columns = _key_columns(table, flattener, document(own, "key"))[:most]
     return [column.sql for column in takewhile(lambda column: not column.is_json, columns)]
 
 
@@ -174,7 +173,7 @@ def _source(
     """Return a query for a table, with those `initial` rows that it has not replaced.
 
     Each row is `shown` once, with the first parts of its key: the `indexed` expressions, or the
-    `exact` ones if it is too long for the index. PostgreSQL would not use an index for a join if a
+    `exact` ones if the index does not cover it. PostgreSQL would not use an index for a join if a
     part of the union had a `WHERE`.
     """
 
@@ -183,10 +182,10 @@ def _source(
         return f"SELECT key, value, {is_shown} AS shown{named} FROM {rows}"
 
     name = dialect.name(table.name)
-    sizes = dialect.sizes if indexed else None
-    queries = [select(indexed, sizes.short if sizes else "1 = 1", name)]
-    if sizes:
-        queries.append(select(exact, sizes.long, name))
+    coverage = dialect.coverage(indexed) if indexed else None
+    queries = [select(indexed, coverage.indexed if coverage else "1 = 1", name)]
+    if coverage:
+        queries.append(select(exact, coverage.other, name))
     if initial:
         rows = sorted((table.id(keys), *table.encode(keys, one)) for keys, one in initial.items())
         values = ", ".join(f"({', '.join(map(dialect.literal, row))})" for row in rows)

@@ -9,6 +9,7 @@ Their indexes (view_indexes.py) change with them.
 from __future__ import annotations
 
 from collections.abc import Collection
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
@@ -18,7 +19,7 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.outcomes import Committed, Draft, commit
 from accordant_runtime.services.stored_identity import Identity
 from accordant_runtime.services.tables import digest, table_name, tables_of
-from accordant_runtime.services.transaction import Database, statement
+from accordant_runtime.services.transaction import Database, Failure, statement
 from accordant_runtime.services.view_dialects import Dialect
 from accordant_runtime.services.view_indexes import plan_indexes
 from accordant_runtime.services.view_queries import view_query
@@ -40,6 +41,14 @@ def refresh_views(
 ) -> None:
     """Make the views those of a module, if it is the newest version of the stored state."""
     views = _Views(database, dialect, declaration)
+    if (failure := views.repair()) is not None:
+        logger.warning(
+            "indexes or triggers of an earlier Accordant remain",
+            service=declaration.name,
+            reason=str(failure),
+            risk="a connection with trusted_schema=OFF may be unable to read the file",
+            advice="remove the cause, and start any node again",
+        )
     failure = views.change(None)
     if failure is not None and len(views.stale) > 1:  # one of them may be in the others' way
         failures = [views.change({name}) for name in views.stale]
@@ -86,6 +95,20 @@ class _Views:
         self._own = table_name(declaration)
         self.stale: list[str] = []
         self.postponed: list[str] = []
+
+    def repair(self) -> Exception | None:
+        """Make the dialect's repairs in a transaction of their own; return why that has failed."""
+        database = self._database
+
+        def draft(_again: bool) -> Draft[None]:
+            database.run([statement(database, "setup", self._own)])
+            return Draft(None, self._dialect.repairs(database))
+
+        with suppress(Failure):  # the transaction tries again
+            if not self._dialect.repairs(database):
+                return None
+        outcome = commit(database, draft, _PATIENCE)
+        return None if isinstance(outcome, Committed) else outcome.cause
 
     def change(self, only: Collection[str] | None) -> Exception | None:
         """Change all views or `only` some in one transaction; return why that has failed."""
