@@ -48,13 +48,16 @@ role Client:
 
 @asynccontextmanager
 async def pausing_relay(port, armed, paused, before=rb"COMMIT\b"):
-    """Yield a port that leads to another. Once `armed`, a client pauses `before` some bytes."""
+    """Yield a port that leads to another.
+
+    Once `armed`, a client pauses `before` the bytes that match a pattern, or its group.
+    """
 
     async def forward(reader, writer, *, may_pause):
         with suppress(ConnectionError):
             while data := await reader.read(1 << 20):
                 if may_pause and armed.is_set() and (rest := re.search(before, data)):
-                    writer.write(data[: rest.start()])
+                    writer.write(data[: rest.start(rest.lastindex or 0)])
                     paused.set()
                     return
                 writer.write(data)
@@ -144,7 +147,7 @@ def test_a_node_that_waits_ends_a_session_that_has_stopped_inside_a_pipeline(poo
     async def main(target):
         armed = asyncio.Event()
         paused = asyncio.Event()
-        async with pausing_relay(target, armed, paused, rb"S\0\0\0\x04\Z") as port:
+        async with pausing_relay(target, armed, paused, rb"(?s)LOCK .*(S\0\0\0\x04)\Z") as port:
             relayed = server.url(url.rpartition("/")[2], port=port)
             async with opened(of_text(), relayed) as one, opened(of_text(), url + hasty) as other:
                 other._way = lambda *_, **__: overlaps.Way.ALONE

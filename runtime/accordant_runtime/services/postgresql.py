@@ -348,8 +348,7 @@ class _PostgreSQL:
             postgresql_session.check_tables(link.run, self._schema, self._tables)
         except Conflict as error:  # the connection must not be used without all this
             raise Failure(str(error)) from None
-        link.schema = self._schema
-        link.prepared = None if session.pooled else set()
+        link.configure(self._schema, prepares=not session.pooled)
         return link
 
     def _run(self, link: Link, statements: Sequence[Statement]) -> list[Result]:

@@ -23,6 +23,7 @@ from accordant_runtime.services.postgresql_script import (
     LOCK_TIMEOUT,
     OVERLAPPED,
     Command,
+    Form,
     Request,
     Script,
 )
@@ -40,6 +41,7 @@ _ADVICE: Final = {
     "42P01": "correct the URL, or restore the service's tables",
     "42P07": "it does not belong to this state; drop it, or use another schema or database",
 }
+_KEPT_SCRIPTS: Final = 256
 _SUCCESS: Final = frozenset((ExecStatus.TUPLES_OK, ExecStatus.COMMAND_OK))
 
 
@@ -53,15 +55,16 @@ class _Answers:
 
 
 class Link:
-    """Runs statements on the tables of a `schema`. After any error but `Conflict`, close it.
+    """Runs statements. After any error but `Conflict`, close it.
 
-    `prepared` has the names of the session's statements; None if it must be left without any.
+    Whoever acts on `has_missed_lock` resets it.
     """
 
     def __init__(self, connection: psycopg.Connection[Any]) -> None:
-        self.schema = ""
-        self.prepared: set[bytes] | None = None
         self.has_missed_lock = False
+        self._schema = ""
+        self._prepared: set[bytes] | None = None
+        self._scripts: dict[tuple[tuple[Form, ...], int, bool], Script] = {}
         self._connection = connection
         self._server = connection.pgconn
         self._selector = selectors.DefaultSelector()
@@ -70,6 +73,12 @@ class Link:
         self._was_notified = False
         self._wait_was_cancelled = False
         connection.add_notice_handler(self._notice)
+
+    def configure(self, schema: str, *, prepares: bool) -> None:
+        """Set, once, the schema of the tables and whether the session may keep statements."""
+        self._schema = schema
+        self._prepared = set() if prepares else None
+        self._scripts.clear()
 
     @property
     def is_in_transaction(self) -> bool:
@@ -92,24 +101,37 @@ class Link:
         guarded = postgresql_script.count_guarded(statements) if self._has_written else 0
         answers = _Answers([[] for _ in statements], committed_after)
         if guarded or not any(values for _, values in statements):
-            script = Script(
-                statements, self.schema, self.prepared, guarded=guarded, has_written=has_written
-            )
-            if script.upload is not None:
-                self._run_pipeline([script.upload], answers)
+            script = self._script(statements, guarded, has_written=has_written)
+            if guarded:
+                self._run_pipeline([script.upload(statements)], answers)
             self._server.send_query(script.message)
             self._receive(script.commands, answers)
         else:
-            for requests in postgresql_script.pipelines(statements, self.schema, self.prepared):
+            for requests in postgresql_script.pipelines(statements, self._schema, self._prepared):
                 self._run_pipeline(requests, answers)
         for (text, _), rows in zip(statements[guarded:], answers.results[guarded:], strict=True):
             if text.startswith(CHECK) and rows != [("f",)]:
                 raise Conflict(OVERLAPPED)
         return answers.results
 
+    def _script(
+        self, statements: Sequence[Statement], guarded: int, *, has_written: bool
+    ) -> Script:
+        forms = postgresql_script.forms_of(statements)
+        key = forms, guarded, has_written
+        if (script := self._scripts.get(key)) is None:
+            script = Script(
+                forms, self._schema, self._prepared, guarded=guarded, has_written=has_written
+            )
+            if len(self._scripts) >= _KEPT_SCRIPTS:
+                self._scripts.clear()
+            if not script.prepares:
+                self._scripts[key] = script
+        return script
+
     def _run_pipeline(self, requests: Sequence[Request], answers: _Answers) -> None:
         server = self._server
-        prepared = self.prepared or set()
+        prepared = self._prepared or set()
         parsed = set[bytes]()
         first = requests[0]
         # Outside a transaction there is no lock to keep, and a pooler may change the session.
@@ -150,8 +172,8 @@ class Link:
             if status in _SUCCESS:
                 prepares, position, reports = commands[received]
                 received += 1
-                if prepares and self.prepared is not None:
-                    self.prepared.add(prepares)
+                if prepares and self._prepared is not None:
+                    self._prepared.add(prepares)
                 if position is not None:
                     answers.results[position] = _rows(result)
                     answers.done = position + 1

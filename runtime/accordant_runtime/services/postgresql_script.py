@@ -27,7 +27,8 @@ import re
 import struct
 from collections.abc import Iterator, Sequence, Set
 from functools import lru_cache
-from typing import Final, NamedTuple
+from itertools import count
+from typing import Final, NamedTuple, TypeAlias
 
 import msgspec
 
@@ -67,8 +68,8 @@ END_PAUSED: Final = f"""SELECT pg_terminate_backend(pid) FROM pg_catalog.pg_stat
 _SENT_AT_ONCE: Final = 8000
 """libpq begins to send when it has 8,192 bytes."""
 
-_FRAMING: Final = 100
-"""The bytes that a `Request` adds to its text and values."""
+_FRAMING: Final = 50
+"""The messages of a `Request` add at most so many bytes to its name, text and values."""
 
 _WRITES: Final = ("INSERT", "UPDATE", "DELETE", "WITH")
 _QUERIES: Final = ("SELECT", "(SELECT")
@@ -98,6 +99,10 @@ _CATCHING_BLOCK: Final = f"""DO $commit$ {_STEPS}
     END $commit$"""
 
 
+Form: TypeAlias = tuple[str, tuple[type, ...]]
+"""A statement's text, and the class of each of its values."""
+
+
 class Command(NamedTuple):
     """Something for which the server sends one result.
 
@@ -121,8 +126,8 @@ class Request(NamedTuple):
 
     def size(self, prepared: Set[bytes]) -> int:
         """Return an upper bound on the bytes that are sent for it."""
-        size = _FRAMING + sum(map(len, self.values)) + 4 * len(self.values)
-        return size if self.name in prepared else size + _FRAMING + len(self.text)
+        size = _FRAMING + len(self.name) + sum(map(len, self.values)) + 4 * len(self.values)
+        return size if self.name in prepared else size + len(self.name) + len(self.text)
 
     def is_large(self, prepared: Set[bytes]) -> bool:
         """Whether libpq may send it in parts."""
@@ -151,16 +156,17 @@ def pipelines(
 
 
 class Script:
-    """One message for some statements on the tables of a `schema`, with its `commands`.
+    """One `message` for statements on the tables of a `schema`, with its `commands`.
 
-    The first ones are `guarded` by the block, and have empty results. No other has values.
-    `prepared` has the names of the session's statements; None if it must be left without any.
-    `has_written` is whether an earlier round trip of the open transaction `may_write`.
+    It depends only on their `forms`. The first ones are `guarded` by the block, and have empty
+    results. No other has values. `prepared` has the names of the session's statements; None if it
+    must be left without any. `has_written` is whether an earlier round trip of the open transaction
+    `may_write`. A script that `prepares` statements can run only once.
     """
 
     def __init__(
         self,
-        statements: Sequence[Statement],
+        forms: Sequence[Form],
         schema: str,
         prepared: Set[bytes] | None,
         *,
@@ -168,55 +174,65 @@ class Script:
         has_written: bool,
     ) -> None:
         self.commands: list[Command] = []
-        self.upload: Request | None = None
+        self.prepares: set[bytes] = set()
         self._texts: list[str] = []
         self._schema = schema
         self._prepared = prepared
-        self._new: set[bytes] = set()
+        self._steps = self._steps_of(forms[:guarded])
         if guarded:
-            self._add_block(statements[:guarded], _BLOCK if has_written else _CATCHING_BLOCK)
-        for position in range(guarded, len(statements)):
-            text, values = statements[position]
-            if values:
+            self._add(_BLOCK if has_written else _CATCHING_BLOCK, Command())
+            self._add(_REPORT, Command(reports=True))
+        for position in range(guarded, len(forms)):
+            text, types = forms[position]
+            if types:
                 raise ValueError("a statement with values follows a commit")
-            self._add(self._running(text, (), 0), Command(answers=position))
+            self._add(self._running(text, []), Command(answers=position))
+        self.message = (_MARK + "\n;".join(self._texts)).encode()
 
-    @property
-    def message(self) -> bytes:
-        """The text to send, after the `upload`."""
-        return (_MARK + "\n;".join(self._texts)).encode()
+    def upload(self, statements: Sequence[Statement]) -> Request:
+        """Return what must precede the message if any statements are guarded."""
+        name, text = _named(UPLOAD, self._schema)
+        values = [_encode(value) for _, values in statements for value in values]
+        array = _binary_array([self._steps, *values])
+        name = b"" if self._prepared is None else name
+        return Request(name, text, [array], answers=None, is_binary=True)
 
     def _add(self, text: str, command: Command) -> None:
         self._texts.append(text)
         self.commands.append(command)
 
-    def _add_block(self, statements: Sequence[Statement], block: str) -> None:
-        steps: list[str] = []
-        settings: list[bytes] = []
-        for text, values in statements:
-            types = tuple("text" if isinstance(one, str) else "text[]" for one in values)
-            step = self._running(text, types, len(settings) + 2)  # the first setting has the steps
-            steps.append(f"{_IS_CHECK} {step}" if text.startswith(CHECK) else step)
-            settings += map(_encode, values)
-        name, upload = _named(UPLOAD, self._schema)
-        values = [_binary_array([_array_of_code(tuple(steps)), *settings])]
-        name = b"" if self._prepared is None else name
-        self.upload = Request(name, upload, values, answers=None, is_binary=True)
-        self._add(block, Command())
-        self._add(_REPORT, Command(reports=True))
+    def _steps_of(self, forms: Sequence[Form]) -> bytes:
+        """Return the first setting: the array of the block's statements. The others have values."""
+        numbers = count(2)
+        steps = []
+        for text, types in forms:
+            settings = [(next(numbers), "text[]" if one is list else "text") for one in types]
+            step = self._running(text, settings).replace("\\", "\\\\").replace('"', '\\"')
+            steps.append(f'"{_IS_CHECK} {step}"' if text.startswith(CHECK) else f'"{step}"')
+        return f"{{{','.join(steps)}}}".encode()
 
-    def _running(self, text: str, types: tuple[str, ...], first: int) -> str:
-        """Return the SQL that runs a statement, whose values are the settings from the `first` on.
+    def _running(self, text: str, settings: Sequence[tuple[int, str]]) -> str:
+        """Return the SQL that runs a statement, given the number and type of each value's setting.
 
-        If it must be prepared, add a command for that.
+        If the statement must be prepared, add a command for that.
         """
+        types = [kind for _, kind in settings]
+        values = [f"current_setting('accordant.value_{n}')::{kind}" for n, kind in settings]
         if self._prepared is None or not text.lstrip().startswith(_PREPARABLE):
-            return _inlined(text, self._schema, types, first)
-        name, prepare, execute = _executed(text, self._schema, types, first)
-        if name not in self._prepared and name not in self._new:
-            self._new.add(name)
-            self._add(prepare, Command(prepares=name))
-        return execute
+            # A subquery reads its setting once, and not for each row.
+            once = [f"(SELECT {value})::{kind}" for value, kind in zip(values, types, strict=True)]
+            return _with_schema(_with_parameters(text, once), self._schema)
+        name = _name(text, _listed(types))
+        if name.encode() not in self._prepared and name.encode() not in self.prepares:
+            self.prepares.add(name.encode())
+            prepare = f'PREPARE "{name}"{_listed(types)} AS {_with_schema(text, self._schema)}'
+            self._add(prepare, Command(prepares=name.encode()))
+        return f'EXECUTE "{name}"{_listed(values)}'
+
+
+def forms_of(statements: Sequence[Statement]) -> tuple[Form, ...]:
+    """Return all about some statements but their values."""
+    return tuple([(text, tuple(map(type, values))) for text, values in statements])
 
 
 def may_write(statements: Sequence[Statement]) -> bool:
@@ -242,32 +258,14 @@ def _named(text: str, schema: str) -> tuple[bytes, bytes]:
     return name.encode(), f"{_MARK} {_with_schema(text, schema)}".encode()
 
 
-@lru_cache(maxsize=4096)
-def _executed(text: str, schema: str, types: tuple[str, ...], first: int) -> tuple[bytes, str, str]:
-    """Return the name of a statement, and the SQL that prepares it and that runs it."""
-    signature = f"({', '.join(types)})" if types else ""
-    name = _name(text, signature)
-    arguments = f"({', '.join(_settings(types, first))})" if types else ""
-    prepare = f'PREPARE "{name}"{signature} AS {_with_schema(text, schema)}'
-    return name.encode(), prepare, f'EXECUTE "{name}"{arguments}'
+def _listed(texts: Sequence[str]) -> str:
+    return f"({', '.join(texts)})" if texts else ""
 
 
-@lru_cache(maxsize=1024)
-def _inlined(text: str, schema: str, types: tuple[str, ...], first: int) -> str:
-    """Return a statement that reads its settings itself. The subqueries do that only once."""
-    settings = _settings(types, first)
-
-    def replace(found: re.Match[str]) -> str:
-        if not found[1]:
-            return found[0]
-        position = int(found[1]) - 1
-        return f"(SELECT {settings[position]})::{types[position]}"
-
-    return _with_schema(_PARAMETER.sub(replace, text) if types else text, schema)
-
-
-def _settings(types: Sequence[str], first: int) -> list[str]:
-    return [f"current_setting('accordant.value_{n}')::{one}" for n, one in enumerate(types, first)]
+def _with_parameters(text: str, terms: Sequence[str]) -> str:
+    if not terms:
+        return text
+    return _PARAMETER.sub(lambda found: terms[int(found[1]) - 1] if found[1] else found[0], text)
 
 
 def _with_schema(text: str, schema: str) -> str:
@@ -287,13 +285,6 @@ def _encode(value: str | list[str]) -> bytes:
             raise ValueError("a value has a NUL character")
         return value.encode()
     return b"{%b}" % msgspec.json.encode(value)[1:-1]
-
-
-@lru_cache(maxsize=256)
-def _array_of_code(texts: tuple[str, ...]) -> bytes:
-    """Return an array of any texts."""
-    escaped = [text.replace("\\", "\\\\").replace('"', '\\"') for text in texts]
-    return ('{"' + '","'.join(escaped) + '"}').encode()
 
 
 def _binary_array(texts: Sequence[bytes]) -> bytes:

@@ -49,6 +49,7 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 from hashlib import sha256
+from json.encoder import encode_basestring
 from typing import Any, Final, TypeAlias
 
 from accordant_runtime.codec import CodecError, Json
@@ -114,7 +115,9 @@ def digest(text: str) -> str:
 
 def dumps(data: Json) -> str:
     """Return JSON that is valid UTF-8 without NUL."""
-    text = str(data) if type(data) is int else _dumps(data)
+    if type(data) is int:
+        return str(data)
+    text = encode_basestring(data) if type(data) is str else _dumps(data)
     return text if text.isascii() else _SURROGATE.sub(lambda m: f"\\u{ord(m[0]):x}", text)
 
 
@@ -154,10 +157,12 @@ class Table:
         The first keys of a row give a prefix of its id, and of no other row's: each part is a whole
         JSON value or a hash, and ends with a space. Positions in a list sort by their number.
         """
+        if len(keys) == 1 and type(keys[0]) is str and not self.is_list:  # the usual case
+            return _id_part(dumps(keys[0]))
         parts = [dumps(k if type(k) is str else self._codec.encode(normal(k))) for k in keys]
         if self.is_list and len(keys) > self.depth:
             parts[-1] = parts[-1].zfill(19)
-        return "".join(f"{p} " if len(p) < 66 and p.isascii() else f"#{digest(p)} " for p in parts)
+        return "".join(map(_id_part, parts))
 
     def encode(self, keys: Keys, value: object) -> tuple[str, str]:
         """Return the columns `key` and `value`. Raises `CodecError`."""
@@ -186,6 +191,10 @@ class Table:
         if self._plain.decode(shape, data := self._codec.encode(value)) != value:
             raise CodecError(f"a value of `{self.variable}` cannot be stored")
         return dumps(data)
+
+
+def _id_part(text: str) -> str:
+    return f"{text} " if len(text) < 66 and text.isascii() else f"#{digest(text)} "
 
 
 def tables_of(declaration: Declaration, identity: Identity | None = None) -> dict[str, Table]:

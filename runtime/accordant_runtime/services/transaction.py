@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import lru_cache
 from itertools import product
 from typing import Any, Final, NamedTuple, Protocol, TypeAlias
 
@@ -80,7 +81,13 @@ class Database(Protocol):
 
 def statement(database: Database, kind: str, table: str, *values: str | list[str]) -> Statement:
     """Return a statement in a database's dialect."""
-    return database.sql[kind].format(table), values
+    return _with_table(database.sql[kind], table), values
+
+
+@lru_cache(maxsize=4096)
+def _with_table(template: str, table: str) -> str:
+    """Returning the same object also spares those who look a text up from hashing it again."""
+    return template.format(table)
 
 
 def pages(database: Database, table: str, size: int) -> Iterator[Result]:
