@@ -247,7 +247,6 @@ def _servers(hosts: Sequence[str], ports: Sequence[str], *, has_driver: bool) ->
     """Return libpq's lists for the options `host` and `port`, if they have a form of SQLAlchemy."""
     if not hosts:
         return {}
-    own_ports = []
     if len(hosts) > 1 or _ONE_HOST_WITH_PORT.fullmatch(hosts[0]):
         # An address of IPv6 has several colons.
         pairs = [host.split(":") if host.count(":") == 1 else [host, ""] for host in hosts]
