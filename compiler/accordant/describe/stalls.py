@@ -20,9 +20,10 @@ def bounds(model: Model, claim: Eventuality) -> Iterator[str]:
     """Yield how the model checker bounds the stable phase of a claim that holds."""
     if not claim.stable:
         return
+    from accordant.finite.unbounded import needed_sorts
     from accordant.modelcheck.scope import drawn_sorts
 
-    fresh = (v.sort for action in model.actions for v in action.fresh)
+    fresh = (sort for action in model.actions for sort in needed_sorts(model, action))
     if raised := [sort.name for sort in fresh if sort != model.positions]:
         yield f"sizes bound {_listed(raised)} until it is stable; then steps take the next value"
     if drawn := [sort.name for sort in drawn_sorts(model)]:

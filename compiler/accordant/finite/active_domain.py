@@ -22,6 +22,7 @@ from accordant.model.term import (
     Term,
     Var,
     children,
+    free_variables,
     subterms,
 )
 
@@ -34,10 +35,15 @@ def empty_before_use(model: Model) -> frozenset[Symbol]:
 
 @dataclass(frozen=True, slots=True)
 class ActiveDomain:
-    """A syntactic range-restriction analysis for some `sorts`. `empty`: see `empty_before_use`."""
+    """A syntactic range-restriction analysis for some `sorts`. `empty`: see `empty_before_use`.
+
+    With the `successor` relation of a counter, the neighbours of used values count as used. The
+    caller must then bound how far a formula can look, by the number of its atoms of that relation.
+    """
 
     sorts: frozenset[Sort]
     empty: frozenset[Symbol]
+    successor: Symbol | None = None
 
     def of_unused(self, term: Term) -> bool:
         """Whether a quantifier in `term` may range over values that are not used."""
@@ -49,11 +55,17 @@ class ActiveDomain:
         if not variables:
             return variables
         body = negation_normal(lift_conditionals(term.body), term.kind == "exists")
-        return variables - self._used(body)
+        return variables - self._used(body, variables)
 
-    def _used(self, body: Term) -> frozenset[Var]:
-        """Return variables that stand for used values wherever `body` (in normal form) holds."""
+    def _used(self, body: Term, unknown: frozenset[Var]) -> frozenset[Var]:
+        """Return variables that stand for used values wherever `body` (in normal form) holds.
+
+        The free variables that are not `unknown` are known to do so.
+        """
         match body:
+            case Apply(symbol=symbol, arguments=pair) if symbol == self.successor:
+                is_near = any(unknown.isdisjoint(free_variables(side)) for side in pair)
+                return frozenset(side for side in pair if is_near and isinstance(side, Var))
             case Apply(symbol=symbol, arguments=arguments) if symbol in self.empty:
                 return frozenset(a for a in arguments if isinstance(a, Var))
             case Operation(operator="contains", arguments=(Apply(), *columns)):
@@ -64,11 +76,14 @@ class ActiveDomain:
             ):
                 return frozenset((variable,))
             case And(operands=operands):
-                return frozenset().union(*map(self._used, operands))
+                found = frozenset[Var]().union(*(self._used(one, unknown) for one in operands))
+                if self.successor is None or found.isdisjoint(unknown):
+                    return found
+                return found | self._used(body, unknown - found)
             case Or(operands=operands):
-                return frozenset.intersection(*map(self._used, operands))
+                return frozenset.intersection(*(self._used(one, unknown) for one in operands))
             case Quantified(variables=variables, body=inner):
-                return self._used(inner) - frozenset(variables)
+                return self._used(inner, unknown.union(variables)) - frozenset(variables)
             case _:
                 return frozenset()
 

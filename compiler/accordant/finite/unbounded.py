@@ -29,7 +29,7 @@ from accordant.finite.sweeps import swept_above
 from accordant.model.forms import lift_conditionals, negation_normal, quantified, rebuild
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
-from accordant.model.system import Model
+from accordant.model.system import Action, Model
 from accordant.model.term import (
     BOOL,
     INT,
@@ -158,6 +158,16 @@ class _Certain:
         for _ in orders:  # one may lie below another that does
             found |= {low for low, high in orders if isinstance(high, Apply) or high in found}
         return frozenset(low for low in found if isinstance(low, Var))
+
+
+def needed_sorts(model: Model, action: Action) -> tuple[Sort, ...]:
+    """Return the sorts of which a step needs greater or fresh values, which an instance may lack.
+
+    Not all such values are parameters: in a loop, each iteration has its own next value.
+    """
+    read = symbols_of(action.above)
+    counters = (sort for sort, following in model.counters.items() if following in read)
+    return tuple(dict.fromkeys((*(variable.sort for variable in action.fresh), *counters)))
 
 
 def fails(model: Model, name: str, state: Structure) -> bool:

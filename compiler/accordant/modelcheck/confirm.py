@@ -2,6 +2,7 @@
 
 Searches and `replay` take their steps with the compiled evaluator. Here nothing is computed with
 it: each state, guard and update of the finished execution is compared with the model's terms.
+`liveness.confirm_fairness` does the same for the fairness of a lasso.
 """
 
 from __future__ import annotations

@@ -9,8 +9,8 @@ many: they may be in the stem of a lasso, but not in its cycle.
 There is no symmetry reduction of states, because a cycle up to permutation need not be a real one.
 Only the values of the property's variables are taken up to symmetry.
 
-**What is guaranteed.** The reference evaluator replays each reported lasso. That it is fair is
-confirmed only with the evaluator of the search (`_is_fair`).
+**What is guaranteed.** The reference evaluator replays each reported lasso, and confirms that it is
+fair with unbounded types (see `confirm_fairness`). If it is not, the verdict is unknown.
 "Holds" is said only of instances that were explored completely. An execution may reach a step that
 needs an ordered value or a set that the instance lacks. It is a counterexample if it repeats with
 ever greater values (see `livelock`). Otherwise the instance stays open, and the verdict names these
@@ -22,7 +22,7 @@ Needed by tests/modelcheck/times/only_question.accord.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -40,8 +40,9 @@ from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.liveness import timed
 from accordant.modelcheck.liveness.bounds import is_cut_short
+from accordant.modelcheck.liveness.confirm_fairness import unfairness
 from accordant.modelcheck.liveness.draws import with_draws
-from accordant.modelcheck.liveness.fair_cycles import Step, fair_part, loop
+from accordant.modelcheck.liveness.fair_cycles import fair_part, loop
 from accordant.modelcheck.liveness.fairness import FULL, REPEATED, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict, with_sets
 from accordant.modelcheck.liveness.labelled import STAGE, Instance, Path
@@ -71,6 +72,8 @@ from accordant.verdict import (
 _ALL_RECOVER = Omission(
     "it holds in instances if all nodes recover; `without recover` needs a proof"
 )
+
+UNFAIR = "a lasso avoids the goal, but it is not fair once types are unbounded"
 
 _COLLAPSED = 5
 """The limit on states is divided by this for the further attempt with `collapsed` links."""
@@ -136,6 +139,8 @@ def decide(
         verdict = Unknown(f"{timed.UNSUPPORTED}: {error}")
     except NoCompiler as error:
         verdict = Unknown(f"it depends on clocks, and zones need a C compiler: {error}")
+    if isinstance(verdict, Reachable) and (flaw := unfairness(model, eventuality, verdict)):
+        verdict = Unknown(f"{UNFAIR}: {flaw}. It was found in {verdict.bound}")
     if model.lacks_recovery(eventuality) and isinstance(verdict, Possible):
         verdict = concluded(verdict, [_ALL_RECOVER])
     if isinstance(verdict, Unknown) and verdict.held is not None:
@@ -306,8 +311,6 @@ class _LeadsTo(Survey):
 
             asked = labelled(self.exact, self._claim)
             return with_times(self, asked, instance, scope, row, edges, Endless(due, len(path)))
-        if not _is_fair(instance, first, again):
-            raise ReplayError(f"the loop that refutes {self._claim.name} is not fair")
         steps = [instance.step(edge) for edge in (*path, *again)]
         return refutation(
             self.model, self._claim, instance, scope, row, steps, Endless(due, len(path))
@@ -322,15 +325,3 @@ class _LeadsTo(Survey):
         return refutation(
             self.model, self._claim, instance, scope, row, steps, endless, found.start
         )
-
-
-def _is_fair(instance: Instance, first: int, again: Sequence[Step]) -> bool:
-    """Whether a cycle is fair, given the events that the evaluator finds enabled."""
-    space, graph = instance.space, instance.space.graph
-    always, took, sent = -1, 0, 0
-    for state in {first, *(step[1] for step in again)}:
-        always &= space.evaluate(space.states[state])[0].can
-    for step in again:
-        took |= graph.kinds[step[2]].took
-        sent |= graph.kinds[step[2]].sent
-    return not graph.missed(always, took, sent)

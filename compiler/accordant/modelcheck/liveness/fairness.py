@@ -49,6 +49,7 @@ from accordant.finite.priority import (
 )
 from accordant.finite.ranges import collection_sorts, computed_sorts
 from accordant.finite.timed import has_ticks
+from accordant.finite.unbounded import needed_sorts
 from accordant.model.answers import answers_in
 from accordant.model.forms import numbered, rename
 from accordant.model.layout import leaves
@@ -330,8 +331,8 @@ def with_labels(
             further.append(_label_only(waiting, waiting.name, (*can, full)))
             lacks.append(())
         free = unblocked(model, action)
-        sorts = tuple(dict.fromkeys((*(v.sort for v in free.fresh), *_sets(model, action))))
-        if can and (free.fresh or free.sets != TRUE):
+        sorts = _may_lack(model, action)
+        if can and sorts:
             for taker in replace(free, assumption=TRUE).takers:
                 further.append(_label_only(taker, taker.name, can))
                 lacks.append(sorts)
@@ -378,7 +379,7 @@ def _lacking(
     free = replace(unblocked(model, action), assumption=TRUE)
     chosen = [v for choice in free.choices for v in choice.variables if v not in free.fresh]
     earlier = [one for one in actions[: actions.index(action)] if same_event(one, action)]
-    if not (events and (free.fresh or free.sets != TRUE) and (chosen or any(map(asks, earlier)))):
+    if not (events and _may_lack(model, action) and (chosen or any(map(asks, earlier)))):
         return []
     required = any(one.event.awaited or one.event.history is not None for one in events)
     name = f"{CHOICES} {action.name}"
@@ -402,7 +403,7 @@ def _enabled(
     # Unless an `assume` waits for an answer, some step takes the event, if only to ignore it.
     if taken and not waits(claim, action):
         return taken
-    if not unblocked(model, action).fresh:
+    if not needed_sorts(model, unblocked(model, action)):
         return ()
     event = Event(f"optional {action.name}", (action.node.sort,), awaited=False)
     return (Taking(event, (action.node,), TRUE),)
@@ -468,10 +469,11 @@ def _label_only(action: Action, name: str, updates: tuple[Update, ...]) -> Actio
     )
 
 
-def _sets(model: Model, action: Action) -> Iterator[Sort]:
-    """Yield the sorts of the sets that an action may lack."""
+def _may_lack(model: Model, action: Action) -> tuple[Sort, ...]:
+    """Return the sorts of the values and sets that a step may lack, apart from room on links."""
     members = {d.member: d.sort for d in model.sorts_of(SetSort)}
-    yield from (members[symbol] for symbol in symbols_of(action.sets) if symbol in members)
+    sets = (members[symbol] for symbol in symbols_of(action.sets) if symbol in members)
+    return tuple(dict.fromkeys((*needed_sorts(model, unblocked(model, action)), *sets)))
 
 
 # --- timers ------------------------------------------------------------------------------------

@@ -12,11 +12,12 @@ only if delivering them changes nothing: a protocol is not blamed for losing eve
 many different messages.
 
 **Why a reported livelock is real.** A shift preserves order, zero and owners. `_searched` requires
-that no quantifier depends on unused values, and finds the symbols that are read at values which a
-step searches for; those must have no leftovers. A step then sees only its parameters' values and
-their neighbours. With n parameters it cannot tell apart gaps that are wider than n. The evaluator
-runs the cycle until the gap is wider than that, and checks one more repetition: it is enabled, is
-fair, avoids the goal, and ends in the shifted copy of its first state. So does every later one.
+that no quantifier depends on unused values other than neighbours of used ones, and finds the
+symbols that are read at values which a step searches for; those must have no leftovers. A step then
+sees only its parameters' values, those in use, and their neighbours. With n parameters and
+neighbours it cannot tell apart gaps that are wider than n. The evaluator runs the cycle until the
+gap is wider than that, and checks one more repetition: it is enabled, is fair, avoids the goal, and
+ends in the shifted copy of its first state. So does every later one.
 
 The search is not complete. An instance whose values run out before the goal is reported as open.
 
@@ -26,7 +27,7 @@ Needed by tests/modelcheck/liveness/livelock.accord.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain, islice, pairwise, product
 
@@ -38,10 +39,11 @@ from accordant.finite.rigid import constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import extend, machine
 from accordant.finite.sweeps import swept_above
+from accordant.finite.unbounded import needed_sorts
 from accordant.model.forms import instantiate, lift_conditionals, negation_normal
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
-from accordant.model.system import Model
+from accordant.model.system import Action, Model
 from accordant.model.term import (
     BOOL,
     And,
@@ -154,8 +156,9 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
 
 def raised_sorts(asked: Labelled) -> list[Sort]:
     """Return the sorts of which steps take greater or fresh values, but not positions on links."""
-    fresh = dict.fromkeys(v.sort for action in asked.model.actions for v in action.fresh)
-    return [sort for sort in fresh if sort != asked.model.positions]
+    model = asked.model
+    needed = dict.fromkeys(sort for one in model.actions for sort in needed_sorts(model, one))
+    return [sort for sort in needed if sort != model.positions]
 
 
 def shiftable(asked: Labelled) -> dict[Sort, frozenset[Symbol]]:
@@ -179,7 +182,7 @@ def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:
         or swept_above(model) & asked.kept
     ):
         return None
-    domain = ActiveDomain(frozenset((sort,)), empty_before_use(model))
+    domain = ActiveDomain(frozenset((sort,)), empty_before_use(model), model.counters.get(sort))
     found = {timer.armed for timer in model.timers}
 
     def visit(term: Term, searched: frozenset[Var], own: Term | None) -> None:
@@ -376,13 +379,29 @@ def grown(model: Model, start: Structure, sort: Sort, more: int) -> Structure:
     return start
 
 
+def neighbour_count(model: Model, terms: Iterable[Term], sort: Sort) -> int:
+    """Return a bound on how far some terms look beyond the values of a counter that are in use."""
+    following = model.counters.get(sort)
+    parts = (part for term in terms for part in subterms(term))
+    return len({part for part in parts if isinstance(part, Apply) and part.symbol == following})
+
+
+def _reach(model: Model, action: Action, sorts: Collection[Sort]) -> int:
+    """Return the widest gap in some sorts that a step can tell from a wider one."""
+    formulas = (action.guard, *(content.formula for content in action.contents))
+    terms = (*formulas, *(update.value for update in action.updates))
+    binders = [part for term in terms for part in subterms(term) if isinstance(part, Quantified)]
+    bound = sum(neighbour_count(model, binders, sort) for sort in sorts)
+    return bound + sum(parameter.sort in sorts for parameter in action.parameters)
+
+
 class _Run:
     """Repetitions of a cycle that shifts `times` times, in an instance with enough values."""
 
     def __init__(self, instance: Instance, shift: Shift, times: int) -> None:
         self._instance, self._shift, self._times = instance, shift, times
         model, start = instance.asked.model, instance.start
-        reach = max(sum(p.sort in shift.moves for p in a.parameters) for a in model.actions)
+        reach = max(_reach(model, action, shift.moves) for action in model.actions)
         self._last = reach + 1
         for sort, cuts in shift.moves.items():
             distance = sum(distance for _, distance in cuts)

@@ -13,6 +13,7 @@ from accordant.finite.priority import event_inputs
 from accordant.finite.ranges import column_sorts
 from accordant.finite.rigid import constants
 from accordant.finite.structure import OTHER, Row, Value
+from accordant.finite.unbounded import needed_sorts
 from accordant.model import layout
 from accordant.model.clocks import is_clock
 from accordant.model.sorts import ListSort, MapSort, OpaqueSort, OrderedSort, SetSort
@@ -87,7 +88,7 @@ def families(model: Model, asked: Labelled, counted: Collection[str]) -> list[Fa
     for action, lasts in zip(asked.model.actions, asked.lasts, strict=False):
         if lasts:
             given += ((action, variable) for variable in _inputs(model, action, counted))
-            raised.update(variable.sort for variable in action.fresh)
+            raised.update(needed_sorts(asked.model, action))
     outside = {sort for _, variable in given for sort in sorts_in(model, variable.sort)}
     found = [
         Family(declaration.sort, given=declaration.sort in outside)

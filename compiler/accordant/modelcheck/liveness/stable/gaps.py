@@ -19,9 +19,9 @@ from typing import NamedTuple
 
 from accordant.finite.rigid import constants
 from accordant.model.system import Eventuality, Model
-from accordant.model.term import Apply, Sort, Term, subterms, symbols_of
+from accordant.model.term import Sort, Term, symbols_of
 from accordant.modelcheck.liveness.labelled import Instance
-from accordant.modelcheck.liveness.livelock import Shift, lowering, period
+from accordant.modelcheck.liveness.livelock import Shift, lowering, neighbour_count, period
 from accordant.modelcheck.liveness.stable.phases import early
 
 
@@ -43,13 +43,9 @@ def reach(model: Model, claim: Eventuality, sort: Sort) -> int:
     """Return how many further values of a sort a step or the claim can look at."""
     formulas: list[tuple[Term, ...]] = [(claim.before,), (claim.after,)]
     formulas += (a.unfolded(a.guard, *(u.value for u in a.updates)) for a in model.actions)
-    following = model.counters.get(sort)
-    neighbours = (
-        {t for f in some for t in subterms(f) if isinstance(t, Apply) and t.symbol == following}
-        for some in formulas
-    )
+    neighbours = (neighbour_count(model, some, sort) for some in formulas)
     fresh = (sum(v.sort == sort for v in action.fresh) for action in model.actions)
-    return max(1, *fresh, *map(len, neighbours))
+    return max(1, *fresh, *neighbours)
 
 
 def _is_named(instance: Instance, sort: Sort) -> bool:

@@ -32,6 +32,7 @@ from accordant.finite.links import observed, unblocked
 from accordant.finite.normal import assume
 from accordant.finite.priority import event_inputs, same_event
 from accordant.finite.ranges import computed_sorts
+from accordant.finite.unbounded import needed_sorts
 from accordant.model.forms import numbered, rename, transform
 from accordant.model.layout import History, SignatureLayout
 from accordant.model.pending import same_row
@@ -251,7 +252,7 @@ class Phases:
         whole = links.with_relations(first, symbols, actions)
         whole = replace(whole, symbols=(*whole.symbols, *map(early, self._raised)))
         taken = {action.name: tuple(self._events(action)) for action in later_actions}
-        needy = [action for action in rising(model) if unblocked(model, action).fresh]
+        needy = [a for a in rising(model) if needed_sorts(model, unblocked(model, a))]
         for action in (a for a in rising(model) if any(same_event(a, one) for one in needy)):
             name = f"{RISING} {action.role} {type(action.trigger).__name__}"
             event = Event(name, (action.node.sort,), awaited=False)
