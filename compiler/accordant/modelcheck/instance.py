@@ -15,6 +15,7 @@ from accordant.finite.links import burst
 from accordant.finite.naming import element_names
 from accordant.finite.priority import event_inputs
 from accordant.finite.ranges import ShapeRows, shape_size, with_ranges
+from accordant.finite.settings import with_settings
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.layout import Flat, leaves
 from accordant.model.sorts import (
@@ -85,9 +86,8 @@ def instance(
             case IntegerSort():
                 # One execution is enough, and the defaults of settings would only slow its search.
                 plain = replace(model, setting_defaults=())
-                found[sort] = integer_range(
-                    plain, dict(scenario.parameters), further=_terms(scenario)
-                )
+                near = integer_range(plain, dict(scenario.parameters), further=_terms(scenario))
+                found[sort] = with_settings(model, near)
             case QuorumSort() | SetSort() | ListSort() | MapSort():
                 pass
             case _:

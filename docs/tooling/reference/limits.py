@@ -113,6 +113,11 @@ _SECTIONS = (
                 "the same, if there are shared constants and their values can be listed",
                 "accordant.modelcheck.shared_constants.CLASSES",
             ),
+            _Limit(
+                "values of a setting that steps can tell apart, for all to be tried",
+                "accordant.finite.settings.KINDS",
+            ),
+            _Limit("values in the range of such a setting", "accordant.finite.settings.WIDEST"),
             _Limit("sets of one type that messages can carry", "accordant.finite.unbounded.SETS"),
             _Limit(
                 "states of a larger instance that are searched for a livelock",

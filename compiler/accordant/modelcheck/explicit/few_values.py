@@ -31,6 +31,7 @@ from accordant.finite.integer_classes import (
 from accordant.finite.integers import RADIUS, inputs, intervals, needs_range
 from accordant.finite.priority import event_inputs, event_key
 from accordant.finite.rigid import constants
+from accordant.finite.settings import settled_inputs
 from accordant.finite.ticks import durations
 from accordant.model.system import Action, Axiom, Model, TimedOut
 from accordant.model.term import (
@@ -109,6 +110,7 @@ def few_values(model: Model, scope: Scope) -> FewValues:
         for action in model.actions
         if not isinstance(action.trigger, TimedOut)  # its fields are those of an `arm`
         for variable in inputs(action)
+        if variable not in settled_inputs(model, action)
         if (values := uses.values(find((action.name, variable)), radius, whole))
         and set(values) != whole
     }

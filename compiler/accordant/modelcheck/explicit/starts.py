@@ -7,6 +7,7 @@ from collections.abc import Collection
 from accordant.deadline import Deadline
 from accordant.finite.ranges import renewed
 from accordant.finite.rigid import all_sets
+from accordant.finite.settings import untried_settings
 from accordant.finite.structure import Structure, Value
 from accordant.finite.timed import has_ticks
 from accordant.model.layout import leaves
@@ -55,6 +56,8 @@ def begin(
     parameters = dict(scope.parameters)
     if not are_all(model, known, parameters, deadline=deadline):
         missing = "other constants"
+    if untried := untried_settings(model, scope.integers(model)):
+        missing = lacking(missing, *(f"other values of the setting {name}" for name in untried))
     if has_ticks(model) and not zoned:
         missing = lacking(missing, SELECTED_TICKS)
     owned = owners(model, known) if in_turn else None

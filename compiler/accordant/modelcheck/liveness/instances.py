@@ -9,7 +9,7 @@ could have failed there, and the instance's bounds hid nothing that a subclass o
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field
 from dataclasses import replace as changed
@@ -263,7 +263,7 @@ class Survey:
         instances = (replace(one, decides=s in deciding) for s, one in self.explored.items())
         passed = Possible(tuple(instances), tuple(self.skipped.values()))
         if self.claim is None:
-            return passed
+            return concluded(passed, left_out.settings(self.model, self.asked, deciding))
         self._stage = "in the search with ever new values"
         return self._with_new_values(self.claim, passed)
 
@@ -360,10 +360,10 @@ class Survey:
         if not self.deciding or self.finest is not None:  # real times may exclude the premise
             return None
         found = Possible(tuple(replace(self.explored[s], decides=True) for s in self.deciding))
-        if self.claim is None:
-            return found
-        lacking = left_out.lacking(self.model, self.lacks())
-        verdict = concluded(found, (*self.reductions(), *lacking))
+        reductions: Iterable[Reduction] = left_out.settings(self.model, self.asked, self.deciding)
+        if self.claim is not None:
+            reductions = (*self.reductions(), *left_out.lacking(self.model, self.lacks()))
+        verdict = concluded(found, reductions)
         return verdict if isinstance(verdict, Possible) else None
 
     def _smaller(self, unfinished: Scope | None) -> tuple[str, ...]:
@@ -442,6 +442,7 @@ class Survey:
         """Yield what the instances that were checked leave out, apart from further values."""
         yield from left_out.budgets(self.model, self.explored)
         yield from left_out.ranges(self.asked, self.deciding)
+        yield from left_out.settings(self.model, self.asked, self.deciding)
         yield from delayed_calls(self.model, self.deciding)
 
     def lacks(self) -> dict[str, Scope]:

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final
 
-from accordant.finite.integers import inputs, setting_inputs
+from accordant.finite.integers import RADIUS, inputs, setting_inputs
 from accordant.finite.ranges import computed_sorts, sorts_inside
 from accordant.finite.rigid import constants
+from accordant.finite.settings import untried_settings
 from accordant.finite.timed import timed_parameters, timed_symbols
 from accordant.model.sorts import ListSort
 from accordant.model.system import Action, Model, TimedOut
-from accordant.model.term import INT, Sort, free_variables
+from accordant.model.term import INT, Sort, Var, free_variables
 from accordant.modelcheck.liveness.budget import timers_wait
 from accordant.modelcheck.liveness.calls import call_step, is_late
 from accordant.modelcheck.liveness.fairness import Labelled
@@ -57,37 +58,42 @@ def values_bound(name: str, count: int, at_a_time: bool = False) -> Bound:
 
 
 def ranges(asked: Labelled, scopes: Collection[Scope]) -> Iterator[Bound]:
-    """Yield the bounds on the integers and lists that inputs and constants take.
+    """Yield the bounds on the integers and lists that inputs and constants take, but settings.
 
     Values that steps compute need none: an instance is not complete if one leaves its range.
     """
     model = asked.model
     timed = timed_symbols(model)
     sorts = {s.result for s in constants(model) if s in asked.kept and s not in timed}
-    settings = set[str]()
+    sorts.update(variable.sort for variable, setting in _read_inputs(asked) if setting is None)
+    inside = sorts_inside(model, *sorts)
+    if INT in inside and (radii := _sizes(scopes, [INT])):
+        yield Bound(f"integer inputs within {min(radii)} of zero or a literal", INT.name)
+    lists = [d.sort for d in model.sorts_of(ListSort) if d.sort in inside]
+    if lengths := _sizes(scopes, lists):
+        yield Bound(f"lists up to length {min(lengths)} as inputs", lists[0].name)
+
+
+def settings(model: Model, asked: Labelled, scopes: Collection[Scope]) -> Iterator[Bound]:
+    """Yield the bounds on the settings of a `model` that matter to what is `asked` of it."""
+    untried = {name for one in scopes for name in untried_settings(model, one.integers(model))}
+    radius = min(_sizes(scopes, [INT]), default=RADIUS)
+    for name in sorted(untried.intersection(setting for _, setting in _read_inputs(asked))):
+        words = f"the setting {name} within {radius} of its default, its ends or a literal"
+        yield Bound(words, INT.name)
+
+
+def _read_inputs(asked: Labelled) -> Iterator[tuple[Var, str | None]]:
+    """Yield the inputs with a range that steps read, each with the setting that it is, if any."""
+    model = asked.model
+    timed = timed_symbols(model)
     for action in model.actions[: asked.actions]:
         if takes_inputs(model, action):
             given = set(inputs(action, computed_sorts(model))) - timed_parameters(action, timed)
             values = (u.value for u in action.updates if u.symbol in asked.kept)
             terms = action.unfolded(action.guard, *values)
-            read = {v for term in terms for v in free_variables(term) & given}
             names = setting_inputs(model, action)
-            settings.update(names[v] for v in read if v in names)
-            sorts.update(v.sort for v in read if v not in names)
-    inside = sorts_inside(model, *sorts)
-    if radii := _sizes(scopes, [INT]):
-        limits = [
-            f"the setting {name} within {min(radii)} of its default, its ends or a literal"
-            for name in sorted(settings)
-            if not _takes_all_values(model, name, scopes)
-        ]
-        if INT in inside:
-            limits.insert(0, f"integer inputs within {min(radii)} of zero or a literal")
-        if limits:
-            yield Bound(", and ".join(limits), INT.name)
-    lists = [d.sort for d in model.sorts_of(ListSort) if d.sort in inside]
-    if lengths := _sizes(scopes, lists):
-        yield Bound(f"lists up to length {min(lengths)} as inputs", lists[0].name)
+            yield from ((v, names.get(v)) for term in terms for v in free_variables(term) & given)
 
 
 def takes_inputs(model: Model, action: Action) -> bool:
@@ -96,15 +102,6 @@ def takes_inputs(model: Model, action: Action) -> bool:
         return True
     own = isinstance(action.trigger, TimedOut) or call_step(model, action) or is_late(model, action)
     return not own
-
-
-def _takes_all_values(model: Model, setting: str, scopes: Collection[Scope]) -> bool:
-    """Whether the integers of each instance include the whole range of a setting."""
-    low, high = dict(model.settings)[setting]
-    return all(
-        sum(low <= value <= high for value in scope.integers(model)) == high - low + 1
-        for scope in scopes
-    )
 
 
 def _sizes(scopes: Collection[Scope], sorts: Sequence[Sort]) -> list[int]:

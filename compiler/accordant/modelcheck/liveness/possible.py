@@ -38,6 +38,7 @@ from accordant.finite.integers import inputs
 from accordant.finite.links import compacted, observed
 from accordant.finite.priority import HandlerPriority, after_questions, event_inputs
 from accordant.finite.ranges import collection_sorts, computed_sorts, sorts_inside
+from accordant.finite.settings import settled_inputs
 from accordant.finite.structure import Structure
 from accordant.finite.successors import (
     machine,
@@ -358,7 +359,11 @@ class _Reachability(Survey):
         """The computed sorts of which helping steps can choose or send values outside the range."""
         sets = (leaves(declaration.element) for declaration in self.model.sorts_of(SetSort))
         computed = computed_sorts(self.model)
-        chosen = {v.sort for action in self.helping for v in inputs(action, computed)}
+        chosen = {
+            variable.sort
+            for action in self.helping
+            for variable in set(inputs(action, computed)) - settled_inputs(self.model, action)
+        }
         return chosen | {INT for columns in sets if INT in columns}
 
     @cached_property

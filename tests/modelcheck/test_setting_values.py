@@ -1,0 +1,103 @@
+"""Instances try every value of a setting that can make a difference, or say that they do not."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.model.system import Model
+from accordant.modelcheck.liveness import eventually, possible
+from accordant.modelcheck.scenarios.search import decide
+from accordant.modelcheck.scope import Scope
+from accordant.verdict import Impossible, Possible, Reachable, Unknown
+
+from tests.compiling import model_of
+
+SPEC = """protocol Batches
+setting batch: 1 to {high} default 50
+setting width: 1 to 40 default 20
+request Go
+role Worker single never crashes:
+    kept: int
+    stuck: bool
+    done: bool
+    timer work
+    on request Go when kept = 0:
+        kept := {kept}
+        arm work
+    on timeout work when not stuck:
+        if {test}: stuck := true
+        else: done := true
+{claim}
+"""
+DONE = "eventually finishes: Worker.kept != 0 leads to Worker.done"
+POSSIBLE = "possible can_finish: Worker.done"
+SAFE = "safety moves: not Worker.stuck"
+SCENARIO = """scenario sticks:
+    Worker: request Go
+    Worker: timeout work
+    expect Worker.stuck"""
+
+TESTED = {"high": 99, "kept": 1, "test": "100 // batch = 3"}
+CASES = {
+    "tested": TESTED,
+    "wide": TESTED | {"high": 1000},
+    "stored": {"high": 99, "kept": "batch", "test": "kept * 7 = 210"},
+    "two": TESTED | {"test": "batch * width = 29 * 31"},
+}
+LARGE = {"high": 100, "kept": "batch", "test": "kept * 7 = 210"}
+
+
+def text(claim: str, case: dict[str, object]) -> str:
+    return SPEC.format(claim=claim, **case)
+
+
+def model(claim: str, case: dict[str, object]) -> Model:
+    return model_of(text(claim, case))
+
+
+@pytest.mark.parametrize("case", CASES.values(), ids=CASES.keys())
+def test_a_value_between_the_samples_refutes_liveness(case: dict[str, object]) -> None:
+    one = model(DONE, case)
+    assert isinstance(eventually.decide(one, one.eventualities[0], 60).verdict, Reachable)
+
+
+@pytest.mark.parametrize("name", ["tested", "stored"])
+def test_it_leads_to_a_stuck_state_and_lets_a_scenario_happen(name: str) -> None:
+    one = model(f"{POSSIBLE}\n{SCENARIO}", CASES[name])
+    assert isinstance(possible.decide(one, one.possibilities[0], 60).verdict, Reachable)
+    assert isinstance(decide(one, one.scenarios[0], 60).verdict, Reachable)
+
+
+@pytest.mark.parametrize("name", ["tested", "stored"])
+def test_it_is_explored(tmp_path: Path, name: str) -> None:
+    (path := tmp_path / "spec.accord").write_text(text(SAFE, CASES[name]))
+    assert accordant.explore(path, size="int=2").violated == "moves"
+
+
+def test_a_pass_with_all_values_has_no_bound() -> None:
+    one = model(f"{DONE}\n{SCENARIO}", TESTED | {"test": "100 // batch = 0"})
+    found = eventually.decide(one, one.eventualities[0], 60).verdict
+    assert isinstance(found, Possible)
+    assert not found.budget
+    assert isinstance(decide(one, one.scenarios[0], 60).verdict, Impossible)
+
+
+def test_each_verdict_names_a_setting_with_too_many_values(tmp_path: Path) -> None:
+    one = model(f"{DONE}\n{POSSIBLE}\n{SCENARIO}", LARGE)
+    for found in (
+        eventually.decide(one, one.eventualities[0], 60).verdict,
+        possible.decide(one, one.possibilities[0], 60).verdict,
+    ):
+        assert isinstance(found, Possible)
+        assert found.budget.startswith("the setting batch within 2 of")
+    assert isinstance(decide(one, one.scenarios[0], 60).verdict, Unknown)
+    (path := tmp_path / "spec.accord").write_text(text(SAFE, LARGE))
+    (instance,) = accordant.explore(path, size="int=2").data["instances"]
+    assert "other values of the setting batch" in instance["missing"]
+
+
+def test_values_that_no_step_tells_apart_are_tried_once() -> None:
+    integers = Scope(()).integers(model(DONE, TESTED))
+    assert [value for value in integers if 5 < value < 48] == [26]
