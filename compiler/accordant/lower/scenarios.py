@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import groupby
+
+from msgspec.structs import replace
 
 from accordant.lower.expressions import Scope
 from accordant.lower.storage import Storage
@@ -98,18 +101,32 @@ def lower_scenario(
             item.span,
         )
 
+    lines = (list(map(step, own)) for _, own in groupby(scenario.steps, lambda item: item.span))
     expectation = scenario.expectation
     return system.Scenario(
         scenario.name,
         tuple(node(binding) for binding in scenario.nodes),
         tuple(columns[binding.number] for binding in scenario.values),
         scenario.parameters,
-        tuple(step(item) for item in scenario.steps),
+        tuple(map(_any_of, lines)),
         expectation if isinstance(expectation, str) else scope.formula(expectation),
         scenario.span,
         scenario.end,
         tuple((scope.columns(read)[0], scope.columns(to)[0]) for read, to in scenario.constants),
     )
+
+
+def _any_of(
+    steps: Sequence[system.GivenStep | system.OpenSteps],
+) -> system.GivenStep | system.OpenSteps:
+    """Return the step for one line. That of a call has a checked step for each `await`."""
+    first = steps[0]
+    if isinstance(first, system.OpenSteps):
+        return first
+    given = (step for step in steps if isinstance(step, system.GivenStep))
+    fields = {action: step.fields for step in given for action in step.actions}
+    others = tuple((action, own) for action, own in fields.items() if own != first.fields)
+    return replace(first, actions=tuple(fields), other_fields=others)
 
 
 def _takes(

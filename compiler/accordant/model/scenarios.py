@@ -22,7 +22,8 @@ class GivenField(Struct, frozen=True):
 class GivenStep(Placed, frozen=True):
     """A step that a scenario names: of `node`, by one of `actions` (their names).
 
-    `sender` and `fields` are those of the event; without a `sender` it may be any.
+    `sender` and `fields` are those of the event; without a `sender` it may be any. Tasks that call
+    one operation can have different keys, so `other_fields` has the actions whose fields differ.
     """
 
     node: Var
@@ -30,6 +31,11 @@ class GivenStep(Placed, frozen=True):
     sender: Var | None
     fields: tuple[GivenField, ...]
     span: Span | None = None
+    other_fields: tuple[tuple[str, tuple[GivenField, ...]], ...] = ()
+
+    def fields_of(self, action: str) -> tuple[GivenField, ...]:
+        """Return what the step says of the event of one of its actions."""
+        return dict(self.other_fields).get(action, self.fields)
 
 
 class OpenSteps(Placed, frozen=True):

@@ -2,6 +2,9 @@
 
 A name that is not a node's stands for a value. It is bound where it is first written, at the type
 that its place has, and means the same value from then on, in later steps and in the expectation.
+
+A line about a call gives a step for each `await` of its operation. Steps with the same span are
+thus alternatives, of which an execution takes one.
 """
 
 from __future__ import annotations
@@ -66,6 +69,8 @@ class _ScenarioCheck:
         steps: list[checked.GivenStep | checked.OpenSteps] = []
         for item in items:
             match item:
+                case tree.GivenStep(service=tree.Name()):
+                    steps += self._calls(item)
                 case tree.GivenStep():
                     step = self._step(item)
                     if step is not None:
@@ -212,8 +217,6 @@ class _ScenarioCheck:
         node = self._node(item.node)
         sender = None if item.sender is None else self._node(item.sender)
         role = ERROR if node is None else node.type
-        if item.service is not None:
-            return None if node is None else self._call(item, node)
         if item.event is None:
             if isinstance(role, RoleType):
                 self._require_event(item, role)
@@ -241,39 +244,54 @@ class _ScenarioCheck:
         values = self._values(item.event, event)
         return checked.GivenStep(node, event, values, sender, item.span, forged)
 
-    def _call(self, item: tree.GivenStep, node: checked.Binding) -> checked.GivenStep | None:
-        """Return `n: S.f(a) runs`, or another event of a call that `n` has made."""
+    def _calls(self, item: tree.GivenStep) -> list[checked.GivenStep]:
+        """Return `n: S.f(a) runs`, or another event of a call, for each `await` that it can be."""
+        assert item.service is not None
+        assert item.event is not None
+        symbols, node = self.symbols, self._node(item.node)
+        sites = [] if node is None else self._sites(item, node)
+        if node is None or not sites:
+            return []
+        call = sites[0]
+        if item.kind not in (events := _events(call)):
+            help_ = f"end the line with one of {listing(events)}"
+            self._error(f"`{item.kind}` is no event of this call", item.span, help_)
+            return []
+        fields = symbols.call_requests[call.unknown].fields[call.keys :]
+        given = () if item.group is None else (item.group,)
+        if not groups.are_counted_right(self.place, call.service, len(given), item.service.span):
+            return []
+        group = [None if _is_any(one) else self._value(one, fields[0].type) for one in given]
+        label = f"{item.service.text}.{item.event.name.text}"
+        signature = checked.Request(label, fields[len(group) :], (), None, call.span)
+        arguments = (*group, *self._values(item.event, signature))
+        at = node if item.kind in ("answered", "unknown") else self._node(item.service)
+        if at is None:
+            return []
+        caller = checked.Local(node, item.span)
+        steps = []
+        for site in sites:
+            request, keys = symbols.call_requests[_events(site)[item.kind]], (None,) * site.keys
+            first = {"runs": (caller, *keys), "delayed": (None, caller, *keys), "lands": (None,)}
+            values = (*first.get(item.kind, keys), *arguments)
+            values += (None,) * (len(request.fields) - len(values))
+            steps.append(checked.GivenStep(at, request, values, None, item.span))
+        return steps
+
+    def _sites(self, item: tree.GivenStep, node: checked.Binding) -> list[checked.CallSite]:
+        """Return each `await` of the operation that a step names, or the one called `f_2`."""
         assert item.service is not None
         assert item.event is not None
         label, symbols = f"{item.service.text}.{item.event.name.text}", self.symbols
         symbols.declarations.note_call(item.service, item.event.name)
-        own = {call.label: call for call in symbols.calls if call.role == str(node.type)}
-        if label not in own:
-            if not symbols.diagnostics.has_errors:
-                help_ = f"its calls are {listing(own)}" if own else "name the node that calls"
-                self._error(f"no task of {node.type} awaits {label}", item.span, help_)
-            return None
-        call = own[label]
-        events = {"runs": call.runs, "answered": call.answered, "unknown": call.unknown}
-        if call.delayed and call.lands:
-            events |= {"delayed": call.delayed, "lands": call.lands}
-        if item.kind not in events:
-            help_ = f"end the line with one of {listing(events)}"
-            self._error(f"`{item.kind}` is no event of this call", item.span, help_)
-            return None
-        fields = symbols.call_requests[call.unknown].fields[call.keys :]
-        given = () if item.group is None else (item.group,)
-        if not groups.are_counted_right(self.place, call.service, len(given), item.service.span):
-            return None
-        group = [None if _is_any(one) else self._value(one, fields[0].type) for one in given]
-        signature = checked.Request(label, fields[len(group) :], (), None, call.span)
-        request, keys = symbols.call_requests[events[item.kind]], (None,) * call.keys
-        caller = checked.Local(node, item.span)
-        first = {"runs": (caller, *keys), "delayed": (None, caller, *keys), "lands": (None,)}
-        values = (*first.get(item.kind, keys), *group, *self._values(item.event, signature))
-        values += (None,) * (len(request.fields) - len(values))
-        at = self._node(item.service) if item.kind in first else node
-        return None if at is None else checked.GivenStep(at, request, values, None, item.span)
+        own = [call for call in symbols.calls if call.role == str(node.type)]
+        sites = [call for call in own if f"{call.service}.{call.operation}" == label]
+        sites = sites or [call for call in own if call.label == label]
+        if not sites and not symbols.diagnostics.has_errors:
+            labels = [call.label for call in own]
+            help_ = f"its calls are {listing(labels)}" if own else "name the node that calls"
+            self._error(f"no task of {node.type} awaits {label}", item.span, help_)
+        return sites
 
     def _require_faults(
         self,
@@ -513,6 +531,14 @@ class _ScenarioCheck:
         else:
             self.symbols.declarations.uses.note(name, known[name.text].name.span)
         return name.text
+
+
+def _events(call: checked.CallSite) -> dict[str, str]:
+    """Return the requests that stand for the events of a call, by the words of a scenario."""
+    events = {"runs": call.runs, "answered": call.answered, "unknown": call.unknown}
+    if call.delayed and call.lands:
+        events |= {"delayed": call.delayed, "lands": call.lands}
+    return events
 
 
 def _is_any(node: tree.Expression) -> bool:

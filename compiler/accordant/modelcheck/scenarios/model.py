@@ -24,6 +24,7 @@ from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.integers import inputs
 from accordant.finite.priority import HandlerPriority, event_fields
 from accordant.finite.ranges import computed_sorts
+from accordant.finite.settings import settled_inputs
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.unbounded import Unbounded
 from accordant.model.forms import instantiate
@@ -199,7 +200,10 @@ class ScenarioModel:
             if isinstance(step, OpenSteps):
                 roles = {node.sort.name for node in step.nodes}
                 tried += ((action, set[Var]()) for action in self.open if action.role in roles)
-        return any(not fixed.issuperset(inputs(action, computed)) for action, fixed in tried)
+        return any(
+            not fixed.union(settled_inputs(self.base, action)).issuperset(inputs(action, computed))
+            for action, fixed in tried
+        )
 
     # --- lines --------------------------------------------------------------------------------
 
@@ -303,7 +307,9 @@ class ScenarioModel:
             assert isinstance(action.trigger, Received)
             values[action.trigger.sender] = self._names[step.sender]
         bound: dict[Var, Var] = {}
-        for given, parameters in zip(step.fields, event_fields(action), strict=True):
+        for given, parameters in zip(
+            step.fields_of(action.name), event_fields(action), strict=True
+        ):
             if given.present is not None and parameters.present is not None:
                 values[parameters.present] = Truth(given.present)
             for column, parameter in zip(given.columns, parameters.variables, strict=True):
