@@ -323,7 +323,7 @@ def test_scripts_replace_those_of_an_earlier_run_and_nothing_else():
 
 def test_build_check_does_not_depend_on_the_solver(monkeypatch):
     first = accordant.build("once.accord")
-    assert re.search(r"\nProof checked: yes.* (\d+) of \1 obligations with cvc5.\n", first.source)
+    assert re.search(r"\nProof checked: yes\D* every obligation with cvc5.\n", first.source)
     hide_cvc5(monkeypatch)
     assert accordant.build("once.accord", check=True).status == "current"
     second = accordant.build("once.accord")

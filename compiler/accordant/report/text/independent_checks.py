@@ -121,18 +121,20 @@ def contradicted(path: str, reason: str) -> str:
 
 
 def statement(checker: Checker | ProofCheck) -> str:
-    """Return the lines of a module's header."""
-    total, solver = plural(checker.obligations, "obligation"), checker.solver
+    """Return the lines of a module's header.
+
+    They do not count the obligations, since another proof of the same spec may have more or fewer.
+    """
     names = [title(entry) for entry in checker.undecided]
-    counted = f"The proof checker has confirmed {checker.confirmed:,} of {total} with {solver}."
+    what = f"confirmed every obligation with {checker.solver}."
     if not checker.obligations:
         text = "there is no proof to check."
     elif not names:
-        text = f"yes. {counted}"
+        text = f"yes. The proof checker has {what}"
     else:
         more = f"; and {len(names) - _SHOWN} more" if names[_SHOWN:] else ""
         text = (
-            f"{'in part' if checker.confirmed else 'NO'}. {counted} "
+            f"{'in part' if checker.confirmed else 'NO'}. The proof checker has not {what} "
             f"Undecided: {'; '.join(names[:_SHOWN])}{more}."
         )
     text = re.sub(r'["\\]', "'", text)  # it goes into a docstring
