@@ -78,7 +78,7 @@ def test_the_cluster_file_starts_with_tls_and_decides(shell: Shell) -> None:
         running.stop()
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_the_store_survives_a_restore_and_a_lost_disk(shell: Shell) -> None:
     replace, backup = block(NODES, "sh", "cluster replace"), block(NODES, "sh", "backup monday")
     down, rebuild, up = replace.splitlines()
@@ -103,7 +103,7 @@ def test_the_store_survives_a_restore_and_a_lost_disk(shell: Shell) -> None:
     cluster.stop()
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_lost_disk_is_rebuilt_from_copies(shell: Shell) -> None:
     """The numbered procedure for nodes on several machines."""
     up = block(KV, "sh", "cluster up")
@@ -126,7 +126,7 @@ def test_a_lost_disk_is_rebuilt_from_copies(shell: Shell) -> None:
     cluster.stop()
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> None:
     """With TLS, and a directory for each host. Then two disks are lost, and the third recovers."""
     text = with_free_ports(re.sub(r"10\.0\.0\.\d", "127.0.0.1", block(NODES, "toml", "nodes.s1")))

@@ -16,7 +16,6 @@ from tests.fuzz.run import main, totals
 
 @pytest.mark.ci
 @pytest.mark.parametrize(("first", "count"), [(0, 15), (5800, 75), (6175, 10), (6185, 65)])
-@pytest.mark.slow_cases("6185-65", "5800-75")
 def test_the_engines_agree(first, count):
     outcomes = [examine(seed) for seed in range(first, first + count)]
     for outcome in outcomes:

@@ -115,7 +115,17 @@ def test_the_first_version_is_confirmed_and_validated(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("version", [2, 3])
+def test_each_upgrade_is_proved(version, proofs):
+    *earlier, spec = SPECS[:version]
+    options = {"mode": "stop", "timeout": SECONDS, "jobs": 1, "cache": proofs}
+    result = accordant.verify(spec, previous=earlier, **options)
+    assert result.exit_code == 0, result.text
+    assert result.data["upgrade"]["stop"]["status"] == "proved"
+
+
+@pytest.mark.slow
 def test_three_versions_are_deployed_over_the_same_data(tmp_path):
-    """Proving and rechecking both upgrades takes ten minutes, so they count as proved here."""
+    """The modules say that they are proved, as the test above shows."""
     built = modules(tmp_path, *(spec.read_text() for spec in SPECS), proved="stop")
     deploy([module.__file__ for module in built], tmp_path)

@@ -139,7 +139,7 @@ def unchanging(order):
     return order["customer"], order["lines"], order["total"], order.get("postage", 0)
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_no_order_is_lost_through_three_deployments_under_kills(tmp_path):
     """A database would always pick `Approved`. The spec also allows this choice of outcomes."""
     pick = "pick outcome in Charge"

@@ -715,7 +715,7 @@ def test_two_banks_keep_their_sum_through_the_loss_of_each_leader(tmp_path):
 # --- the manual ----------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_the_manual_runs_two_banks_and_restores_a_backup(tmp_path):
     up, backup = (text.splitlines() for text in blocks(PAGE, "sh"))
     program = block(PAGE, "python", "Transfer")

@@ -23,7 +23,7 @@ def test_the_validator_imports_nothing_of_the_emitter():
     assert [name for name in done.stdout.split() if name.startswith("accordant.emit")] == []
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_mutants_that_validate_behave_like_their_originals():
     sample = mutants(["paxos", "pn_counter", "raft_election"], 30, seed=0)
     assert {mutant.operator for mutant in sample} == set(OPERATORS)

@@ -15,7 +15,7 @@ from accordant.prove.solve import solve
 from accordant.verdict import Proved
 from msgspec.structs import replace
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci
 
 RAFT = Path(__file__).parents[3] / "specs" / "raft.accord"
 
