@@ -1,8 +1,11 @@
-"""The stage of `.ci/run` in which each test runs, and the table of durations that sizes the shards.
+"""The stage of `.ci/run` in which each test runs, and the table of durations that decides it.
 
 A test without a marker belongs to `tests`, the README's command. The markers `build` and `ci` put
 it into `build` and `guards`, which also run for every commit. The tests marked `slow` are divided
 among the shards. Only a test marked `soak` is in no stage; it names the test that it repeats.
+
+Two kinds of cases go to `guards` by their recorded durations: those that are too heavy for `tests`,
+and slow ones that cost too little to leave out. Neither rule makes a test run less often.
 """
 
 from __future__ import annotations
@@ -23,6 +26,10 @@ TABLE = Path(__file__).with_name("durations.tsv")
 HEADER = "# Seconds per test. Refresh with: ACCORDANT_RECORD_DURATIONS=1 .ci/slow\n"
 UNLISTED = 0.3
 """The seconds assumed for a test that the table lacks."""
+HEAVY = 0.2
+"""A test without a marker that has taken so many seconds gets the marker `ci`."""
+CHEAP = 1.0
+"""A slow test that has taken fewer seconds runs for every commit."""
 LONG = 20
 """A test that takes so many seconds starts early, so that no process ends long after the others."""
 
@@ -43,6 +50,8 @@ def assign(markers: dict[str, set[str]], seconds: dict[str, float]) -> dict[str,
             continue
         if "build" in markers[test]:
             stages[test] = "build"
+        elif "slow" in markers[test] and seconds.get(test, CHEAP) < CHEAP:
+            stages[test] = "guards"
         elif "slow" in markers[test]:
             stages[test] = min(filled, key=filled.__getitem__)
             filled[stages[test]] += seconds.get(test, UNLISTED)
@@ -70,8 +79,9 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]):
-    _mark_cases(config, items)  # before `-m` selects
     seconds = durations()
+    _mark_cases(config, items)  # before `-m` selects
+    _mark_heavy(items, seconds)
     markers = {item.nodeid: {one.name for one in item.iter_markers()} for item in items}
     assigned = assign(markers, seconds)
     stages = config.stash[COLLECTED] = {item: assigned.get(item.nodeid) for item in items}
@@ -103,6 +113,12 @@ def _mark_cases(config: pytest.Config, items: list[pytest.Item]) -> None:
     partial = config.getoption("lf", False) or any("[" in argument for argument in config.args)
     if stale and not partial:
         raise pytest.UsageError(f"these patterns match no case: {stale}")
+
+
+def _mark_heavy(items: list[pytest.Item], seconds: dict[str, float]) -> None:
+    for item in items:
+        if seconds.get(item.nodeid, 0) >= HEAVY and not item.get_closest_marker("quick"):
+            item.add_marker(pytest.mark.ci)
 
 
 def long_first(items: list, seconds: dict[str, float], workers: int) -> list:

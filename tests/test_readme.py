@@ -248,14 +248,6 @@ def test_the_billing_service_is_proved_and_passes_its_tests(
         assert "4 passed" in shell.run("pytest")
 
 
-def test_the_readme_names_the_test_command() -> None:
-    """What `.ci/run` runs is what the README says."""
-    text = (ROOT / "README.md").read_text()
-    found = re.search(r"<!-- tests -->\n```sh\n(.*?)```", text, re.DOTALL)
-    assert found is not None
-    assert ".venv/bin/pytest" in found.group(1)
-
-
 @pytest.mark.slow
 def test_a_node_moves_to_a_new_disk(tmp_path: Path) -> None:
     """The shell's blocks: one terminal runs the cluster, the other moves a node's disk."""

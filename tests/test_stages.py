@@ -1,6 +1,7 @@
 """Every test belongs to a stage of `.ci/run`, and the stages behave as that script says."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -14,7 +15,8 @@ from tests.compiling import ROOT
 
 def ci(*arguments, root=ROOT, **variables):
     command = ["bash", root / ".ci/run", *arguments]
-    environment = os.environ | {"ACCORDANT_PROGRAMS": str(root / "kept")} | variables
+    own = {"ACCORDANT_PROGRAMS": str(root / "kept"), "ACCORDANT_TURN": ""}
+    environment = os.environ | own | variables
     return subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
 
 
@@ -33,6 +35,25 @@ def test_every_test_belongs_to_a_stage(request):
     assert "not (build or ci or slow or soak)" in request.config.getini("addopts")
 
 
+def test_the_readme_has_the_test_command_that_ci_runs():
+    script = (ROOT / ".ci/run").read_text()
+    bodies = re.findall(r"(?ms)^(?:make_environment|quick_tests)\(\) \{\n(.*?)^\}", script)
+    command = " && ".join(line.strip() for body in bodies for line in body.splitlines())
+    assert f"<!-- tests -->\n```sh\n{command}\n```" in (ROOT / "README.md").read_text("utf-8")
+
+
+def test_the_workflow_is_valid_and_runs_every_stage():
+    path = ROOT / ".github/workflows/ci.yml"
+    named = " ".join(re.findall(r"(?m)^ +- stages: (.*)", path.read_text())).split()
+    shards = re.search(r"shard: \[(.*)\]", path.read_text())[1].split(", ")
+    named += [f"shard-{number}" for number in shards]
+    assert set(named) == {*ci("--list").stdout.split(), "shard"} - {"programs", "install"}
+    if shutil.which("actionlint") is None:
+        pytest.skip("actionlint is not on PATH; see .ci/programs")
+    done = subprocess.run(["actionlint", path], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout
+
+
 def test_no_test_lies_where_pytest_does_not_look():
     search = ["git", "grep", "-lE", "^(async )?def test_", "--", "tests/*.py"]
     files = subprocess.run(search, cwd=ROOT, capture_output=True, text=True, check=True).stdout
@@ -49,6 +70,24 @@ def test_the_shards_take_equally_long():
     sums = [sum(s for t, s in seconds.items() if assigned[t] == one) for one in stages.SHARDS]
     assert sum(sums) == sum(seconds.values())
     assert max(sums) < 1.02 * min(sums)
+
+
+def test_a_slow_test_runs_for_every_commit_once_it_is_known_to_be_cheap():
+    markers = {test: {"slow"} for test in ("cheap", "costly", "new")}
+    assigned = stages.assign(markers, {"cheap": 0.9, "costly": 1.1})
+    assert [test for test in markers if assigned[test] == "guards"] == ["cheap"]
+
+
+def test_the_quick_tests_are_light_and_leave_out_no_folder(request):
+    seconds = stages.durations()
+    collected = request.config.stash[stages.COLLECTED]
+    quick = [item for item, stage in collected.items() if stage == "tests"]
+    heavy = [item for item in quick if seconds.get(item.nodeid, 0) >= stages.HEAVY]
+    assert all(item.get_closest_marker("quick") for item in heavy)
+    if request.config.args == request.config.getini("testpaths"):  # otherwise only some are known
+        assert {item.nodeid.split("/")[1] for item in quick} >= {
+            folder.name for folder in (ROOT / "tests").iterdir() if any(folder.rglob("test_*.py"))
+        }
 
 
 @pytest.mark.parametrize(("count", "workers"), [(0, 3), (2, 3), (5, 3), (40, 3), (40, 2)])
@@ -71,9 +110,9 @@ def test_recording_keeps_the_tests_that_did_not_run(tmp_path):
     assert stages.durations(table) == {kept: 5, run: 0.03}
 
 
-def script(path, text):
+def script(path, text, prints=None):
     path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(f"#!/bin/sh\necho {path.name} ran\n{text}\n")
+    path.write_text(f"#!/bin/sh\necho {prints or f'{path.name} ran'}\n{text}\n")
     path.chmod(0o755)
 
 
@@ -81,7 +120,7 @@ def checkout(root, **scripts):
     """Make a checkout whose environment has these shell scripts as its programs."""
     shutil.copytree(ROOT / ".ci", root / ".ci")
     (root / "tests").mkdir()
-    for name in ("README.md", "pyproject.toml", "tests/stages.py"):
+    for name in ("pyproject.toml", "tests/stages.py"):
         shutil.copy(ROOT / name, root / name)
     for name, text in scripts.items():
         script(root / ".venv/bin" / name, text)
@@ -129,6 +168,25 @@ def test_guards_and_shards_share_one_run_of_pytest(tmp_path):
     done = ci("guards", "shard-2", "shard-11", root=tmp_path)
     assert "--stage guards --stage shard-2 --stage shard-11\n" in done.stdout
     assert summary(done) == ["guards+shard-2+shard-11 passed"]
+
+
+def test_consecutive_runs_on_a_machine_take_turns(tmp_path):
+    checkout(tmp_path, pytest='echo turn "$ACCORDANT_TURN" with "$@"', ruff="")
+    script(tmp_path / "bin/git", "", prints="000000f123")
+    path = f"{tmp_path / 'bin'}{os.pathsep}{os.environ['PATH']}"
+
+    def runs(*names, **variables):
+        done = ci(*names, root=tmp_path, PATH=path, **variables)
+        return re.findall(r"turn (\w+) with .*--stage (\S+)", done.stdout)
+
+    assert runs("build", "shard") == [("16", "build"), ("16", "shard-1")]
+    assert runs("lint") == []
+    assert runs("shard", ACCORDANT_TURN="7") == [("7", "shard-8")]
+    assert runs("build", "shard", ACCORDANT_TURN="all") == [("all", "build")]
+    assert runs("shard") == [("17", "shard-2")]
+    (tmp_path / "kept/turn").write_text("damaged")
+    assert runs("shard") == [("16", "shard-1")]
+    assert ci("shard", root=tmp_path, ACCORDANT_TURN="next").returncode == 2
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason=".ci/programs needs Linux")
