@@ -23,7 +23,7 @@ from accordant.typecheck import checked, terms, undefined, walk
 from accordant.typecheck.checked import Expression, Statement
 from accordant.typecheck.error_type import ERROR
 from accordant.typecheck.tasks import control
-from accordant.typecheck.types import OptionType, TupleType
+from accordant.typecheck.types import ListType, OptionType, SetType, TupleType
 
 _EVENTS: Final = (
     *(checked.InState, checked.InPhase, checked.Sent, checked.Recalled, checked.Pending),
@@ -32,19 +32,24 @@ _EVENTS: Final = (
 )
 """What reads a state other than variables and clocks. Any statement is taken to change it."""
 
+_ANY_ELEMENT: Final = 0
+"""The number of the local that stands for each element in `Known.selections`. No name has it."""
+
 
 @dataclass(frozen=True, slots=True)
 class Known:
     """`present` are options with a value. Each of `copies` is a local and an option equal to it.
 
     `rows` have a value because a search has found their key. Each of `results` is a local with the
-    result of a search, and a row that has a value if that local has one.
+    result of a search, and a row that has a value if that local has one. Each of `selections` is a
+    local set or list, and a row that has a value for any element of it.
     """
 
     present: frozenset[Expression] = frozenset()
     copies: frozenset[tuple[checked.Local, Expression]] = frozenset()
     rows: frozenset[Expression] = frozenset()
     results: frozenset[tuple[checked.Local, Expression]] = frozenset()
+    selections: frozenset[tuple[checked.Local, Expression]] = frozenset()
 
     def has(self, option: Expression) -> bool:
         """Whether an option has a value."""
@@ -68,17 +73,18 @@ class Known:
     def given(self, condition: Expression, truth: bool = True) -> Known:
         """Return what is known if a condition has a value."""
         known = self.adding(_shown(condition, truth))
+        known = known.finding(_rows_of_members(condition, truth, self))
         for test in walk.conjuncts(condition) if truth else ():
             if isinstance(test, checked.Match) and (value := _value_of(test.pattern, test.span)):
                 rows = _replaced(known.found(), _content(test.subject), value)
-                known = known.finding((*rows, *_rows_of_result(test.subject, value)))
+                known = known.finding((*rows, *_rows_of_result(test.subject, value, known)))
         return known
 
     def taking(self, pattern: checked.Pattern, domain: Expression) -> Known:
         """Return what is known if a pattern is bound to an element of a collection."""
         if (element := _value_of(pattern, domain.span)) is None:
             return self
-        rows = _rows_of(domain, element)
+        rows = _rows_of(domain, element, self)
         return self.adding(rows) if isinstance(domain, checked.Keys) else self.finding(rows)
 
     def without(self, changes: Callable[[Expression], bool]) -> Known:
@@ -92,6 +98,7 @@ class Known:
             frozenset(pair for pair in self.copies if all(map(stays, pair))),
             frozenset(filter(stays, self.rows)),
             frozenset(pair for pair in self.results if all(map(stays, pair))),
+            frozenset(pair for pair in self.selections if all(map(stays, pair))),
         )
 
     def without_locals(self, bindings: Collection[checked.Binding]) -> Known:
@@ -130,6 +137,7 @@ class Known:
             self.copies & other.copies,
             frozenset(self.found() & other.found()),
             self.results & other.results,
+            self.selections & other.selections,
         )
 
 
@@ -242,10 +250,14 @@ def _named(local: checked.Local, value: Expression, known: Known) -> Known:
     """Return what is known after `let local = value`."""
     known = known.finding(_replaced(known.found(), value, local))
     if isinstance(value, checked.Best) and value.default is None:
-        known = known.finding(_rows_of(value.set, local))
+        known = known.finding(_rows_of(value.set, local, known))
+    if isinstance(value, checked.Element):
+        known = known.finding(_rows_of(value.list, local, known))
+    known = changed(known, selections=known.selections | _selected(local, value, known))
     if isinstance(value.type, OptionType):
-        rows = (row for row in _rows_of_result(value, _content(local)) if not _may_vary(row))
-        known = changed(known, results=known.results.union((local, row) for row in rows))
+        rows = _rows_of_result(value, _content(local), known)
+        results = ((local, row) for row in rows if not _may_vary(row))
+        known = changed(known, results=known.results.union(results))
     if _may_vary(value):
         return known
     options = [part for part, own in _parts(local, value) if _has_value(own, known)]
@@ -262,34 +274,83 @@ def _rebound(local: checked.Local, value: Expression, known: Known) -> Known:
     rest = known.without_locals((local.binding,))
     if local not in walk.everything(value):
         return _named(local, value, rest)
+    # A row that mentions the local is about its earlier value.
+    selected = _selected(local, value, known)
+    kept = (pair for pair in selected if local not in walk.everything(pair[1]))
+    rest = changed(rest, selections=rest.selections.union(kept))
     return rest.adding(part for part, own in _parts(local, value) if _has_value(own, known))
 
 
-def _rows_of(collection: Expression, element: Expression) -> set[Expression]:
+def _selected(
+    local: checked.Local, value: Expression, known: Known
+) -> set[tuple[checked.Local, Expression]]:
+    """Return the `selections` of a local that is given a value."""
+    if not isinstance(value.type, SetType | ListType):
+        return set()
+    binding = checked.Binding("element", value.type.element, _ANY_ELEMENT, value.span)
+    rows = _rows_of(value, checked.Local(binding, value.span), known)
+    return {(local, row) for row in rows if not _may_vary(row)}
+
+
+def _rows_of(collection: Expression, element: Expression, known: Known) -> set[Expression]:
     """Return the options that have a value because a collection has an element."""
+
+    def of(part: Expression) -> set[Expression]:
+        return _rows_of(part, element, known)
+
     match collection:
         case checked.Keys():
             return {terms.looked_up(collection.map, [element])}
-        case checked.SetOf(ranges=(each,), element=checked.Local(binding=binding)) if (
-            binding == each.binding and each.domain is not None
-        ):
-            rows = _rows_of(each.domain, element)
-            if collection.condition is not None and each.parts is None:
-                shown = _shown(collection.condition, True)
+        case checked.Local():
+            own = (row for local, row in known.selections if local == collection)
+            return {walk.substituted(row, {_ANY_ELEMENT: element}) for row in own}
+        case (
+            checked.SetOf(ranges=(each,), element=checked.Local(binding=binding))
+            | checked.ListOf(each=each, element=checked.Local(binding=binding))
+        ) if binding == each.binding:
+            rows = set() if each.domain is None else of(each.domain)
+            if (condition := collection.condition) is not None and each.parts is None:
+                shown = _shown(condition, True) | _rows_of_members(condition, True, known)
                 rows.update(walk.substituted(one, {binding.number: element}) for one in shown)
             return rows
+        case (
+            checked.Call(value=whole)
+            | checked.Slice(list=whole)
+            | checked.Changed(operator="remove" | "difference", set=whole)
+        ):
+            return of(whole)
+        case (
+            checked.Changed(operator="union", set=one, value=other)
+            | checked.Concat(left=one, right=other)
+            | checked.Conditional(then=one, otherwise=other)
+        ):
+            return of(one) & of(other)
         case _:
             return set()
 
 
-def _rows_of_result(option: Expression, content: Expression) -> set[Expression]:
+def _rows_of_members(condition: Expression, truth: bool, known: Known) -> set[Expression]:
+    """Return the options that have a value because a condition has found an element."""
+    match condition:
+        case checked.Member() if truth:
+            return _rows_of(condition.set, condition.element, known)
+        case checked.Not(operand=operand):
+            return _rows_of_members(operand, not truth, known)
+        case checked.Logical(operator=operator) if operator == ("and" if truth else "or"):
+            parts = condition.left, condition.right
+            return {row for part in parts for row in _rows_of_members(part, truth, known)}
+        case _:
+            return set()
+
+
+def _rows_of_result(option: Expression, content: Expression, known: Known) -> set[Expression]:
     """Return the options that have a value if the result of a `first` has this content."""
     match option:
         case checked.Conditional(
             then=checked.SomeValue(content=checked.Best(set=candidates, default=None)),
             otherwise=checked.NoneValue(),
         ):
-            return _rows_of(candidates, content)
+            return _rows_of(candidates, content, known)
         case _:
             return set()
 

@@ -22,6 +22,7 @@ role Node:
     rows: map Id to option Row
     current: Id = One
     function has(id: Id): bool = rows[id] is some
+    function positive(): set Id = {{i in rows where rows[i].n > 0}}
     procedure drop(id: Id): rows[id] := none
     procedure put(id: Id, row: option Row):
         if row is some: output Out(row.n)
@@ -34,6 +35,9 @@ role Node:
 
 USE = "output Out(rows[a].n)"
 SHOWN = "if rows[a] is none: return"
+FILTER = "let chosen = {i in rows where rows[i].n > 0}"
+SUM = "output Out(sum(rows[i].n for i in chosen))"
+SUM_OF_IDS = SUM.replace("chosen", "ids")
 
 
 def spec(lines):
@@ -75,6 +79,26 @@ KNOWN = {
         "    if copy.note.seen: break",
     ],
     "a local across a procedure": ["require given is some", "await nap()", "output Out(given.n)"],
+    "a filter of the keys": [FILTER, SUM],
+    "filters of filters": [
+        "let all_ids = {i in Id where rows[i] is some}",
+        "let copy = all_ids",
+        "let chosen = {i in copy where rows[i].n > 0} - b",
+        SUM,
+    ],
+    "a filter in a list": ["let chosen = [i for i in [a, b] where i in rows][1:]", SUM],
+    "a filter in a function": ["let chosen = positive()", SUM],
+    "a filter in both branches": [FILTER, "let ids = chosen if flag else positive()", SUM_OF_IDS],
+    "a filter is narrowed": [FILTER, "chosen := {i in chosen where i != a}", SUM],
+    "a loop over a filter": [FILTER, "for i in chosen: rows[i].n += 1"],
+    "a pick from a filter": [FILTER, "pick i in chosen where rows[i].n < 9", "rows[i].n += 1"],
+    "the first of a filter": [
+        FILTER,
+        "if (first i in chosen by rows[i].n) is some least: output Out(rows[least].n)",
+    ],
+    "a quantifier over a filter": [FILTER, "if forall i in chosen: rows[i].n > 1: output Out(1)"],
+    "a member of a filter": [FILTER, "if a not in chosen: return", USE],
+    "a filter and another variable": [FILTER, "current := a", SUM],
     "twice in a loop": [
         "for i in Id:",
         "    if rows[i] is some:",
@@ -120,6 +144,34 @@ UNKNOWN = {
     "a second pass": [SHOWN, "while flag:", f"    {USE}", "    await sleep(1)"],
     "a second pass of for": [SHOWN, "for i in Id:", f"    {USE}", "    await sleep(1)"],
     "an outline": [SHOWN, "invariant rows[a].n >= 0"],
+    "a filter and a write": [FILTER, "rows[b] := none", SUM],
+    "a filter and clear": [FILTER, "clear rows[i] where i = b", SUM],
+    "a filter and a procedure": [FILTER, "drop(b)", SUM],
+    "a filter and a write in a branch": [FILTER, "if flag: drop(b)", SUM],
+    "a filter and a write in a loop": [FILTER, "for i in chosen: rows[i] := none", SUM],
+    "a filter and an await": [FILTER, "await sleep(1)", SUM],
+    "a filter and except": [FILTER, "try: await Store.ping()", f"except Unknown: {SUM}"],
+    "a filter in a second pass": [
+        FILTER,
+        "for i in chosen:",
+        "    rows[i].n := 1",
+        "    await nap()",
+    ],
+    "a filter is replaced": [FILTER, "chosen := {a}", SUM],
+    "a filter is replaced in a branch": [FILTER, "if flag: chosen := {a}", SUM],
+    "a filter grows": [FILTER, "chosen += a", SUM],
+    "a filter in one branch": [FILTER, "let ids = chosen if flag else {a}", SUM_OF_IDS],
+    "a union with a filter": [FILTER, "let ids = chosen + {a}", SUM_OF_IDS],
+    "the complement of a filter": [FILTER, "let ids = Id - chosen", SUM_OF_IDS],
+    "an image of a filter": [FILTER, "let ids = {a for i in chosen}", SUM_OF_IDS],
+    "no member of a filter": [FILTER, f"if a not in chosen: {USE}"],
+    "perhaps a member of a filter": [FILTER, f"if a in chosen or flag: {USE}"],
+    "a filter of a copy": [
+        "let copy = rows",
+        "let chosen = {i in copy where true}",
+        "copy[a] := none",
+        "output Out(sum(copy[i].n for i in chosen))",
+    ],
     "an assumption": ["assume rows[a] is some", USE],
 }
 
@@ -131,7 +183,14 @@ def test_the_option_is_known(name):
 
 @pytest.mark.ci
 @pytest.mark.parametrize(
-    "name", ["assert", "twice in a loop", *(name for name in KNOWN if "across" in name)]
+    "name",
+    [
+        "assert",
+        "twice in a loop",
+        "filters of filters",
+        "a pick from a filter",
+        *(name for name in KNOWN if "across" in name),
+    ],
 )
 def test_the_code_is_validated(name):
     assert validation(spec(KNOWN[name])) == "validated"
