@@ -217,7 +217,8 @@ def _role(role: tree.RoleDeclaration) -> Iterator[Entity]:
     for variable in role.variables:
         yield _variable(variable, name)
     for timer in role.timers:
-        delay = "" if timer.delay is None else f" after {timer.delay[0]} to {timer.delay[1]}"
+        ends = (end.text if isinstance(end, tree.Name) else str(end) for end in timer.delay or ())
+        delay = f" after {' to '.join(dict.fromkeys(ends))}" if timer.delay else ""
         text = f"timer {timer.name.text}{_fields(timer.fields)}{delay}"
         yield _entity(timer, Kind.TIMER, text, name)
         yield from _parts(timer.fields, timer.name.text)

@@ -202,7 +202,7 @@ class Spec:
     def _with_tasks(self, role: tree.RoleDeclaration) -> tree.RoleDeclaration:
         """Note a role's tasks and sites. Return it with a timer for each `every` and `sleep`."""
         own = role.name.text
-        timers = {t.name.text: replace(t, delay=self.delay(t.delay)) for t in role.timers}
+        timers = {t.name.text: t for t in role.timers}
         tasks, sites = self.tasks.setdefault(own, {}), self.sites.setdefault(own, {})
 
         def timer(word: str, fields: Sequence[tree.Parameter], delay: Any, at: Any) -> str:
@@ -219,22 +219,20 @@ class Spec:
                 written = tree.Name(f"{own}.{name}.{key.text}", key.span)
                 self._types[written.text] = self.bound_by(own, event)[key.text]
                 keys.append(tree.Parameter(key, tree.NamedType(written, key.span), key.span))
-            starts = timer("every", (), self.delay(event.delay), event) if event.delay else ""
+            starts = timer("every", (), event.delay, event) if event.delay else ""
             tasks[name] = task = Async(name, handler, self.record("", keys).parts, starts)
             for awaits in _awaits(handler.body, role):
                 service, call = awaited(awaits[-1])
                 if service:
                     operation = named(self.roles[service].operations, call.function.text)
                     label = numbered(f"{service}.{call.function.text}", sites)
-                else:  # `Tasks` computes the delay
+                else:  # `Tasks` computes all delays
                     operation, label = None, timer("sleep", keys, None, call)
                 sites[label] = Site(task, awaits, service, operation)
         return replace(role, timers=tuple(timers.values()))
 
-    def delay(self, ends: tree.Delay | None) -> tuple[int, int] | None:
+    def delay(self, ends: tree.Delay) -> tuple[int, int]:
         """Return the shortest and longest delay, for any values of the settings among its ends."""
-        if ends is None:
-            return None
         values: list[int] = []
         for end in ends:
             if isinstance(end, int):

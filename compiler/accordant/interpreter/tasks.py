@@ -8,7 +8,7 @@ that has not run by then is *abandoned*: it is lost, or it joins a multiset, fro
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from math import floor
@@ -163,7 +163,7 @@ class Tasks:
         }
         for name, sites in spec.sites.items():
             timers = tuple(self._with_delay(one, sites) for one in spec.roles[name].timers)
-            if sites:
+            if timers:
                 spec.roles[name] = spec.declared[name] = structs.replace(
                     spec.roles[name], timers=timers
                 )
@@ -171,10 +171,20 @@ class Tasks:
     def _with_delay(
         self, timer: tree.TimerDeclaration, sites: dict[str, Site]
     ) -> tree.TimerDeclaration:
-        """Return a timer; that of a `sleep` with the delay that its constant arguments give."""
-        if (site := sites.get(timer.name.text)) is None:
+        """Return a timer with its delay in numbers. That of a `sleep` is in its arguments."""
+        given: Sequence[tree.Expression]
+        if (site := sites.get(timer.name.text)) is not None:
+            given = awaited(site.awaits[-1])[1].arguments
+        elif timer.delay is not None:
+            given = [
+                tree.IntLiteral(one, timer.span)
+                if isinstance(one, int)
+                else tree.NameExpression(one, one.span)
+                for one in timer.delay
+            ]
+        else:
             return timer
-        frame, given = Frame(State(Instance({}, {}), {})), awaited(site.awaits[-1])[1].arguments
+        frame = Frame(State(Instance({}, {}), {}))
 
         def end(node: tree.Expression) -> int | tree.Name:
             if isinstance(node, tree.NameExpression) and isinstance(

@@ -104,8 +104,6 @@ def _for_systems(token: Token, line: Sequence[Token], kinds: Sequence[str]) -> s
         relative = word in ("in", "over", "within", "among", "from")
         if relative or token.type in {"LPAR", "LSQB"}:
             return f"for a quorum of a set `s`, write `{last} of s`"
-    if types[-2:] == ["AFTER", "INT"] and word not in DURATIONS:
-        return f"a delay is a range of milliseconds; for a fixed one write `{last} to {last}`"
     if last.type == "INT" and word in DURATIONS and "AFTER" not in types:
         return f"times are in milliseconds: write `{int(last) * DURATIONS[word]}`"
     return None

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, search, walk
+from accordant.typecheck import checked, integers, search, walk
 from accordant.typecheck.context import Context
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.symbols import Symbols
@@ -110,20 +110,30 @@ def _reads(node: object) -> Iterator[checked.Read]:
 
 def delay(symbols: Symbols, ends: tree.Delay) -> tuple[tuple[int, int], checked.Tuned | None]:
     """Return the range of a written delay for all values of the settings in it, and its ends."""
-    found: list[int | str] = []
-    for end in ends:
-        if isinstance(end, int):
-            found.append(end)
-            continue
-        symbols.declarations.note(end)
-        question = symbols.questions.get(end.text)
-        if question is None or question.setting is None:
-            message = f"`{end.text}` is not a setting"
-            help_ = "a delay is a number of milliseconds that is written out, or a `setting`"
-            symbols.diagnostics.error(Code.BAD_DELAY, message, end.span, help_)
-            return (0, 0), None
-        found.append(end.text)
-    return widest(symbols, (found[0], found[1]))
+    values = {end: _end_of_delay(symbols, end) for end in dict.fromkeys(ends)}
+    low, high = values[ends[0]], values[ends[1]]
+    return ((0, 0), None) if low is None or high is None else widest(symbols, (low, high))
+
+
+def _end_of_delay(symbols: Symbols, end: int | tree.Name) -> int | str | None:
+    """Return a number of milliseconds, or the name of a setting; None after an error."""
+    if isinstance(end, int):
+        return end
+    symbols.declarations.note(end)
+    question = symbols.questions.get(end.text)
+    if question is not None and question.setting is not None:
+        return end.text
+    declared = symbols.declarations.names.get(end.text)
+    if isinstance(declared, tree.FunctionDeclaration) and declared.kind == "const":
+        constant = symbols.routine(declared, None, end.span)
+        if not isinstance(constant, checked.Function):
+            return None
+        if (number := integers.constant(constant.body)) is not None:
+            return number
+    message = f"`{end.text}` is not a setting, nor a constant number"
+    help_ = "a delay is a number of milliseconds, a `const NAME = …` with one, or a `setting`"
+    symbols.diagnostics.error(Code.BAD_DELAY, message, end.span, help_)
+    return None
 
 
 def widest(symbols: Symbols, ends: checked.Tuned) -> tuple[tuple[int, int], checked.Tuned | None]:
