@@ -86,7 +86,7 @@ def block(body: Sequence[tree.Statement], scope: Scope) -> Run:
 
 
 def _block(body: Sequence[tree.Statement], scope: Scope) -> Effect:
-    """Return a block with the names that its `let`s bind."""
+    """Return a block with the names that are known at its end."""
     runs, bound = list[Run](), dict[str, Type]()
     outlines: list[tuple[int, int, Run]] = []  # each with its index and its line
     ends: list[int] = []  # the index of each `end invariant`
@@ -99,7 +99,7 @@ def _block(body: Sequence[tree.Statement], scope: Scope) -> Effect:
         run, names = effect(statement, scope)
         runs.append(run)
         scope = scope.binding(names)
-        bound |= names if isinstance(statement, tree.Let) else {}
+        bound |= names
 
     def run_all(frame: Frame, resumed: int | None = None) -> None:
         frame.state.instance.meter.spend(3 * len(runs))
@@ -658,18 +658,42 @@ def _each(node: tree.For, scope: Scope) -> Effect:
     return run, {}
 
 
-def _leaves(body: Sequence[tree.Statement]) -> bool:
-    last = body[-1] if body else None
-    if isinstance(last, tree.If):
-        return all(map(_leaves, [last.otherwise or (), *(one.body for one in last.branches)]))
-    return isinstance(last, tree.Return | tree.Jump)
+def _leaves(body: Sequence[tree.Statement], only_by_if: bool = False) -> bool:
+    match body[-1] if body else None:
+        case tree.If() as last:
+            blocks = [last.otherwise or (), *(one.body for one in last.branches)]
+        case tree.Match() as last if not only_by_if:
+            blocks = [one.body for one in last.cases]
+        case tree.Try() as last if not only_by_if:
+            blocks = [last.body, last.otherwise]
+        case last:
+            return isinstance(last, tree.Return | tree.Jump)
+    return all(_leaves(one, only_by_if) for one in blocks)
+
+
+def _outliving(node: tree.Try, scope: Scope) -> set[str]:
+    """Return the names that can stay after a `try`: those of its `let`s, and those used later."""
+    if not _leaves(node.otherwise):
+        return set()
+    assert scope.role is not None
+    handlers = [*walk((scope.role,), tree.Handler), *scope.role.procedures]
+    code = [one for one in handlers if any(part is node for part in walk((one,), tree.Try))]
+    end = node.span.end_line
+    found = {one.name.text for one in walk(code, tree.NameExpression) if one.span.line >= end}
+    if _leaves(node.otherwise, only_by_if=True):
+        patterns = [one.pattern for one in node.body if isinstance(one, tree.Let)]
+        found.update(one.name.text for one in walk(patterns, tree.NamePattern))
+    return found
 
 
 @effect.register
 def _try(node: tree.Try, scope: Scope) -> Effect:
     """The names that outlive it get keys of their own, since inner blocks may bind them again."""
     (body, bound), otherwise = _block(node.body, scope), block(node.otherwise, scope)
-    kept = {f"{name} after {id(node)}": name for name in bound if _leaves(node.otherwise)}
+    outliving = _outliving(node, scope)
+    kept = {
+        f"{key} after {id(node)}": key for key in bound if key.partition(" after ")[0] in outliving
+    }
 
     def run(frame: Frame, resumed: bool = False) -> None:
         try:

@@ -29,7 +29,8 @@ class Scope:
 
     `outer` looks up a name that a local must not hide, and returns its location and what it is.
     `known` says which options have a value here. `assignable` are the locals that a `let` of
-    sequential code has bound. `group` is what `self` means in a service with groups.
+    sequential code has bound. `group` is what `self` means in a service with groups. `settled` are
+    the aliases that have become `let`s.
     """
 
     def __init__(
@@ -46,6 +47,7 @@ class Scope:
         self.known = Known()
         self.assignable: set[checked.Binding] = set()
         self.group: checked.Binding | None = None
+        self.settled: set[checked.Binding] = set()
         self._kept: set[int] = set()
         self._aliases: dict[int, checked.Expression] = {}
 
@@ -85,6 +87,10 @@ class Scope:
     def names(self) -> list[str]:
         """Return all local names known here."""
         return [name for frame in self._frames for name in frame]
+
+    def innermost(self) -> list[checked.Binding]:
+        """Return the locals of the present frame."""
+        return [*self._frames[-1].values()]
 
     def hidden_by(self, name: str) -> tuple[Span, str] | None:
         """Return the place of what a local called `name` would hide, and what it is."""
@@ -144,12 +150,13 @@ class Scope:
 
     def settle(self) -> list[checked.Let]:
         """Turn the aliases in scope into `let`s: later statements may change what they read."""
-        return [
-            checked.Let(checked.BindPattern(binding), value, binding.span)
-            for frame in self._frames
-            for binding in frame.values()
-            if (value := self._aliases.pop(binding.number, None)) is not None
-        ]
+        lets = []
+        for frame in self._frames:
+            for binding in frame.values():
+                if (value := self._aliases.pop(binding.number, None)) is not None:
+                    self.settled.add(binding)
+                    lets.append(checked.Let(checked.BindPattern(binding), value, binding.span))
+        return lets
 
     def anonymous(self, name: str, type_: Type, span: Span) -> checked.Binding:
         """Return a binding that no name in the spec refers to."""

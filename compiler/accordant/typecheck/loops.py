@@ -307,7 +307,7 @@ def _forbid(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> No
                 what = "`end invariant`"
             case checked.Assert():
                 what = f"`{statement.keyword}`"
-                help_ = _for_all(statement.keyword)
+                help_ = _for_all("invariant" if statement.outline else "assert")
             case checked.Assume():
                 what = "`assume`"
                 help_ = _for_all("assume")

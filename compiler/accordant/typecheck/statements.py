@@ -23,7 +23,6 @@ from accordant.typecheck import (
     outlines,
     picks,
     skips,
-    walk,
 )
 from accordant.typecheck.channels import statements
 from accordant.typecheck.declarations import is_service
@@ -46,6 +45,7 @@ from accordant.typecheck.types import (
     Type,
     UnionType,
 )
+from accordant.typecheck.unused_names import without_unused_names
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,11 +66,17 @@ class Statements:
 
     def block(self, body: tuple[tree.Statement, ...]) -> tuple[checked.Statement, ...]:
         """Return a block's statements; the names it binds are forgotten at its end."""
+        found, _ = self.open_block(body)
+        return without_unused_names(found, self.code.scope.settled)
+
+    def open_block(
+        self, body: tuple[tree.Statement, ...]
+    ) -> tuple[tuple[checked.Statement, ...], list[checked.Binding]]:
+        """Return a block's statements with all of their names, and the names known at its end."""
         scope = self.code.scope
-        lets = scope.settle()  # of the patterns that guard this block
-        found: list[checked.Statement] = [*lets]
+        found: list[checked.Statement] = [*scope.settle()]  # the patterns that guard this block
         with scope.nested():
-            self._follow(lets, scope.known)
+            self._follow(found, scope.known)
             for index, node in enumerate(body):
                 before = scope.known
                 if isinstance(node, tree.Assert) and node.outline:  # it covers the rest
@@ -81,15 +87,7 @@ class Statements:
                 new = bound if statement is None else (statement, *bound)
                 self._follow(new, before)
                 found += new
-                lets += bound
-        if lets:
-            parts = (e for s in walk.all_statements(tuple(found)) for e in walk.own_expressions(s))
-            used = {
-                p.binding for e in parts for p in walk.everything(e) if isinstance(p, checked.Local)
-            }
-            unused = {id(let) for let in lets if used.isdisjoint(walk.bindings(let.pattern))}
-            found = [statement for statement in found if id(statement) not in unused]
-        return tuple(found)
+            return tuple(found), scope.innermost()
 
     def _follow(self, body: Iterable[checked.Statement], known: narrowing.Known) -> None:
         """Note what is known after some statements, given what was `known` before them."""

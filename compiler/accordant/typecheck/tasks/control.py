@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
@@ -71,9 +72,27 @@ class Rebind(checked.Control, frozen=True, kw_only=True):
 
 
 class Try(checked.Control, frozen=True, kw_only=True):
-    """`try:` with its `body`, and `except Unknown:`. The `kept` names stay in scope after it."""
+    """`try:` with its `body`, and `except Unknown:`. The `kept` names stay in scope after it.
+
+    The `offered` ones are added to those if later code uses them: see `unused_names`.
+    """
 
     kept: frozenset[int]
+    offered: frozenset[int]
+
+
+@dataclass(frozen=True, slots=True)
+class Traversal:
+    """How a `for` goes through its `domain`. It is no part of the code, and only suggests lemmas.
+
+    `pattern` names the present element. `remaining` has those after it, and with `enumerate`,
+    `position` is the index of the next one.
+    """
+
+    domain: checked.Expression
+    pattern: checked.Pattern
+    remaining: checked.Expression
+    position: checked.Expression | None
 
 
 class While(checked.Control, frozen=True, kw_only=True):
@@ -83,6 +102,7 @@ class While(checked.Control, frozen=True, kw_only=True):
     """
 
     skips: bool = False
+    over: Traversal | None = None  # if it stands for a `for`
 
 
 class Take(checked.Control, frozen=True, kw_only=True):

@@ -93,6 +93,13 @@ class Cursor:
             found.append(self._let(position, self._plus(position, one)))
         return tuple(found)
 
+    def traversal(self, pattern: checked.Pattern) -> control.Traversal:
+        """Return where the loop is after `advance`."""
+        remaining: Expression = self._state
+        if isinstance(self.domain, checked.Interval):
+            remaining = checked.Interval(self._state, self._stop, self.span, self.domain.type)
+        return control.Traversal(self.domain, pattern, remaining, self._position)
+
     def skipping(
         self, skip: Skip, pattern: checked.Pattern, index: checked.Pattern | None
     ) -> tuple[checked.Let, checked.For, Block]:

@@ -51,11 +51,12 @@ def waiting_claims(
             lines.setdefault(outline.waiting, []).append(outline)
     for name, own in lines.items():
         span = own[0].span
-        claims = (_claim(symbols, one, stops=one.role in stopping) for one in own)
+        claims = (claim_of(symbols, one, stops=one.role in stopping) for one in own)
         yield checked.Property("invariant", name, terms.all_of(claims, span), None, span)
 
 
-def _claim(symbols: Symbols, outline: checked.Outline, *, stops: bool) -> Expression:
+def claim_of(symbols: Symbols, outline: checked.Outline, *, stops: bool) -> Expression:
+    """Return that a formula holds while a task waits, in a role that `stops` or not."""
     span = outline.span
 
     def variable(binding: checked.Binding) -> checked.Local:

@@ -35,7 +35,7 @@ from accordant.typecheck.checked import Expression, Statement
 from accordant.typecheck.context import all_of
 from accordant.typecheck.handlers import finished
 from accordant.typecheck.suggestions import snake_case
-from accordant.typecheck.tasks import build, control
+from accordant.typecheck.tasks import build, control, loop_guesses
 from accordant.typecheck.tasks.names import ANSWERED, AWAITS, DELAYED, IDLE, numbered
 from accordant.typecheck.tasks.outlines import covering, locals_of
 from accordant.typecheck.tasks.segments import Locals, Place, Segments, Site, Stop, matched
@@ -304,23 +304,46 @@ class TaskRewrite:
                 for site in self._labels
                 if any(one is outline for one in self._covering[site.place])
             ]
-            kept = {
-                binding: self._saved[site][binding.number]
-                for site in sites
-                for binding in site.scope
-                if binding.number in self._saved[site]
-            }
-            yield checked.Outline(
-                self._role,
-                outline.condition,
-                outlines.sends_in(scope),
-                outline.span,
-                self._task.name,
-                self._task.keys,
-                self._awaits,
-                tuple(checked.CoveredAwait(self._label(site), site.arguments) for site in sites),
-                tuple(kept.items()),
-            )
+            found = self._outline(outline.condition, sites, outline.span)
+            yield replace(found, sends=outlines.sends_in(scope))
+
+    def loop_guesses(self) -> Iterator[checked.Outline]:
+        """Yield what may hold at the awaits inside a `for`, in the form of outlines."""
+        for site in self._labels:
+            owners = (frame.owner for frame in site.frames)
+            loops = [
+                loop_guesses.Loop(one.over, self._symbols.numbers)
+                for one in owners
+                if isinstance(one, control.While) and one.over is not None
+            ]
+            if not loops:
+                continue
+            written = [one.condition for one in self._covering[site.place]]
+            arguments = dict(zip(site.node.arguments, site.arguments, strict=True))
+            kept = {*self._kept([site]), *self._task.keys}
+            for formula in loop_guesses.guesses(loops, written, arguments, kept):
+                yield self._outline(formula, [site], site.node.span)
+
+    def _kept(self, sites: Sequence[Site]) -> dict[checked.Binding, checked.Variable]:
+        return {
+            binding: self._saved[site][binding.number]
+            for site in sites
+            for binding in site.scope
+            if binding.number in self._saved[site]
+        }
+
+    def _outline(self, formula: Expression, sites: Sequence[Site], span: Span) -> checked.Outline:
+        return checked.Outline(
+            self._role,
+            formula,
+            (),
+            span,
+            self._task.name,
+            self._task.keys,
+            self._awaits,
+            tuple(checked.CoveredAwait(self._label(site), site.arguments) for site in sites),
+            tuple(self._kept(sites).items()),
+        )
 
     def on_crash(self) -> Iterator[Statement]:
         """Yield the statements that empty the mailboxes of a node, and its ghost locals."""

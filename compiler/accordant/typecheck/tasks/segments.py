@@ -142,6 +142,8 @@ class Segments:
         if owner is None:
             return (Stop((), node.span),)
         block = control.Block((), owner.span, owner.otherwise)
+        if owner.kept:  # only the path on which no case of a `match` fits ends here, and none does
+            rest = (Stop((), owner.span),)
         return _retested(site, locals_, self._run((block, *rest), path, node.span))
 
     def copies(self, bindings: Iterable[checked.Binding], locals_: Locals) -> Locals:

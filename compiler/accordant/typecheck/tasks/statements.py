@@ -34,6 +34,7 @@ from accordant.typecheck.tasks import control
 from accordant.typecheck.tasks.iteration import Cursor
 from accordant.typecheck.tasks.names import numbered
 from accordant.typecheck.types import INT, RoleType, Type
+from accordant.typecheck.unused_names import let_names, without_unused_names
 
 _Bind: TypeAlias = "Callable[[Type | None], checked.Pattern | None]"
 """Binds the names for a result of some type, or for none."""
@@ -60,15 +61,20 @@ def _awaits(node: object) -> bool:
     return any(isinstance(part, tree.AwaitExpression) for part in nodes(node))
 
 
-def _exits(body: tuple[tree.Statement, ...]) -> bool:
+def _exits(body: tuple[tree.Statement, ...], *, only_by_if: bool = False) -> bool:
     """Whether no path reaches the end of a block."""
     match body[-1] if body else None:
         case tree.Return() | tree.Jump():
             return True
         case tree.If(branches=branches, otherwise=otherwise):
-            return _exits(otherwise or ()) and all(_exits(branch.body) for branch in branches)
+            blocks = [otherwise or (), *(branch.body for branch in branches)]
+        case tree.Match(cases=cases) if not only_by_if:  # its cases are exhaustive
+            blocks = [case.body for case in cases]
+        case tree.Try(body=tried, otherwise=caught) if not only_by_if:
+            blocks = [tried, caught]
         case _:
             return False
+    return all(_exits(block, only_by_if=only_by_if) for block in blocks)
 
 
 def _reads(tests: Iterable[checked.Expression]) -> Iterator[tuple[checked.Variable, Span]]:
@@ -315,16 +321,25 @@ class Sequential(Statements):
         if not _awaits(node.body):
             help_ = "only a call can have an unknown outcome: remove the `try`"
             self._fail("nothing in this `try` awaits", node.span, help_)
-        body = self.block(node.body)
+        body, names = self.open_block(node.body)
         self._forget(node.body)
         otherwise = self.block(node.otherwise)
-        outer = (s for s in body if _exits(node.otherwise) and not isinstance(s, checked.For))
-        patterns = [getattr(one, "pattern", None) for one in outer]
-        kept = [b for p in patterns if p for b in walk.bindings(p)]
-        for binding in kept:
+        offered = names if _exits(node.otherwise) else []
+        for binding in offered:
             scope.keep(binding)
-        numbers = frozenset(binding.number for binding in kept)
-        return control.Try((), node.span, body, otherwise, kept=numbers)
+        # Released specs have kept these names whether they use them or not, and their hashes stay.
+        kept: list[checked.Binding] = []
+        if _exits(node.otherwise, only_by_if=True):
+            lets = without_unused_names(body, scope.settled)
+            kept += (binding for one in lets for binding in let_names(one))
+        return control.Try(
+            (),
+            node.span,
+            body,
+            otherwise,
+            kept=frozenset(binding.number for binding in kept),
+            offered=frozenset(binding.number for binding in offered),
+        )
 
     # --- loops ---
 
@@ -353,8 +368,9 @@ class Sequential(Statements):
         if broken(type_):
             return control.Broken((), span)
         skip = None if len(code.diagnostics.items) > mark else self.skip_of(body, node)
+        over = cursor.traversal(names)
         if skip is None:
-            loop = control.While((cursor.more,), node.span, (*first, *body))
+            loop = control.While((cursor.more,), node.span, (*first, *body), over=over)
             return control.Block((), span, (*cursor.start, loop))
         find, passes, moves = cursor.skipping(skip, names, number)
         done = checked.Branch(
@@ -362,7 +378,7 @@ class Sequential(Statements):
         )
         steps = (find, *self._skipped(passes, skip), *moves, checked.If((done,), (), span))
         always = checked.BoolValue(True, span)
-        loop = control.While((always,), node.span, (*steps, *first, *body), skips=True)
+        loop = control.While((always,), node.span, (*steps, *first, *body), skips=True, over=over)
         return control.Block((), span, (*cursor.start, loop))
 
     def _skipped(self, passes: checked.For, skip: Skip) -> tuple[checked.Statement, ...]:

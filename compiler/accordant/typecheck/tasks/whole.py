@@ -29,7 +29,7 @@ from accordant.typecheck.mentions import mentions
 from accordant.typecheck.symbols import Symbols
 from accordant.typecheck.tasks import build, control
 from accordant.typecheck.tasks.names import numbered
-from accordant.typecheck.tasks.outlines import waiting_claims
+from accordant.typecheck.tasks.outlines import claim_of, waiting_claims
 from accordant.typecheck.tasks.rewrite import TaskRewrite, checked_segment, event_bindings
 from accordant.typecheck.tasks.segments import Segments, Stop, TooLargeError, matched, used_ghost
 from accordant.typecheck.tasks.services import Services, body_of
@@ -74,6 +74,13 @@ class Rewrite:
             tasks=self._symbols.tasks,
             calls=tuple(self._symbols.calls),
         )
+
+    def loop_guesses(self) -> Iterator[Expression]:
+        """Yield closed formulas that may hold of the tasks that wait inside a `for`."""
+        stopping = {role.type for role in self.roles if role.stops}
+        for task in self._tasks:
+            for guess in task.loop_guesses():
+                yield claim_of(self._symbols, guess, stops=guess.role in stopping)
 
     @contextmanager
     def _limited(self, span: Span) -> Iterator[None]:
