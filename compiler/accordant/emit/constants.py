@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from accordant.emit.expressions import Code, Expressions, Generator, ranges
 from accordant.emit.precedence import Strength
 from accordant.emit.scopes import Names
-from accordant.emit.text import comment, docstring, literal, source_line
+from accordant.emit.text import comment, declared_at, docstring, literal
 from accordant.emit.wrap import wrap
 from accordant.typecheck import checked, undefined
 from accordant.typecheck.types import BoolType, RecordType, RoleType, Type
@@ -55,7 +55,7 @@ def broken_assumptions(protocol: checked.Protocol, names: Names, place: str) -> 
             lines += wrap(f"{text} = {{{chosen}}}", 4)
     lines.append("    broken: list[tuple[str, tuple[NodeId, ...]]] = []")
     for assumption in protocol.assumptions:
-        line = source_line(protocol.source, assumption.span.line, place)
+        line = declared_at(assumption.span, protocol.source, place)
         lines.append(comment(line, "    "))
         for loops, condition in writer.failures(_with_conditions(assumption.body)):
             who = [name for name, type_ in loops if isinstance(type_, RoleType)]

@@ -15,7 +15,7 @@ from accordant.emit.names import Scope
 from accordant.emit.scopes import Names
 from accordant.emit.simplify import executable
 from accordant.emit.statements import Body
-from accordant.emit.text import comment, comments, docstring, source_line
+from accordant.emit.text import comment, comments, declared_at, docstring
 from accordant.emit.traits import has_question, needs_now
 from accordant.emit.wrap import wrap
 from accordant.typecheck import checked
@@ -82,7 +82,7 @@ class HandlerWriter:
         lines = body.write()
         name = self.names.handler(self.role.type, handler.name)
         return [
-            comment(source_line(self.protocol.source, handler.span.line, self.place), "    "),
+            comment(declared_at(handler.span, self.protocol.source, self.place), "    "),
             *wrap(f"def {name}({', '.join(parameters)}) -> Effects | None:", 4),
             *docstring(handler.doc or self.circumstances(handler), " " * 8),
             *self.assumptions(handler),

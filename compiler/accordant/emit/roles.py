@@ -13,7 +13,7 @@ from accordant.emit.opaque import check_opaques
 from accordant.emit.routines import methods
 from accordant.emit.scopes import Names
 from accordant.emit.sets import holds_sets
-from accordant.emit.text import comment, comments, docstring, literal, source_line
+from accordant.emit.text import comment, comments, declared_at, docstring, literal
 from accordant.emit.traits import has_question
 from accordant.emit.values import accepted_constant
 from accordant.emit.wrap import wrap
@@ -45,7 +45,7 @@ class RoleWriter:
         """Return the lines of the class as far as its constructor."""
         doc = self.role.doc or f"A node of the role {self.role.type.name}."
         return [
-            comment(source_line(self.protocol.source, self.role.span.line, self.place)),
+            comment(declared_at(self.role.span, self.protocol.source, self.place)),
             f"class {self.names.role(self.role.type)}:",
             *docstring(doc, "    "),
             "",

@@ -123,15 +123,10 @@ def comments(doc: str, indent: str = "") -> list[str]:
     return lines
 
 
-def source_line(source: Source, line: int, place: str) -> str:
-    """Return a line of the spec as it was written, behind its place."""
-    return f"{place}:{line}  {' '.join(source.line(line).split())}"
-
-
 def declared_at(span: Span, spec: Source, place: str) -> str:
     """Return the line of a declaration, which may be imported; `place` names the spec's file."""
     file = place if span.source.path == spec.path else PurePath(span.source.path).name
-    return source_line(span.source, span.line, file)
+    return f"{file}:{span.line}  {' '.join(span.source.line(span.line).split())}"
 
 
 def has_doc(doc: str | None) -> bool:
