@@ -13,6 +13,7 @@ from accordant.editor.documents import View
 from accordant.editor.names import definition
 from accordant.editor.outline import outline
 from accordant.editor.text import Text
+from accordant.emit import emit
 from accordant.emit.identity import spec_hash
 from accordant.frontend import compile_file
 from accordant.interpreter import Machine, search
@@ -150,6 +151,44 @@ def test_a_specs_constant_cannot_replace_one_that_the_library_imports():
     Path("lib.accord").write_text(library + "import common\n")
     with pytest.raises(SpecError, match="its `eager` hides"):
         compiled(INSTANCES + "const eager: bool\n")
+
+
+@pytest.mark.parametrize(
+    ("theirs", "use", "ours"),
+    [
+        ("parameter cap", "return cap > 0", "parameter cap"),
+        ("parameter cap", "return cap > 0", "const cap = 3"),
+        ("parameter cap\nfunction fits(): bool = cap > 0", "return fits()", "parameter cap"),
+        ("setting cap: 1 to 9 default 2", "return cap > 0", "const cap: int"),
+        ("ghost cap: int", "cap += 1\n        return true", "ghost cap: int"),
+    ],
+    ids=["parameter", "constant", "function", "setting", "ghost"],
+)
+def test_a_spec_cannot_replace_a_value_that_the_library_declares(theirs, use, ours):
+    library = LIBRARY.replace("return true", use)
+    Path("lib.accord").write_text(f"{library}{theirs}\n")
+    with pytest.raises(SpecError, match=r"user.accord:12:\d+: error.*`cap` would replace a "):
+        compiled(f"{INSTANCES}{ours}\n")
+
+
+def test_a_library_may_have_a_parameter_that_the_imported_code_does_not_use():
+    library = LIBRARY.replace("shared: bool", "cap: int").replace("(h, false)", "(h, cap=1)")
+    Path("lib.accord").write_text(library + "parameter cap\n")
+    compiled(INSTANCES + "parameter cap\n")
+
+
+def test_each_comment_quotes_the_line_that_it_names():
+    user = INSTANCES + "        await Blobs.put(n, n)\nservice Blobs: Bucket of Name to Name\n"
+    code = emit(compiled(user).protocol, spec_path="user.accord", proved=False)
+    texts = {
+        "user.accord": user,
+        "lib.accord": LIBRARY,
+        "bucket.accord": (ROOT / "compiler/accordant/syntax/bucket.accord").read_text("utf-8"),
+    }
+    for file, line, quoted in re.findall(r"# (\S+\.accord):(\d+) *(.*)", code):
+        assert quoted == " ".join(texts[file].splitlines()[int(line) - 1].split())
+    assert re.search(r"# lib.accord:8  operation take.*\n    def take_lands", code)
+    assert re.search(r"# bucket.accord:\d+  operation put.*\n    def put_lands", code)
 
 
 @pytest.mark.parametrize(

@@ -52,6 +52,7 @@ from accordant.model.layout import (
     StoredProduct,
     StoredSet,
     StoredVariant,
+    VariableLayout,
     Variant,
     leaves,
 )
@@ -82,6 +83,11 @@ _QUORUMS = 100_000
 
 _LISTED = 5_000
 """How many quorums of things there may be where they are listed."""
+
+
+def is_phase(variable: VariableLayout) -> bool:
+    """Whether a variable is the node's phase, which only the model has."""
+    return variable.kind == "control" and variable.name != "state"
 
 
 class CheckingError(AccordantError):
@@ -354,7 +360,7 @@ class Abstraction:
         return [
             (variable.name, variable.stored)
             for variable in self._layouts[role].variables
-            if variable.kind not in ("ghost", "const") and variable.name != "phase"
+            if variable.kind not in ("ghost", "const") and not is_phase(variable)
         ]
 
     def rows_at(self, stored: Stored, value: Any, prefix: Row) -> Rows:
@@ -371,7 +377,7 @@ class Abstraction:
     def _rows_of(self, code: Role, constants: bool = False) -> Rows:
         rows: Rows = {}
         for variable in self._layouts[code.ROLE].variables:
-            if variable.kind == "ghost" or variable.name == "phase":
+            if variable.kind == "ghost" or is_phase(variable):
                 continue  # only the model has these
             if (variable.kind == "const") != constants:
                 continue

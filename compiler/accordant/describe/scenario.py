@@ -100,7 +100,8 @@ def _ending(model: Model, trace: Trace, painter: Painter, known: set[str]) -> It
             text = f"{change.place.removesuffix('.state')} is {change.after}"
         elif change.after in ("true", "false"):
             text = f"{'' if change.after == 'true' else 'not '}{change.place}"
-        if change.place.endswith(".phase") or change.place in clocks or _TOO_LONG.search(text):
+        is_phase = change.place.endswith(".phase") and change.after in ("Down", "Up")
+        if is_phase or change.place in clocks or _TOO_LONG.search(text):
             continue
         is_ghost = " " in change.place.partition("[")[0]  # such as `invoked Write[c1]`
         if not is_ghost and _speaks_of(model, painter, text, known):

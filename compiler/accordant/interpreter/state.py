@@ -24,7 +24,7 @@ SHARED: Final = ""
 
 # Beside its variables a node has these, and a map from arguments to deadlines for each timer.
 STATE: Final = "state"
-PHASE: Final = "phase"  # new, up or down
+PHASE: Final = "node phase"  # new, up or down
 CLOCK: Final = "exact clock"  # in milliseconds
 TASKS: Final = "running tasks"  # by name and keys, each a `Task`
 

@@ -217,7 +217,7 @@ def _ignored_timeouts(
         scope = HandlerScope(storage, names, role.type.name, node)
         ignored = tuple(checked.IgnorePattern(field.type) for field in timer.fields)
         fields, _ = bind_fields(scope, timer.fields, ignored, source="timer")
-        phase = scope.now.get((role.type.name, "phase"))
+        phase = scope.now.get(storage.phase(role.type.name))
         if isinstance(phase, Scalar):
             scope.guard.append(equal(phase.term, Element("Up", phase.term.sort)))
         columns = tuple(v for field in fields for v in field.variables)

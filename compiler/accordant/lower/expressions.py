@@ -396,7 +396,8 @@ class Scope(Context):
     def _in_phase(self, test: checked.InPhase) -> Term:
         node = test.node
         assert isinstance(node.type, types.RoleType)
-        stored = earlier(self, self.storage.variable(node.type.name, "phase").stored, test.old)
+        variable = self.storage.variable(*self.storage.phase(node.type.name))
+        stored = earlier(self, variable.stored, test.old)
         present = values.read(stored, (self.term(node),))
         assert isinstance(present, Scalar)
         return equal(present.term, Element(test.phase, present.term.sort))

@@ -66,6 +66,7 @@ from accordant.model.layout import (
     RoleLayout,
     SignatureLayout,
     leaves,
+    symbols_in,
 )
 from accordant.model.substitute import substitute
 from accordant.model.system import (
@@ -414,7 +415,7 @@ class _Timers:
 
 def _enter_phase(scope: HandlerScope, event: checked.Event) -> None:
     """Require the phase in which the event is handled, and go on to the next."""
-    place = (scope.role, "phase")
+    place = scope.storage.phase(scope.role)
     if place not in scope.now:
         return
     present = scope.now[place]
@@ -503,7 +504,7 @@ def _crash(scope: HandlerScope, role: checked.Role, *, up: bool) -> None:
     if role.states and not role.state_durable and not role.stops:
         assert role.initial_state is not None
         scope.now[role.type.name, "state"] = _state_value(role.type.name, role.initial_state)
-    phase = (role.type.name, "phase")
+    phase = scope.storage.phase(role.type.name)
     if phase in scope.now:
         present = scope.now[phase]
         assert isinstance(present, Scalar)
@@ -557,9 +558,10 @@ def _initial(storage: Storage, protocol: checked.Protocol) -> Iterator[Update]:
         }
         if role is not None and role.initial_state is not None:
             initial["state"] = _state_value(role.type.name, role.initial_state)
-        if role is not None and storage.has_phase(role.type.name):
+        if role is not None and (name := storage.phase(layout.name)[1]) in own_names:
+            (symbol,) = symbols_in(storage.variable(layout.name, name).stored)
             phase = "Fresh" if _handles(role, checked.StartEvent) else "Up"
-            initial["phase"] = Scalar(Element(phase, Sort("phase")))
+            initial[name] = Scalar(Element(phase, symbol.result))
         for stored_variable in layout.variables:
             if stored_variable.kind == "const":
                 continue

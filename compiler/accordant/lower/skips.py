@@ -60,7 +60,7 @@ def skip_actions(
         if not handlers:
             continue
         scope = _scope(storage, role, handlers)
-        place = (role.type.name, "phase")
+        place = storage.phase(role.type.name)
         present = scope.now[place]
         assert isinstance(present, Scalar)
         due = equal(present.term, Element(phase, present.term.sort))
@@ -113,7 +113,7 @@ def _skip_message(
     """Return the action that consumes a message from a node of `origin`, unless none is refused."""
     scope = _scope(storage, role, [action for action, _ in handlers])
     layout, node = storage.signature("message", message.name), scope.stepping
-    phase = scope.now.get((role.type.name, "phase"))
+    phase = scope.now.get(storage.phase(role.type.name))
     if isinstance(phase, Scalar):
         scope.guard.append(equal(phase.term, Element("Up", phase.term.sort)))
     sender = scope.names.fresh("sender", origin)

@@ -16,7 +16,7 @@ deals with values inside other values, and `histories` with messages.
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import product
@@ -194,10 +194,9 @@ class Storage:
     """All sorts, layouts and symbols of one protocol.
 
     `variables`: by the role's name ("" for the protocol's ghosts) and the variable's. The
-    present state of a role is its variable `state`, its phase `phase`: neither can clash,
-    since both are reserved words of the language. `histories` only hold what can be sent or
-    is spoken of. Lowering may need more `sorts`, which `shapes` then has. `earlier` and
-    `recalled` collect the symbols of `temporal_symbols`.
+    present state of a role is its variable `state`, which is a reserved name. `histories` only
+    hold what can be sent or is spoken of. Lowering may need more `sorts`, which `shapes` then has.
+    `earlier` and `recalled` collect the symbols of `temporal_symbols`.
     """
 
     sorts: tuple[DeclaredSort, ...]
@@ -252,9 +251,11 @@ class Storage:
         """Sort variables, given by role and name, as they are laid out."""
         return sorted(variables, key=lambda variable: self._variables[variable][0])
 
-    def has_phase(self, role: str) -> bool:
-        """Whether nodes of the role have a phase."""
-        return (role, "phase") in self._variables
+    def phase(self, role: str) -> tuple[str, str]:
+        """Return the role and name of the variable with a node's phase, if it has one."""
+        own = (one.variables for one in self.roles if one.name == role)
+        declared = {v.name for variables in own for v in variables if v.kind != "control"}
+        return role, _own_name("phase", declared)
 
     def signature(
         self, kind: Literal["message", "request", "output"], name: str
@@ -291,7 +292,7 @@ def build_storage(protocol: checked.Protocol, recorded: frozenset[tuple[str, str
         _spoken_layout("output", output, ("output", output.name) in recorded, shapes)
         for output in protocol.outputs
     )
-    roles = tuple(_role_layout(role, shapes) for role in protocol.roles)
+    roles = tuple(_role_layout(role, _phase_sort(protocol), shapes) for role in protocol.roles)
     ghosts = tuple(_variable_layout(v, (), shapes) for v in (*protocol.constants, *protocol.ghosts))
     return Storage(
         sorts=tuple(shapes.sorts.values()),
@@ -315,8 +316,9 @@ def faulty_symbol(role: str) -> Symbol:
 def _sorts(protocol: checked.Protocol) -> Iterator[DeclaredSort]:
     for role in protocol.roles:
         sort = Sort(role.type.name)
-        the = Symbol(f"{sort}.the", (), sort, False, kind="the") if role.single else None
-        yield RoleSort(sort, the=the, span=role.span)
+        name = _own_name("the", {variable.name for variable in role.variables})
+        the = Symbol(f"{_prefix(sort.name)}.{name}", (), sort, False, kind="the")
+        yield RoleSort(sort, the=the if role.single else None, span=role.span)
     for opaque in protocol.opaques:
         yield OpaqueSort(Sort(opaque.name), span=opaque.span)
     for ordered in protocol.ordereds:
@@ -365,7 +367,7 @@ def _sorts(protocol: checked.Protocol) -> Iterator[DeclaredSort]:
             members = tuple(state.name for state in role.states)
             yield EnumSort(_state_sort(role), members, span=role.span)
     if any(_has_phase(role) for role in protocol.roles):
-        yield EnumSort(_PHASE_SORT, PHASES)
+        yield EnumSort(_phase_sort(protocol), PHASES)
     for type_ in _set_types(protocol):
         yield SetSort(set_sort(type_), set_member(type_), flat_shape(type_.element))
     if protocol.integers or _facts_about_sets(protocol):
@@ -440,7 +442,24 @@ def _set_types(protocol: checked.Protocol) -> tuple[types.SetType, ...]:
     return tuple(filter(has_set_sort, found))
 
 
-_PHASE_SORT = Sort("phase")
+def _own_name(word: str, declared: Collection[str]) -> str:
+    """Return the model's name for something of its own. No declared name has a space.
+
+    It is the plain word where that is free, since certificates and reports have it.
+    """
+    return f"node {word}" if word in declared else word
+
+
+def _prefix(role: str) -> str:
+    """Return how the symbols of a role begin. Those of histories and ghosts begin with a word."""
+    return f"role {role}" if role in ("sent", "requested", "output", "ghost", "const") else role
+
+
+def _phase_sort(protocol: checked.Protocol) -> Sort:
+    p = protocol
+    others = (*(role.type for role in p.roles), *(quorum.type for quorum in p.quorums))
+    declared = (*p.enums, *p.opaques, *p.ordereds, *p.records, *p.unions, *others)
+    return Sort(_own_name("phase", {type_.name for type_ in declared}))
 
 
 def _state_sort(role: checked.Role) -> Sort:
@@ -459,24 +478,25 @@ def _variable_layout(
 ) -> VariableLayout:
     role, name = "" if variable.role is None else variable.role.name, variable.name
     mutable = variable.kind != "const"
-    prefixed = f"{role or ('ghost' if mutable else 'const')}.{name}"
+    prefixed = f"{_prefix(role) or ('ghost' if mutable else 'const')}.{name}"
     stored = store(prefixed, variable.type, prefix, mutable, name, role, shapes)
     return VariableLayout(
         variable.name, variable.kind, stored, variable.span, variable.arity, variable.grouped
     )
 
 
-def _role_layout(role: checked.Role, shapes: Shapes) -> RoleLayout:
+def _role_layout(role: checked.Role, phase_sort: Sort, shapes: Shapes) -> RoleLayout:
     sort = Sort(role.type.name)
     variables = [_variable_layout(variable, (sort,), shapes) for variable in role.variables]
     controls: list[tuple[str, Sort]] = []
     if role.states:
         controls.append(("state", _state_sort(role)))
     if _has_phase(role):
-        controls.append(("phase", _PHASE_SORT))
+        controls.append((_own_name("phase", {one.name for one in variables}), phase_sort))
     for name, value_sort in controls:
-        kind: SymbolKind = "phase" if value_sort == _PHASE_SORT else "variable"
-        symbol = Symbol(f"{sort}.{name}", (sort,), value_sort, True, 0, kind, name, sort.name)
+        kind: SymbolKind = "phase" if value_sort == phase_sort else "variable"
+        whole = f"{_prefix(sort.name)}.{name}"
+        symbol = Symbol(whole, (sort,), value_sort, True, 0, kind, name, sort.name)
         variables.append(VariableLayout(name, "control", StoredLeaf(symbol)))
     return RoleLayout(role.type.name, sort, role.single, tuple(variables), _failure(role))
 

@@ -19,18 +19,12 @@ from accordant.typecheck.uses import Uses
 
 _ALWAYS_RESERVED = {"self", "zero", "_"}
 _RESERVED_FOR_PARAMETERS = {"size", "total"}
-# Names that the model has in the same place: see `accordant.model.system`.
-_RESERVED_FOR_TYPES = {"bool", "Bool", "phase"}
-_RESERVED_FOR_VARIABLES = {"state", "phase", "the"}
-_RESERVED_FOR_ROLES = {"sent", "requested", "output", "ghost"}
+_RESERVED_FOR_TYPES = {"bool", "Bool"}
+_RESERVED_FOR_VARIABLES = {"state"}  # a node stores and reports its present state under this name
 RESERVED = frozenset(
-    _ALWAYS_RESERVED
-    | _RESERVED_FOR_PARAMETERS
-    | _RESERVED_FOR_TYPES
-    | _RESERVED_FOR_VARIABLES
-    | _RESERVED_FOR_ROLES
+    _ALWAYS_RESERVED | _RESERVED_FOR_PARAMETERS | _RESERVED_FOR_TYPES | _RESERVED_FOR_VARIABLES
 )
-"""Names that some things can't have, though they are no keywords."""
+"""Names that some things can't have, though they are no keywords. docs/language.md lists them."""
 
 Declared = (
     tree.OpaqueDeclaration
@@ -65,6 +59,8 @@ class Declarations:
     files: dict[Source, Span] = field(default_factory=dict)  # imported, and by which `import`
     # The declarations that have a field with a default, named as in `checked.Default`.
     with_defaults: list[tuple[str, tuple[tree.Parameter, ...]]] = field(default_factory=list)
+    # The uses of top-level names that are declared in another file than the one that uses them.
+    across_files: dict[Span, tree.Name] = field(default_factory=dict)
     _parts: dict[tuple[str, str], dict[str, Span]] = field(default_factory=dict)
     _routines: dict[str, dict[str, Routine]] = field(default_factory=dict)
 
@@ -99,6 +95,8 @@ class Declarations:
         declaration = self.names.get(name.text)
         if declaration is not None:
             self.uses.note(name, declaration.name.span)
+            if name.span.source.path != declaration.name.span.source.path:
+                self.across_files[name.span] = name
 
     def note_part(
         self,
@@ -261,8 +259,6 @@ def gather(protocol: tree.Protocol, diagnostics: Diagnostics) -> Declarations:
         reserved = _ALWAYS_RESERVED | _RESERVED_FOR_TYPES
         if isinstance(declaration, tree.ParameterDeclaration):
             reserved = reserved | _RESERVED_FOR_PARAMETERS
-        if isinstance(declaration, tree.RoleDeclaration):
-            reserved = reserved | _RESERVED_FOR_ROLES
         _refuse_reserved(name, reserved, diagnostics)
         found.names[name.text] = declaration
         match declaration:
@@ -301,7 +297,7 @@ def gather(protocol: tree.Protocol, diagnostics: Diagnostics) -> Declarations:
             _refuse_reserved(name, _ALWAYS_RESERVED, diagnostics)
             if name.text in variables:
                 duplicate(name, variables[name.text], "variable", diagnostics)
-            elif (first := found.names.get(name.text)) is not None:
+            elif (first := found.names.get(name.text)) and name.text != protocol.call_type:
                 duplicate(name, first.name, kind_of(first), diagnostics)
     return found
 

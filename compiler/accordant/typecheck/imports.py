@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple, TypeGuard
 
 from msgspec.structs import replace
 
-from accordant.diagnostics import Code, Diagnostics, Source, Span, SpecError
+from accordant.diagnostics import Code, Diagnostics, Label, Source, Span, SpecError
 from accordant.syntax import load, parse, tree
 from accordant.syntax.library_files import imported_path
 from accordant.syntax.library_services import (
@@ -28,6 +28,7 @@ from accordant.syntax.library_services import (
     with_services,
 )
 from accordant.typecheck import builtins
+from accordant.typecheck.declarations import Declarations, Declared, kind_of
 from accordant.typecheck.mentions import mentions, names
 from accordant.typecheck.suggestions import suggest
 
@@ -39,11 +40,13 @@ _BUILT_IN = frozenset((*builtins.NAMES, "int"))
 class Resolved:
     """A spec with its imported declarations first.
 
-    `files` are all that were read, each with the spec's own `import` that leads to it.
+    `files` are all that were read, each with the spec's own `import` that leads to it. `private`
+    are their declarations that give a value and can't be imported, by path and name.
     """
 
     protocol: tree.Protocol
     files: dict[Source, Span]
+    private: dict[tuple[str, str], Declared] = field(default_factory=dict)
 
 
 def resolve(
@@ -73,7 +76,26 @@ def resolve(
                 other.name.span,
                 "give it another name",
             )
-    return Resolved(replace(protocol, declarations=declarations), loader.files)
+    return Resolved(replace(protocol, declarations=declarations), loader.files, loader.private)
+
+
+def check_captures(resolved: Resolved, declarations: Declarations, found: Diagnostics) -> None:
+    """Report the names in imported code that mean something `private` in their own file.
+
+    The checker has taken another file's declaration of that name for it.
+    """
+    uses = {(use.span.source.path, use.text): use for use in declarations.across_files.values()}
+    for key, use in uses.items():
+        if (meant := resolved.private.get(key)) is not None:
+            file = Path(use.span.source.path).name
+            found.error(
+                Code.DUPLICATE_NAME,
+                f"`{use.text}` would replace {kind_of(meant)} of {file}, which imported code uses",
+                declarations.names[use.text].name.span,
+                f"{kind_of(meant)} can't be imported: declare it only here, or pass the value as "
+                "an argument",
+                (Label(meant.name.span, "declared here"), Label(use.span, "and used here")),
+            )
 
 
 def imported(source: Source) -> tuple[Source, ...]:
@@ -86,6 +108,18 @@ def _is_importable(declaration: tree.Declaration) -> TypeGuard[Importable]:
     if isinstance(declaration, tree.VariableDeclaration):
         return declaration.kind == "const"
     return isinstance(declaration, Importable)
+
+
+def _is_private(declaration: tree.Declaration) -> TypeGuard[Declared]:
+    """Whether it is a parameter, setting, question or ghost.
+
+    Roles, messages and outputs are not: imported code speaks of the spec's own by their names.
+    """
+    if isinstance(declaration, tree.SignatureDeclaration):
+        return declaration.kind == "ask"
+    if isinstance(declaration, tree.VariableDeclaration):
+        return declaration.kind == "ghost"
+    return isinstance(declaration, tree.ParameterDeclaration)
 
 
 def _needed(offered: Sequence[Importable], names: Iterable[str]) -> list[Importable]:
@@ -108,6 +142,7 @@ class _Loader:
     def __init__(self, diagnostics: Diagnostics, known: Sequence[Source]) -> None:
         self.files: dict[Source, Span] = {}
         self.built_in: dict[str, frozenset[str]] = {}  # in each file, by its path
+        self.private: dict[tuple[str, str], Declared] = {}
         self._diagnostics = diagnostics
         self._known = {source.path: source for source in known}
         self._exports: dict[str, _Exports | None] = {}  # by real path
@@ -188,4 +223,6 @@ class _Loader:
         own = [d for d in protocol.declarations if _is_importable(d)]
         visible = [*self.offered(protocol, source)[0], *own]
         self.built_in[source.path] = _BUILT_IN.difference(*map(names_of, visible))
+        private = filter(_is_private, protocol.declarations)
+        self.private |= {(source.path, d.name.text): d for d in private}
         return _Exports(visible, libraries(protocol, visible))

@@ -14,7 +14,7 @@ from typing import Literal, cast
 from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics, Label, Source, Span
-from accordant.syntax import tree
+from accordant.syntax import parse, tree
 from accordant.typecheck import (
     arithmetic,
     checked,
@@ -37,8 +37,9 @@ from accordant.typecheck.facts import fact
 from accordant.typecheck.finiteness import check_finiteness, uses_integers
 from accordant.typecheck.fragments import among
 from accordant.typecheck.handlers import role_handlers
-from accordant.typecheck.imports import Resolved, resolve
+from accordant.typecheck.imports import Resolved, check_captures, resolve
 from accordant.typecheck.long_ranges import report_long_ranges
+from accordant.typecheck.mentions import nodes
 from accordant.typecheck.mode import Mode
 from accordant.typecheck.neighbours import check_formula_counting, check_initial_counting
 from accordant.typecheck.nesting import DEEPEST, HOPELESS, check_nesting
@@ -121,6 +122,7 @@ def _surveyed(
     if final.diagnostics.has_errors and (final.has_postponed or not final.is_first):
         # The errors to report are all those of the first pass that has any.
         final, result = _passes(protocol, source, postpone=False)
+    check_captures(resolved, final.declarations, unresolved)
     found = unresolved if unresolved.has_errors else final.diagnostics  # others follow from these
     final.declarations.files = resolved.files
     result = replace(result, imports=tuple(resolved.files))
@@ -158,6 +160,19 @@ def _passes(
         final = _ProtocolCheck(protocol, source, final.symbols.traffic)
         result = final.run(result)
     return final, result
+
+
+def loop_guesses(known: checked.Protocol) -> list[checked.Expression]:
+    """Return `Rewrite.loop_guesses` for a checked spec. Few proofs need them, so it has none."""
+    written = parse(known.source, Diagnostics()) if known.tasks else None
+    if written is None:
+        return []
+    whole = with_call_type(resolve(written, known.source, Diagnostics(), known.imports).protocol)
+    loops = (node for node in nodes(whole) if isinstance(node, tree.For))
+    if not any(isinstance(part, tree.AwaitExpression) for loop in loops for part in nodes(loop)):
+        return []
+    final, _ = _passes(whole, known.source, postpone=True)
+    return [*final.rewrite.loop_guesses()]
 
 
 def uses_in(fragment: tree.Protocol, source: Source, known: Declarations) -> Uses:
@@ -272,7 +287,8 @@ class _ProtocolCheck:
         for declaration in self.declarations.names.values():
             if isinstance(declaration, tree.DefinitionDeclaration):
                 self._definition(declaration, declaration.name.span)
-        rewrite = Rewrite(self.symbols, [self._role(role) for role in self.declarations.roles()])
+        roles = [self._role(role) for role in self.declarations.roles()]
+        self.rewrite = rewrite = Rewrite(self.symbols, roles)
         specifications = tuple(map(self._object, sequential))
         if postpone and not self.diagnostics.has_errors:
             self.has_postponed = self.symbols.is_provisional

@@ -109,7 +109,12 @@ class Symbols:
                         outer[name] = (member.span, f"{noun} {enums[0].name.text}")
             for name, declaration in self.declarations.names.items():
                 is_value = kind_of(declaration) != "a function"  # a call can't mean a local
-                if is_value and not isinstance(declaration, tree.SignatureDeclaration):
+                is_written = name != self.declarations.protocol.call_type
+                if (
+                    is_value
+                    and is_written
+                    and not isinstance(declaration, tree.SignatureDeclaration)
+                ):
                     outer[name] = (declaration.name.span, f"{kind_of(declaration)}")
             self._known_everywhere = outer
         return self._known_everywhere

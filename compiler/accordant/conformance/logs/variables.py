@@ -8,7 +8,7 @@ from typing import Any, Final, assert_never
 
 from accordant_runtime.contract import NodeId
 
-from accordant.conformance.abstraction import Rows
+from accordant.conformance.abstraction import Rows, is_phase
 from accordant.conformance.logs.values import Context, Values
 from accordant.finite.integers import lookup
 from accordant.finite.stepping import Change
@@ -40,7 +40,7 @@ def declared(model: Model) -> dict[str, dict[str, VariableLayout]]:
         role.name: {
             variable.name: variable
             for variable in role.variables
-            if variable.kind not in ("ghost", "const") and variable.name != "phase"
+            if variable.kind not in ("ghost", "const") and not is_phase(variable)
         }
         for role in model.roles
     }

@@ -24,7 +24,6 @@ from accordant.model.term import (
     Operation,
     Or,
     Quantified,
-    Sort,
     Sum,
     Symbol,
     Term,
@@ -36,8 +35,6 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-
-_FRESH = Element("Fresh", Sort("phase"))
 
 
 def titles(meaning: Meaning) -> Iterator[str]:
@@ -206,7 +203,8 @@ def _noun(term: Term) -> str:
     """Return what a formula is about: a message, a variable or a state, in a word or two."""
     inner = term.operand if isinstance(term, Not) else term
     if isinstance(inner, Equal) and isinstance(inner.right, Element):
-        name = "new" if inner.right == _FRESH else snake(inner.right.name)
+        is_phase = isinstance(inner.left, Apply) and inner.left.symbol.kind == "phase"
+        name = "new" if is_phase and inner.right.name == "Fresh" else snake(inner.right.name)
         return name if inner is term else "up" if name == "down" else f"not_{name}"
     if len(copies := _copies(inner)) == 2:
         first, second = (snake(symbol.declared) for symbol in copies)

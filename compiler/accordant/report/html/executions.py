@@ -180,8 +180,10 @@ def with_call(step: Step, call: common.Call) -> Step:
 
 def _up(data: common.Step) -> bool | None:
     """Return whether the node is up after a step that changes that."""
-    phase = data.changed.variables.get(f"{data.node}.phase")
-    return None if phase is None else phase != "Down"
+    changed = data.changed.variables
+    # The first is its name in a role that declares a `phase` of its own.
+    phase = changed.get(f"{data.node}.node phase") or changed.get(f"{data.node}.phase")
+    return phase == "Up" if phase in ("Down", "Up") else None
 
 
 _EVENTS: Mapping[str, Kind] = {
