@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from accordant.deadline import Deadline
 from accordant.inference.derived import agreement, consumed, fresh, places, rings
@@ -31,10 +31,11 @@ def first_candidates(flow: Flow, sent: Iterable[Candidate]) -> list[Candidate]:
     return [*dict.fromkeys((*every, *rings.lemmas(flow)))]
 
 
-def further(flow: Flow, deadline: Deadline) -> list[Candidate]:
+def further(flow: Flow, deadline: Deadline, loops: Sequence[Candidate] = ()) -> list[Candidate]:
     """Return the candidates for a proof that has failed with the first ones. Raises `OutOfTime`.
 
-    Few proofs need them, and compiling one costs more than most proofs.
+    Few proofs need them, and compiling one costs more than most proofs. `loops` are those about the
+    elements of loops.
     """
     flow.deadline = deadline
     numbered = [*places.of_variables(flow)]
@@ -44,6 +45,8 @@ def further(flow: Flow, deadline: Deadline) -> list[Candidate]:
     outputs = [*of_outputs(flow, flow.model.outlines)]
     if outputs:
         found += (*outputs, *preconditions(flow, outputs))
+    if loops:
+        found += (*loops, *of_late_calls(flow, loops))
     return [*dict.fromkeys(found)]
 
 

@@ -25,6 +25,7 @@ from accordant.model.system import Model, Property
 from accordant.model.term import FALSE
 from accordant.options.stages import Stage
 from accordant.pipeline.declarations import with_those_that_compile
+from accordant.pipeline.loop_lemmas import of_loops
 from accordant.pipeline.sent_outlines import of_messages
 from accordant.pipeline.stages.budget import Budget
 from accordant.prove.facts import prove_facts, usable
@@ -87,7 +88,7 @@ def select(
 
     @cache
     def guesses() -> list[Candidate]:
-        return further(flow, deadline.after_work(budget.derivation))
+        return further(flow, deadline.after_work(budget.derivation), of_loops(one))
 
     def with_further(failed: Sequence[Candidate]) -> list[Candidate]:
         with suppress(OutOfTime):
