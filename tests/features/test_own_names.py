@@ -93,7 +93,7 @@ def test_the_names_are_found():
     assert {"phase", "the", "sent", "ghost", "awaits", "upgraded"} <= {*own_names()}
 
 
-@pytest.mark.ci_cases("variable*", "type", "role", "local")
+@pytest.mark.ci_cases("variable*", "type", "local")
 @pytest.mark.parametrize("place", PLACES)
 def test_they_can_be_declared(place):
     text = spec(place, own_names())

@@ -26,6 +26,8 @@ OPERATIONS = {
     "list": {"append": "(x: {T}): {v} += [x]", "all": "(): list {T} = {v}"},
 }
 CASES = ("Range", "Open")
+FORMS = ("plain", "grouped", "imported", "grouped and imported")
+"""How the service is declared. The groups are the members of the enum `Zone`."""
 
 
 @dataclass(frozen=True)
@@ -54,6 +56,7 @@ class Version:
     """A version. `mode` is that of the upgrade to it, and `cap` the value of its parameter, if any.
 
     `step` is a constant of its code, which gives each version that is no revert its own hash.
+    `form` is one of `FORMS`.
     """
 
     step: int
@@ -69,13 +72,19 @@ class Version:
     cap: int | None = 5
     mode: str = "rolling"
     migrates: bool = False
+    form: str = "plain"
+    zones: tuple[str, ...] = ("East", "West")
+
+    @property
+    def is_grouped(self):
+        return "grouped" in self.form
 
     def _declared(self, record):
         return f"{record}({', '.join(map(str, self.records[record]))})"
 
     @property
-    def text(self):
-        """The spec."""
+    def files(self):
+        """The spec, and the file that it imports, if any, by the name of that file."""
         cases = [self._declared(name) for name in CASES if name in self.records]
         cap = "" if self.cap is None else " + cap"
         requests = ["request Count"]
@@ -88,7 +97,8 @@ class Version:
         service.append(
             f"operation count(): int:\n        total += {self.step}{cap}\n        return total"
         )
-        handlers = ["async on request Count: await Shop.count()"]
+        shop = "Shop[zone]" if self.is_grouped else "Shop"
+        handlers = [("Count", f"await {shop}.count()")]
         for one in self.variables:
             for verb, template in OPERATIONS[one.container].items():
                 operation = f"{verb}_{one.name}"
@@ -101,21 +111,37 @@ class Version:
                 requests.append(f"request {request}" + (f"({declared})" if fields else ""))
                 service.append(f"operation {operation}{code}")
                 pattern = request + (f"({given})" if fields else "")
-                handlers.append(f"async on request {pattern}: await Shop.{operation}({given})")
-        lines = [
-            "protocol Chain",
-            *(() if self.cap is None else ("parameter cap",)),
+                handlers.append((pattern, f"await {shop}.{operation}({given})"))
+        types = [
             f"enum Colour: {', '.join(self.colours)}",
             f"record {self._declared('Seat')}",
             f"record {self._declared('Booking')}",
             f"union Target: Whole, {', '.join(cases)}",
-            *requests,
-            "service Shop:",
-            *(f"    {line}" for line in service),
-            "role Web:",
-            *(f"    {line}" for line in handlers),
         ]
-        return "\n".join(lines) + "\n"
+        body = [f"    {line}" for line in service]
+        head = "service Shop by Zone:" if self.is_grouped else "service Shop:"
+        every = "forall zone: Zone: " if self.is_grouped else ""
+        claim = f"safety natural: {every}{shop}.total >= 0"
+        shared = [*types, head, *body, claim]
+        library = {}
+        if "imported" in self.form:
+            name = f"shop_{self.step}"
+            own = [*types, "service Store:", *body, "safety natural: Store.total >= 0"]
+            library[f"{name}.accord"] = "\n".join(["protocol Library", *own, ""])
+            shared = [f"import {name}", f"{head} Store"]
+        lines = [
+            "protocol Chain",
+            *(() if self.cap is None else ("parameter cap",)),
+            *((f"enum Zone: {', '.join(self.zones)}",) if self.is_grouped else ()),
+            *shared,
+            *requests,
+            "role Web:",
+        ]
+        for pattern, call in handlers:
+            lines.append(f"    async on request {pattern}:")
+            lines += ["        pick zone in Zone"] if self.is_grouped else []
+            lines.append(f"        {call}")
+        return "\n".join(lines) + "\n", library
 
 
 def _variable(random, name):
@@ -170,7 +196,15 @@ def _values(version):
     return fields, set(version.colours)
 
 
-def random_chain(random, reverts=True):
+def _in_form(chain, form):
+    """Yield the versions in another form. Neither groups nor an import allow a migration."""
+    for version in chain:
+        zones = ("East", "North", "West") if len(version.colours) > 2 else version.zones
+        cap = None if "imported" in form else version.cap  # a library can't have a parameter
+        yield replace(version, form=form, zones=zones, cap=cap, migrates=False)
+
+
+def random_chain(random, reverts=True, form="plain"):
     """Return three or four versions."""
     chain = [Version(1, tuple(_variable(random, name) for name in ("one", "two", "three")))]
     for _ in range(random.choice((2, 3))):
@@ -183,4 +217,4 @@ def random_chain(random, reverts=True):
             chain.append(replace(chain[-2], mode=mode, migrates=False, cap=cap))
         else:
             chain.append(_changed(random, chain))
-    return chain
+    return chain if form == "plain" else [*_in_form(chain, form)]

@@ -4,7 +4,10 @@
 
 After each upgrade, the admitted versions make random calls, and restart at random. Every answer is
 compared with `Expected`, which holds the state as Python values and shares no code with the
-runtime. Versions that are no longer admitted must be refused.
+runtime. Versions that are no longer admitted must be refused. The seeds take turns at the ways to
+declare the service, with groups and by an import. Each group has a place of its own.
+
+The chain's claim is true, so its upgrade must be proved too, unless it has no composition.
 
 The exit code is 1 if there is a finding.
 """
@@ -18,11 +21,15 @@ from random import Random
 from tempfile import TemporaryDirectory
 
 import pytest
+from accordant.diagnostics import SpecError
+from accordant.frontend import compile_file
+from accordant.upgrade import compose
 from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.services.connection import ServiceError
 
 from tests.features.live_upgrades.versions import build
-from tests.fuzz.chain_specs import CASES, OPERATIONS, random_chain
+from tests.fuzz.chain_specs import CASES, FORMS, OPERATIONS, random_chain
+from tests.fuzz.proofs import QuickUpgrade
 from tests.services.test_change_deployments import on_place
 from tests.services.test_databases import declared
 from tests.services.test_raft import answered
@@ -150,11 +157,13 @@ class Expected:
 class Node:
     """A connection of one version, which is opened again after a restart."""
 
-    def __init__(self, place, version, module):
+    def __init__(self, place, version, module, group=None):
         self.version, self.module = version, module
+        self._group = group
         self._place = place
+        label = "Shop" if group is None else f"Shop.{group}"
         self._service = declared(
-            module, "Shop", **({} if version.cap is None else {"cap": version.cap})
+            module, label, **({} if version.cap is None else {"cap": version.cap})
         )
         self._codec = PlainCodec(module)
         self._connection = None
@@ -168,6 +177,7 @@ class Node:
     async def expect(self, name, arguments, result):
         """Make a call, and compare its result with the one that `result` returns."""
         operation = self._service.operations[name]
+        arguments = arguments if self._group is None else (self._group, *arguments)
         given = map(self._codec.decode, operation.parameters.values(), map(plain, arguments))
         found = await answered(self._connection, name, *given)
         if operation.result is not None:
@@ -229,23 +239,48 @@ async def deploy(random, nodes, counts):
             await random_call(random, caller, expected, counts)
 
 
-def examine(seed, directory, kind="sqlite"):
+def prove(chain, directory, counts):
+    """Prove the last upgrade of a chain whose specs are in a directory."""
+    *old, new = (compile_file(directory / f"v{number}.accord") for number in range(len(chain)))
+    *earlier, mode = (version.mode for version in chain[1:])
+    try:
+        composed = compose(old, new, mode, earlier)
+    except SpecError:
+        counts["chains without a composition"] += 1
+        return
+    attempt = QuickUpgrade(composed).decide(0)
+    failures = [note for note in attempt.notes if "natural" in note]
+    assert attempt.proved or not failures, failures
+    counts["proved chains" if attempt.proved else "chains that are not proved"] += 1
+
+
+def examine(seed, directory, kind="sqlite", form="plain", proves=False):
     """Deploy the chain of one seed, and return counts. Raises whatever is wrong."""
     random, counts = Random(f"chain {seed}"), Counter()
     # A Raft server has one module for each hash, so it would need a restart for a revert.
-    chain = random_chain(random, reverts=kind != "raft")
-    modules = [build(directory, "v0", chain[0].text)]
+    chain = random_chain(random, reverts=kind != "raft", form=form)
+    texts = []
+    for text, library in (version.files for version in chain):
+        texts.append(text)
+        for name, content in library.items():
+            (directory / name).write_text(content)
+    modules = [build(directory, "v0", texts[0])]
     for number, version in enumerate(chain[1:], 1):
         earlier = tuple(one.SPEC_SHA256 for one in modules[:-1])
-        names = f"v{number}", version.text, f"v{number - 1}"
+        names = f"v{number}", texts[number], f"v{number - 1}"
         modules.append(build(directory, *names, proved=version.mode, covers=earlier))
     counts["reverts"] = len(modules) - len({one.SPEC_SHA256 for one in modules})
 
-    async def test(place):
-        nodes = [Node(place, *pair) for pair in zip(chain, modules, strict=True)]
-        await deploy(random, nodes, counts)
+    for group in chain[0].zones if chain[0].is_grouped else (None,):
 
-    on_place(kind, directory, modules, test)
+        async def test(place, group=group):
+            nodes = [Node(place, *pair, group) for pair in zip(chain, modules, strict=True)]
+            await deploy(random, nodes, counts)
+
+        (own := directory / f"place_{group}").mkdir()
+        on_place(kind, own, modules, test)
+    if proves:
+        prove(chain, directory, counts)
     return counts
 
 
@@ -255,7 +290,8 @@ def main(first, count, kind="sqlite"):
     for seed in range(int(first), int(first) + int(count)):
         with TemporaryDirectory() as directory:
             try:
-                counts.update(examine(seed, Path(directory), kind))
+                form = FORMS[seed % len(FORMS)]
+                counts.update(examine(seed, Path(directory), kind, form, proves=True))
             except (Exception, pytest.fail.Exception):
                 logging.exception("seed %d", seed)
                 counts["findings"] += 1

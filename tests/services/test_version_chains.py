@@ -5,8 +5,10 @@ import json
 import pytest
 from accordant_runtime.services.connection import ServiceError
 
+from tests.command.running import run
 from tests.features.live_upgrades.versions import build
 from tests.fuzz import service_chains
+from tests.fuzz.chain_specs import FORMS
 from tests.services.test_change_deployments import PLACES, modules, on_place
 from tests.services.test_databases import sql
 from tests.upgrade.test_chains import BUCKET, ORDINARY
@@ -163,10 +165,81 @@ def test_a_module_that_expects_the_keys_of_a_bucket_is_refused(tmp_path):
     on_place("sqlite", tmp_path, (), test)
 
 
+GROUPED = """\
+protocol Grouped
+opaque Group
+request Go(g: Group)
+service Db by Group:
+    n: int
+    operation put(): n := 1
+role Web:
+    durable first: int
+    async on request Go(g): await Db[g].put()
+safety natural: forall g: Group: Db[g].n >= 0
+"""
+
+
+def command(directory, texts, *words):
+    """Run a command whose `words` end before the last of some versions, from all the others."""
+    paths = [directory / f"v{number}.accord" for number in range(len(texts))]
+    for path, text in zip(paths, texts, strict=True):
+        path.write_text(text)
+    earlier = (word for path in paths[:-1] for word in ("--from", path))
+    return run(*words, paths[-1], *earlier, "--no-cache", "--jobs", "1")
+
+
+@pytest.mark.ci
+def test_a_service_with_groups_gets_a_third_version(tmp_path):
+    texts = [GROUPED.replace(":= 1", f":= {number}") for number in (1, 2, 3)]
+    texts[-1] += "upgrade invariant one_flag: forall g: Group: Db[g].upgraded = Db.upgraded\n"
+    assert command(tmp_path, texts, "verify").code == 0
+
+
+@pytest.mark.slow
+def test_a_call_of_an_earlier_version_refutes_the_third(tmp_path):
+    first = edited(GROUPED, "n := 1", "n := 7")
+    third = GROUPED + "safety kept: forall g: Group: old(Db[g].n) = 1 implies Db[g].n = 1\n"
+    result = command(tmp_path, [first, edited(GROUPED, ":= 1", ":= 2"), third], "verify")
+    assert result.code == 1
+    assert "kept is violated" in result.out
+
+
+@pytest.mark.slow
+def test_four_versions_with_groups_are_built_and_rechecked(tmp_path):
+    second = edited(GROUPED, "    n: int\n", "    n: int\n    seen: set int\n", ":= 1", ":= 2")
+    third = edited(second, "first: int", "second: int\n    on upgrade: second := old(first)")
+    (tmp_path / "shared.accord").write_text(
+        "protocol Shared\nservice Store:\n    n: int\n    operation put(): n := 4\n"
+    )
+    fourth = edited(
+        GROUPED,
+        *("service Db by Group:", "from shared import Store\nservice Db by Group: Store"),
+        *("    n: int\n    operation put(): n := 1\n", "", "first", "second"),
+    )
+    texts = GROUPED, second, third, fourth
+    assert command(tmp_path, texts, "build", "--output", tmp_path).code == 0
+    assert command(tmp_path, texts, "verify", "--certificate", tmp_path / "proof").code == 0
+    assert command(tmp_path, texts, "check-proof", tmp_path / "proof", "--spec").code == 0
+
+
 @pytest.mark.ci
 def test_random_chains_keep_their_state(tmp_path):
     counts = service_chains.examine(18, tmp_path)  # it swaps fields, and swaps them back
     assert min(counts["calls of the previous"], counts["restarts"]) > 0
+
+
+@pytest.mark.ci
+def test_a_random_chain_of_an_imported_service_keeps_the_state_of_each_group(tmp_path):
+    counts = service_chains.examine(3, tmp_path, form="grouped and imported")
+    assert min(counts["calls of the previous"], counts["restarts"]) > 0
+
+
+@pytest.mark.soak("test_a_random_chain_of_an_imported_service_keeps_the_state_of_each_group")
+@pytest.mark.parametrize("form", FORMS)
+@pytest.mark.parametrize("seed", range(200, 205))
+def test_random_chains_of_each_form_are_proved(seed, form, tmp_path):
+    counts = service_chains.examine(seed, tmp_path, form=form, proves=True)
+    assert counts["calls of the newest"] > 0
 
 
 @pytest.mark.soak("test_random_chains_keep_their_state")
