@@ -11,6 +11,7 @@ SWEEP = """\
 protocol Sweep
 opaque Job
 request Finish(job: Job)
+request Forget(job: Job)
 request Sweep
 definition all_finished(jobs: set Job): forall j: Job: j in jobs implies j in Db.finished
 service Db:
@@ -27,6 +28,8 @@ service Files:
     operation delete(job: Job): deleted += job
     operation trim(number: int): pass
 role Worker:
+    todo: set Job
+    on request Forget(job): todo -= job
     async on request Finish(job): await Db.finish(job)
     async on request Sweep:
         let done = await Db.read()
@@ -81,6 +84,12 @@ CASES = {
         "for job in done:",
         "    invariant job in Db.finished",
         "    await Files.delete(job)",
+    ),
+    "a variable that shrinks": (
+        SET,
+        "todo := done",
+        "invariant forall j in todo: j in Db.finished",
+        "for job in todo: await Files.delete(job)",
     ),
     "an assertion": (SET, "for job in done:", "    await sleep(1)", "    assert job in done"),
     "range": (

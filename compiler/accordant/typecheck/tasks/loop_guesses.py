@@ -31,6 +31,7 @@ class Loop:
         self._numbers = numbers
         self.names: list[Binding] = []
         self.element = self._value(over.pattern)
+        self.wholes = [*_including(over.domain)]
 
     def _unnamed(self, type_: Type) -> Binding:
         return Binding("element", type_, next(self._numbers), self._span)
@@ -58,7 +59,7 @@ class Loop:
             yield checked.Compare("<=", domain.start, remaining.start, span)
             yield terms.equals(remaining.stop, domain.stop)
             return
-        for whole in _including(domain):
+        for whole in self.wholes:
             yield (member := checked.Member(self.element, whole, span))
             yield self.of_remaining(member)
         if over.position is not None and isinstance(domain.type, ListType):
@@ -89,12 +90,13 @@ def guesses(
     `arguments` has those of its call as they are written, each with the form in which it is kept.
     """
     formulas = [formula for loop in loops for formula in loop.places()]
-    for loop, outline in product(loops, outlines):
-        if not _free(outline).isdisjoint(loop.names):
-            formulas.append(loop.of_remaining(outline))
+    wholes = [whole for loop in loops for whole in loop.wholes]
     instances = dict.fromkeys(outlines)
     for value in (*(loop.element for loop in loops), *arguments):
-        instances |= dict.fromkeys([_instance(formula, value) for formula in instances])
+        instances |= dict.fromkeys([_instance(formula, value, wholes) for formula in instances])
+    for loop, formula in product(loops, instances):
+        if not _free(formula).isdisjoint(loop.names):
+            formulas.append(loop.of_remaining(formula))
     for formula in instances:
         for written, stored in arguments.items():
             formula = _replaced(formula, written, stored)
@@ -127,13 +129,13 @@ def _including(collection: Expression) -> Iterator[Expression]:
             pass
 
 
-def _instance(formula: Expression, value: Expression) -> Expression:
-    """Return what a formula says if a value is the only element of the collections in locals."""
+def _instance(formula: Expression, value: Expression, wholes: Sequence[Expression]) -> Expression:
+    """Return what a formula says if a value is all that is in the `wholes`, and in the locals."""
 
     def can_have_it(collection: Expression) -> bool:
         type_ = collection.type
         fits = isinstance(type_, SetType | ListType) and type_.element == value.type
-        return fits and bool(_free(collection))
+        return fits and (collection in wholes or bool(_free(collection)))
 
     def rule(part: Any) -> object:
         match part:
