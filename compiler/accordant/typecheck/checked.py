@@ -1668,7 +1668,7 @@ class GivenStep(Placed, frozen=True):
 
     `values` has one for each field of the event, None for any value; a `Local` in one is a value of
     the scenario, or called `_` and any value too. `forged`: the node does not receive the message,
-    but sends it, being faulty.
+    but sends it, being faulty. Steps with the same span are alternatives.
     """
 
     node: Binding
