@@ -6,8 +6,9 @@ from pathlib import Path
 
 import accordant
 import pytest
+from accordant.finite.settings import with_all_kinds
 from accordant.model.system import Model
-from accordant.modelcheck.liveness import eventually, possible
+from accordant.modelcheck.liveness import all_kinds, eventually, possible
 from accordant.modelcheck.scenarios.search import decide
 from accordant.modelcheck.scope import Scope
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
@@ -99,5 +100,71 @@ def test_each_verdict_names_a_setting_with_too_many_values(tmp_path: Path) -> No
 
 
 def test_values_that_no_step_tells_apart_are_tried_once() -> None:
-    integers = Scope(()).integers(model(DONE, TESTED))
-    assert [value for value in integers if 5 < value < 48] == [26]
+    one = model(DONE, TESTED)
+    wider = with_all_kinds(one, ["batch"])
+    assert wider is not None
+    assert set(wider.setting_defaults) - set(one.setting_defaults) == {("batch", 26)}
+
+
+SHARED = """protocol Shared
+setting limit: 1 to 90 default 10
+request Put(x: int, y: int, z: int)
+role Worker single never crashes:
+    busy: bool
+    timer work
+    on request Put(x, y, z):
+        busy := true
+        if x + y + z <= limit: arm work
+    on timeout work: busy := false
+scenario twice:
+    Worker: request Put
+    Worker: request Put
+    Worker: timeout work
+    expect not Worker.busy
+"""
+
+
+def test_other_inputs_do_not_take_the_values_of_a_setting_at_first() -> None:
+    one = model_of(SHARED)
+    assert 45 not in Scope(()).integers(one)
+    assert with_all_kinds(one, ["limit"]) is None
+    assert isinstance(decide(one, one.scenarios[0], 60).verdict, Reachable)
+
+
+def test_a_pass_names_the_setting_if_the_second_search_does_not_finish(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(all_kinds, "KINDS_WORK", 0.0)
+    one = model(f"{DONE}\n{POSSIBLE}", TESTED)
+    for found in (
+        eventually.decide(one, one.eventualities[0], 60).verdict,
+        possible.decide(one, one.possibilities[0], 60).verdict,
+    ):
+        assert isinstance(found, Possible)
+        assert found.budget.startswith("the setting batch within 2 of")
+
+
+def test_a_goal_that_needs_a_value_between_the_samples_is_possible() -> None:
+    retrying = text("possible can_stick: Worker.stuck", TESTED)
+    one = model_of(retrying.replace("else: done := true", "else: arm work"))
+    assert isinstance(possible.decide(one, one.possibilities[0], 60).verdict, Possible)
+
+
+GAP = """protocol Gap
+setting pace: 1 to 24 default 1
+output Odd
+role Worker single never crashes:
+    count: int
+    timer work
+    on start: arm work
+    on timeout work:
+        if count < 24: count += 1
+        if pace + pace = 24: output Odd
+        arm work
+eventually wraps: Worker.count = 24 leads to Worker.count = 0
+"""
+
+
+def test_the_values_of_a_setting_do_not_hide_a_gap_that_a_counter_crosses() -> None:
+    one = model_of(GAP)
+    assert isinstance(eventually.decide(one, one.eventualities[0], 60).verdict, Reachable)

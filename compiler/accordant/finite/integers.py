@@ -223,7 +223,7 @@ def integer_range(
         centres.update(*moved)
     if model.clocks is not None and model.clocks.within:  # ages are in the units of exact clocks
         centres = {c if c % model.clocks.units else c // model.clocks.units for c in centres}
-    centres.update(_setting_values(model))
+    centres.update(setting_values(model))
     return tuple(sorted({c + d for c in centres for d in range(-radius, radius + 1)}))
 
 
@@ -239,7 +239,7 @@ def setting_inputs(model: Model, action: Action) -> dict[Var, str]:
     return {one: asked[one] for one in inputs(action) if one in asked} if asked else {}
 
 
-def _setting_values(model: Model) -> Iterator[int]:
+def setting_values(model: Model) -> Iterator[int]:
     """Yield the values that operators are most likely to use. A default is in no term."""
     ends = dict(model.settings)
     asked = {name for action in model.actions for name in setting_inputs(model, action).values()}

@@ -5,8 +5,10 @@ on nothing but that input, such as `100 // batch = 3`. Two values for which thes
 one *kind*: no step can tell them apart, so trying one is trying both. If a step stores the setting,
 or compares it with a variable, each value is a kind of its own.
 
-An instance has a value of each kind if there are few. They join its range of integers, which other
-inputs take too. So with many kinds it has only the values of `integer_range`, and verdicts say so.
+All inputs share one range of integers, so a value of each kind can multiply the steps of a state. A
+search therefore has only the values of `integer_range` at first. If that leaves a question open and
+there are few kinds, a second search has them all, and a limit on its work. Unless that one ends,
+the first result stands, and says which values it lacks.
 """
 
 from __future__ import annotations
@@ -15,8 +17,10 @@ from collections.abc import Collection, Iterator, Mapping
 from functools import lru_cache
 from typing import Final
 
+from msgspec.structs import replace
+
 from accordant.finite.evaluate import evaluate
-from accordant.finite.integers import setting_inputs
+from accordant.finite.integers import inputs, integer_range, setting_inputs, setting_values
 from accordant.finite.structure import Row, Structure
 from accordant.model.forms import instantiate
 from accordant.model.system import Action, Elements, Model
@@ -40,7 +44,45 @@ KINDS: Final = 99
 WIDEST: Final = 1_000
 """The most values of a setting that are sorted into kinds."""
 
+KINDS_WORK: Final = 3.0
+"""The work of a second search, with all kinds."""
+
+_COMBINATIONS: Final = 50_000
+"""The most combinations of one step's integer inputs in a second search.
+
+Searches look at their limit on work only between states.
+"""
+
 _VALUE: Final = Var("value of the setting", INT)
+
+
+def with_all_kinds(model: Model, names: Collection[str]) -> Model | None:
+    """Return a model whose instances have each kind of those of some settings that have few.
+
+    It has the same executions: the values are further defaults, which only `integer_range` reads.
+    None if there is nothing to add, or if a step would have too many combinations of inputs.
+    """
+    present = set(setting_values(model))
+    added = [
+        (name, kind[0])
+        for name in names
+        for kind in _kinds(model, name) or ()
+        if present.isdisjoint(kind)
+    ]
+    if not added:
+        return None
+    wider = replace(model, setting_defaults=(*model.setting_defaults, *added))
+    return wider if has_few_steps(model, integer_range(wider, {})) else None
+
+
+def has_few_steps(model: Model, integers: Collection[int]) -> bool:
+    """Whether a second search can afford to try some integers for all inputs of each step."""
+    return most_combinations(model, integers) <= _COMBINATIONS
+
+
+def most_combinations(model: Model, integers: Collection[int]) -> int:
+    """Return in how many ways the inputs of one step can take some integers, at most."""
+    return max((int(len(integers) ** len(inputs(action))) for action in model.actions), default=1)
 
 
 def with_settings(model: Model, integers: Collection[int]) -> tuple[int, ...]:
@@ -63,10 +105,11 @@ def untried_settings(model: Model, integers: Collection[int]) -> list[str]:
     return [name for name, ends in model.settings if not is_covered(name, *ends)]
 
 
-def settled_inputs(model: Model, action: Action) -> set[Var]:
-    """Return the inputs of an action that are settings of which instances try every kind."""
+def settled_inputs(model: Model, action: Action, integers: Collection[int]) -> set[Var]:
+    """Return the inputs of an action that are settings of which some integers have every kind."""
     names = setting_inputs(model, action)
-    return {variable for variable, name in names.items() if _kinds(model, name) is not None}
+    untried = untried_settings(model, integers) if names else []
+    return {variable for variable, name in names.items() if name not in untried}
 
 
 def _kinds(model: Model, name: str) -> tuple[tuple[int, ...], ...] | None:

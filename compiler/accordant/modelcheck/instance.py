@@ -52,7 +52,7 @@ _ELEMENTS = 2_000
 
 
 def instance(
-    model: Model, scenario: Scenario, further: int = 0, counted: int = 0
+    model: Model, scenario: Scenario, further: int = 0, counted: int = 0, all_kinds: bool = False
 ) -> dict[Sort, tuple[Value, ...]]:
     """Return the carriers of all sorts but quorums.
 
@@ -60,6 +60,7 @@ def instance(
     names there is one value, and one more than the named for the constants of roles. Of an ordered
     sort there are as many as the scenario is likely to need, and `further` ones for each owner; of
     a counter, `counted` ones. Steps that draw a fresh value or delay a call add what they need.
+    With `all_kinds`, the integers include a value of each kind of the settings that have few.
     """
     found: dict[Sort, tuple[Value, ...]] = {BOOL: (False, True)}
     constants = {s.result for s in model.symbols if not s.mutable and s.arguments}
@@ -87,7 +88,7 @@ def instance(
                 # One execution is enough, and the defaults of settings would only slow its search.
                 plain = replace(model, setting_defaults=())
                 near = integer_range(plain, dict(scenario.parameters), further=_terms(scenario))
-                found[sort] = with_settings(model, near)
+                found[sort] = with_settings(model, near) if all_kinds else near
             case QuorumSort() | SetSort() | ListSort() | MapSort():
                 pass
             case _:

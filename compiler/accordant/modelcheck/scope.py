@@ -26,7 +26,6 @@ from accordant.finite.naming import element_names, prefixes
 from accordant.finite.quorums import evaluate_condition
 from accordant.finite.ranges import LENGTH, with_ranges
 from accordant.finite.relative import Pair, Pairs
-from accordant.finite.settings import with_settings
 from accordant.finite.timed import has_ticks
 from accordant.model.sorts import (
     DeclaredSort,
@@ -99,8 +98,7 @@ class Scope:
 
     def integers(self, model: Model) -> tuple[int, ...]:
         """Return the range of the integers."""
-        radius = dict(self.sizes).get(INT.name, RADIUS)
-        return with_settings(model, integer_range(model, dict(self.parameters), radius))
+        return integer_range(model, dict(self.parameters), dict(self.sizes).get(INT.name, RADIUS))
 
     def offered(self, model: Model) -> tuple[int, ...]:
         """Return the integers that the fields of requests take under a budget."""

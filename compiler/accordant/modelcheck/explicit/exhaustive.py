@@ -23,6 +23,7 @@ from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime, limited, meter
 from accordant.finite.priority import HandlerPriority
+from accordant.finite.settings import KINDS_WORK, untried_settings, with_all_kinds
 from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
 from accordant.model.sorts import ListSort
@@ -176,7 +177,8 @@ class Turn:
     """At most `seconds` for the instance of a `number`. A probe does only the work `probe`.
 
     `induction`: whether an unfinished probe also looks for a counterexample to induction. A turn
-    that is not `reduced` looks for a violation that few values and zones leave out.
+    that is not `reduced` looks for a violation that few values and zones leave out. One with
+    `all_kinds` looks for one that needs other values of the settings.
     """
 
     number: int
@@ -185,6 +187,7 @@ class Turn:
     probe: float | None = None
     induction: bool = False
     reduced: bool = True
+    all_kinds: bool = False
 
     def take(
         self,
@@ -195,6 +198,10 @@ class Turn:
         """Search the instance. A probe writes no checkpoint, and ends with a search in depth."""
         before = meter().done
         until = None if self.seconds == math.inf else time.monotonic() + self.seconds
+        if self.all_kinds:
+            wider = with_all_kinds(model, dict(model.settings)) or model
+            brief = dataclasses.replace(options, saved=None)
+            return look(wider, self.scope, brief, until, watch, KINDS_WORK)
         if not self.reduced:
             whole = dataclasses.replace(options, saved=None, reduced=False)
             return look(model, self.scope, whole, until, watch, _UNREDUCED)
@@ -271,7 +278,8 @@ class Schedule:
     Instances in which no claim can fail are left out, unless their sizes are given. Any one of the
     others may be too large to finish, so short probes come first, in the order of an `Agenda`, with
     the work of half of the time limit. Then the unfinished ones are searched to their end in order.
-    The first and the last instance also get a short turn without reductions, which can only refute.
+    The first and the last instance also get a short turn without reductions, and one with all kinds
+    of values of the settings. These can only refute.
     """
 
     def __init__(self, model: Model, options: ExploreOptions) -> None:
@@ -325,6 +333,10 @@ class Schedule:
         due = not self._stopped and self._deadline.remaining > 0
         if due and (has_ticks(self._plain) or few_values(self._plain, scope).missing):
             yield Turn(2 * _EXTRA, scope, self._deadline.remaining, reduced=False)
+        model = self._model
+        due = not self._stopped and self._deadline.remaining > 0
+        if due and with_all_kinds(model, untried_settings(model, scope.integers(model))):
+            yield Turn(2 * _EXTRA, scope, self._deadline.remaining, all_kinds=True)
 
     def _numbered(self) -> Iterator[Scope]:
         for number, scope in enumerate(self._planned()):
@@ -353,7 +365,7 @@ class Schedule:
 
     def record(self, turn: Turn, seen: Seen) -> None:
         """Note a result. Of two unfinished searches of an instance, the larger counts."""
-        if not turn.reduced and seen.ending not in ("broken", "interrupted"):
+        if (turn.all_kinds or not turn.reduced) and seen.ending not in ("broken", "interrupted"):
             return
         if seen.ending in ("broken", "interrupted") or (
             turn.probe is None and seen.ending != "done"

@@ -110,7 +110,7 @@ def few_values(model: Model, scope: Scope) -> FewValues:
         for action in model.actions
         if not isinstance(action.trigger, TimedOut)  # its fields are those of an `arm`
         for variable in inputs(action)
-        if variable not in settled_inputs(model, action)
+        if variable not in settled_inputs(model, action, whole)
         if (values := uses.values(find((action.name, variable)), radius, whole))
         and set(values) != whole
     }

@@ -39,6 +39,7 @@ from accordant.model.term import Sort
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.liveness import timed
+from accordant.modelcheck.liveness.all_kinds import says_more, second_model, second_work
 from accordant.modelcheck.liveness.bounds import is_cut_short
 from accordant.modelcheck.liveness.confirm_fairness import unfairness
 from accordant.modelcheck.liveness.draws import with_draws
@@ -98,6 +99,22 @@ def decide(
 
     `paused`: see `Survey`. Raises `ReplayError` if the evaluator disagrees with what was found.
     """
+    first = _decide(model, eventuality, work, cache, states, sizes, paused)
+    if (wider := second_model(model, first.verdict)) is None:
+        return first
+    second = _decide(wider, eventuality, second_work(wider), cache, states, sizes, None)
+    return second if says_more(second.verdict, first.verdict) else first
+
+
+def _decide(
+    model: Model,
+    eventuality: Eventuality,
+    work: float,
+    cache: Cache | None,
+    states: int,
+    sizes: Mapping[str, int],
+    paused: dict[str, Survey] | None,
+) -> EventualityResult:
     deadline = allowance(work)
 
     def survey(most: int, own: Model, claim: Eventuality, exact: Model | None) -> Survey:

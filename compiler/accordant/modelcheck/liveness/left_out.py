@@ -18,6 +18,7 @@ from accordant.modelcheck.liveness.calls import call_step, is_late
 from accordant.modelcheck.liveness.fairness import Labelled
 from accordant.modelcheck.liveness.reductions import Bound, Omission, Reduction
 from accordant.modelcheck.scope import BUDGETS, DUPLICATES, Scope, budget_words
+from accordant.verdict import Possible
 
 FULL_LINK: Final = "place on a full link"
 CROWDED_LINK: Final = "copy of a message in flight"
@@ -79,8 +80,17 @@ def settings(model: Model, asked: Labelled, scopes: Collection[Scope]) -> Iterat
     untried = {name for one in scopes for name in untried_settings(model, one.integers(model))}
     radius = min(_sizes(scopes, [INT]), default=RADIUS)
     for name in sorted(untried.intersection(setting for _, setting in _read_inputs(asked))):
-        words = f"the setting {name} within {radius} of its default, its ends or a literal"
+        words = f"{_setting_words(name)} {radius} of its default, its ends or a literal"
         yield Bound(words, INT.name)
+
+
+def names_setting(verdict: Possible, name: str) -> bool:
+    """Whether a verdict has the bound of `settings` on this one."""
+    return _setting_words(name) in verdict.budget
+
+
+def _setting_words(name: str) -> str:
+    return f"the setting {name} within"
 
 
 def _read_inputs(asked: Labelled) -> Iterator[tuple[Var, str | None]]:

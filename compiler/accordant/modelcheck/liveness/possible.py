@@ -34,7 +34,7 @@ from msgspec.structs import replace
 from accordant.cache import Cache
 from accordant.deadline import Deadline, allowance
 from accordant.finite.evaluate import evaluate
-from accordant.finite.integers import inputs
+from accordant.finite.integers import inputs, setting_values
 from accordant.finite.links import compacted, observed
 from accordant.finite.priority import HandlerPriority, after_questions, event_inputs
 from accordant.finite.ranges import collection_sorts, computed_sorts, sorts_inside
@@ -53,6 +53,7 @@ from accordant.model.term import INT, Sort, Symbol, Term, Var, symbols_of
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.cutoff import NOTHING, SpareValues
 from accordant.modelcheck.initial_states import Keys
+from accordant.modelcheck.liveness.all_kinds import says_more, second_model, second_work
 from accordant.modelcheck.liveness.calls import delays, named
 from accordant.modelcheck.liveness.draws import (
     holders,
@@ -108,6 +109,23 @@ def decide(
 
     Raises `ReplayError` if the evaluator can't take the steps of an execution again.
     """
+    first = _decide(model, possibility, work, cache, states, sizes)
+    if (wider := second_model(model, first.verdict)) is None:
+        return first
+    second = _decide(wider, possibility, second_work(wider), cache, states, sizes)
+    if isinstance(second.with_loss, Unknown) and isinstance(first.with_loss, Possible | Reachable):
+        return first
+    return second if says_more(second.verdict, first.verdict) else first
+
+
+def _decide(
+    model: Model,
+    possibility: Possibility,
+    work: float,
+    cache: Cache | None,
+    states: int,
+    sizes: Mapping[str, int],
+) -> PossibilityResult:
     picked = {symbol.arguments[0] for symbol in orders(model)}
     if not picked.isdisjoint(collection_sorts(model)):
         reason = "it is not known which of several lists or maps generated code picks"
@@ -151,6 +169,7 @@ class _Reachability(Survey):
         model = recycled(model, used, kept)
         super().__init__(model, looked_at(model, claim.formula, lasts), deadline, states, sizes)
         self.possibility = claim
+        self._always_tried = set(setting_values(model))  # the integers that every instance has
         self._first_undecided: int | None = None  # a state that may be stuck
         self._undecided = 0  # stuck states of the instance that more values may help
         self._effort = 0.0  # states that the evaluator may still look at
@@ -362,7 +381,8 @@ class _Reachability(Survey):
         chosen = {
             variable.sort
             for action in self.helping
-            for variable in set(inputs(action, computed)) - settled_inputs(self.model, action)
+            for variable in set(inputs(action, computed))
+            - settled_inputs(self.model, action, self._always_tried)
         }
         return chosen | {INT for columns in sets if INT in columns}
 

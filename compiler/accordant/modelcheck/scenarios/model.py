@@ -13,7 +13,7 @@ of their sorts (see `native.symmetry`).
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations, starmap
 from typing import Final
@@ -192,8 +192,11 @@ class ScenarioModel:
         steps = (Step(self._origins[step.action.name], step.arguments) for step in trace.steps)
         return Trace(tuple(states), tuple(steps))
 
-    def has_open_inputs(self, last: int) -> bool:
-        """Whether some line up to `last` leaves an integer, list or map to the environment."""
+    def has_open_inputs(self, last: int, integers: Collection[int]) -> bool:
+        """Whether some line up to `last` leaves an integer, list or map to the environment.
+
+        A setting does not count if the `integers` have a value of each of its kinds.
+        """
         computed, lines = computed_sorts(self.base), range(min(last + 1, len(self.lines)))
         tried = [(c.origin, {*c.fixed}) for n in lines for c in self.given.get(n, ())]
         for step in (self.lines[n] for n in lines):
@@ -201,7 +204,9 @@ class ScenarioModel:
                 roles = {node.sort.name for node in step.nodes}
                 tried += ((action, set[Var]()) for action in self.open if action.role in roles)
         return any(
-            not fixed.union(settled_inputs(self.base, action)).issuperset(inputs(action, computed))
+            not fixed.union(settled_inputs(self.base, action, integers)).issuperset(
+                inputs(action, computed)
+            )
             for action, fixed in tried
         )
 

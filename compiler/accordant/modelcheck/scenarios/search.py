@@ -24,6 +24,7 @@ from accordant.finite.priority import with_earlier_answers
 from accordant.finite.quorums import evaluate_condition
 from accordant.finite.ranges import collection_sorts, computed_sorts
 from accordant.finite.rigid import constants
+from accordant.finite.settings import KINDS_WORK, has_few_steps, with_settings
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.successors import machine
 from accordant.finite.timed import has_ticks
@@ -38,7 +39,7 @@ from accordant.model.system import (
     Started,
     TimedOut,
 )
-from accordant.model.term import Sort, Term, conjuncts, free_variables, negation, symbols_of
+from accordant.model.term import INT, Sort, Term, conjuncts, free_variables, negation, symbols_of
 from accordant.model.text import show_condition, show_term
 from accordant.modelcheck.cutoff import SpareValues
 from accordant.modelcheck.initial_states import are_all, starts
@@ -87,11 +88,27 @@ def decide(model: Model, scenario: Scenario, work: float) -> ScenarioResult:
     plain = untimed(model, (_expected(model, scenario),))
     searched = plain or model
     actions = tuple(with_earlier_answers(searched.actions, action) for action in searched.actions)
-    verdict = _Search(structs.replace(searched, actions=actions), scenario, allowance(work)).run()
+    answering = structs.replace(searched, actions=actions)
+    verdict = _Search(answering, scenario, allowance(work)).run()
+    is_open = isinstance(verdict, Unknown) and not verdict.reason.startswith(_LATE)
+    if is_open and _can_add_kinds(answering, scenario):
+        second = _Search(answering, scenario, allowance(KINDS_WORK), all_kinds=True).run()
+        verdict = verdict if isinstance(second, Unknown) else second
     if isinstance(verdict, Reachable):
         verdict = structs.replace(verdict, trace=_own_steps(searched, verdict.trace))
         verdict = verdict if plain is None else retimed(model, verdict)
     return ScenarioResult(scenario, verdict)
+
+
+def _can_add_kinds(model: Model, scenario: Scenario) -> bool:
+    """Whether a second search would have more values of settings, and can afford them."""
+    near = _integers(instance(model, scenario))
+    wider = with_settings(model, near)
+    return len(wider) > len(near) and has_few_steps(model, wider)
+
+
+def _integers(carriers: Mapping[Sort, Sequence[Value]]) -> list[int]:
+    return [value for value in carriers.get(INT, ()) if isinstance(value, int)]
 
 
 def _own_steps(model: Model, trace: Trace) -> Trace:
@@ -131,7 +148,10 @@ def shown(model: Model, results: Sequence[ScenarioResult]) -> frozenset[str]:
 
 
 class _Search:
-    def __init__(self, model: Model, scenario: Scenario, deadline: Deadline) -> None:
+    def __init__(
+        self, model: Model, scenario: Scenario, deadline: Deadline, all_kinds: bool = False
+    ) -> None:
+        self.all_kinds = all_kinds  # see `instance`
         self.model = model
         self.scenario = scenario
         self.deadline = deadline
@@ -155,7 +175,7 @@ class _Search:
         answer: Unknown | None = None
         before: Mapping[Sort, Sequence[Value]] = {}
         for further in _FURTHER:
-            carriers = instance(self.model, self.scenario, *further)
+            carriers = instance(self.model, self.scenario, *further, all_kinds=self.all_kinds)
             if carriers == before:
                 continue
             before = carriers
@@ -249,7 +269,7 @@ class _Search:
             yield "a greater link capacity"
         if has_ticks(self.model):
             yield "other amounts of time"
-        if self.derived.has_open_inputs(self.tried):
+        if self.derived.has_open_inputs(self.tried, _integers(carriers)):
             yield "other inputs" if collection_sorts(self.model) else "other integers"
         if not has_all_sets(self.model, carriers):
             yield "messages with larger sets"
