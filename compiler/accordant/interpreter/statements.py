@@ -660,12 +660,12 @@ def _each(node: tree.For, scope: Scope) -> Effect:
 
 def _leaves(body: Sequence[tree.Statement], only_by_if: bool = False) -> bool:
     match body[-1] if body else None:
-        case tree.If() as last:
-            blocks = [last.otherwise or (), *(one.body for one in last.branches)]
-        case tree.Match() as last if not only_by_if:
-            blocks = [one.body for one in last.cases]
-        case tree.Try() as last if not only_by_if:
-            blocks = [last.body, last.otherwise]
+        case tree.If(branches=branches, otherwise=otherwise):
+            blocks = [otherwise or (), *(one.body for one in branches)]
+        case tree.Match(cases=cases) if not only_by_if:
+            blocks = [one.body for one in cases]
+        case tree.Try(body=tried, otherwise=caught) if not only_by_if:
+            blocks = [tried, caught]
         case last:
             return isinstance(last, tree.Return | tree.Jump)
     return all(_leaves(one, only_by_if) for one in blocks)

@@ -459,7 +459,7 @@ def _phase_sort(protocol: checked.Protocol) -> Sort:
     p = protocol
     others = (*(role.type for role in p.roles), *(quorum.type for quorum in p.quorums))
     declared = (*p.enums, *p.opaques, *p.ordereds, *p.records, *p.unions, *others)
-    return Sort(_own_name("phase", {type_.name for type_ in declared}))
+    return Sort(_own_name("phase", set(map(str, declared))))
 
 
 def _state_sort(role: checked.Role) -> Sort:
