@@ -118,6 +118,10 @@ _SECTIONS = (
                 "accordant.finite.settings.KINDS",
             ),
             _Limit("values in the range of such a setting", "accordant.finite.settings.WIDEST"),
+            _Limit(
+                "combinations of one step's integer inputs with all of those values",
+                "accordant.finite.settings._COMBINATIONS",
+            ),
             _Limit("sets of one type that messages can carry", "accordant.finite.unbounded.SETS"),
             _Limit(
                 "states of a larger instance that are searched for a livelock",
