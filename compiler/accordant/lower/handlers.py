@@ -403,6 +403,8 @@ class HandlerScope(StepScope):
                     self._round(statement, loop, condition, path, effects)
                 case checked.Arm() | checked.Disarm():
                     self._time(statement, conjunction((path, condition)), loop)
+                case checked.Assert(executable=False, outline=False):
+                    self._assert_in_rounds(statement, loop, conjunction((path, condition)))
                 case (
                     checked.Clear()
                     | checked.Become()
@@ -417,6 +419,18 @@ class HandlerScope(StepScope):
                     raise AssertionError("a statement that the checker keeps out of loops")
                 case _:
                     assert_never(statement)
+
+    def _assert_in_rounds(self, statement: checked.Assert, loop: Loop, reached: Term) -> None:
+        """Assert a formula of every round in which its line is `reached`.
+
+        Like all that a round evaluates, it reads the state before the loop. A spec can't write
+        such a statement; `upgrade.service_reads` adds them.
+        """
+        with self._executed(False):
+            formula = self.formula(statement.condition)
+            loop = self._widened(loop)
+        claim = implication(conjunction((loop.condition, reached)), formula)
+        self._assert(statement.keyword, forall(loop.variables, claim), statement.span)
 
     def _loop_condition(self, condition: checked.Expression, loop: Loop) -> tuple[Loop, Term]:
         """Lower a condition in a loop: what it matches are more variables of the loop.

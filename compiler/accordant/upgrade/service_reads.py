@@ -8,6 +8,10 @@ They follow the rows of a database. An entry of a map is one row, and so is an e
 Where the keys are not known before the statement, all rows below the known keys count.
 A list counts as one row.
 
+In a loop, an assertion stands before its statement too. It is lowered for every round that reaches
+it, over the state before the loop. That covers every order of the rounds: a row that the code meets
+either is as it was before the loop, or has been written by this call, which stores only old values.
+
 In a chain they apply only to the version before the newest, since a place refuses all older ones
 once the newest has opened it. So v2 may add a member that v3 stores, although v1 lacks it.
 """
