@@ -104,10 +104,26 @@ def test_an_execution_shows_the_loop_that_meets_a_newer_row() -> None:
     assert found.name in uses
 
 
+WIPING = """\
+protocol Wiping
+opaque Doc
+enum Row: A, B
+request Go
+service S:
+    docs: map Doc to option Row
+    operation wipe():
+        for d in docs: docs[d] := none
+role R:
+    async on request Go: await S.wipe()
+safety empty: forall d: Doc: d not in S.docs
+"""
+WIDENED = edited(WIPING, ("A, B", "A, B, C"))
+
+
 @pytest.mark.ci
 def test_an_upgrade_with_such_a_loop_is_built(tmp_path: Path) -> None:
     old, new = tmp_path / "old.accord", tmp_path / "new.accord"
-    for path, text in zip((old, new), tables("if", "Plain"), strict=True):
+    for path, text in zip((old, new), (WIPING, WIDENED), strict=True):
         path.write_text(text)
     result = run("build", str(new), "--from", str(old), "--jobs", "1", "--output", str(tmp_path))
     assert result.code == 0, result.out + result.err
