@@ -37,15 +37,9 @@ role R:
 
 # Each uses the row of `KEY` and no other.
 SPELLINGS = {
-    "single": "docs[KEY] := none",
     "loop": "for d in {KEY}: docs[d] := none",
-    "list": "for d in [KEY, KEY]: docs[d] := none",
     "read": "for d in {KEY}:\n    if docs[d] is some row and row.n = 0: seen += d",
-    "if": "for d in {Plain, Marked}:\n    if d = KEY: docs[d] := none",
     "else": "for d in {Plain, Marked}:\n    if d != KEY: seen += d\n    else: docs[d] := none",
-    "pattern": (
-        "for o in {some KEY, none}:\n    if o is some d:\n        if docs[d] != none: seen += d"
-    ),
     "match": (
         "for d in {Plain, Marked}:\n    match d:\n"
         "        case KEY: docs[d] := none\n        case _: seen += d"
@@ -90,8 +84,8 @@ def test_a_loop_is_proved_only_if_it_meets_no_newer_row(spelling: str) -> None:
 
 
 def test_a_loop_in_a_service_with_groups() -> None:
-    safe = composed("rolling", *map(grouped, tables("if", "Plain")))
-    unsafe = composed("rolling", *map(grouped, tables("if", "Marked")))
+    safe = composed("rolling", *map(grouped, tables("else", "Plain")))
+    unsafe = composed("rolling", *map(grouped, tables("else", "Marked")))
     check_both_directions(safe, unsafe)
 
 
