@@ -212,7 +212,7 @@ def test_a_new_bug_in_another_step_of_an_open_claim_is_searched_for(verify):
 
 
 def test_wrong_guesses_leave_the_failing_step_and_the_next_round_selects_once(verify, monkeypatch):
-    def guesses(flow, deadline):
+    def guesses(flow, deadline, loops):
         (a,) = (symbol for symbol in flow.model.symbols if symbol.name == "Node.a")
         value = Apply(a, (Apply(flow.model.singles[a.arguments[0]], ()),))
         return [Candidate(Kind.CARRIED, "a", AtMost(value, Number(-n))) for n in range(1, 13)]
