@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 from accordant.interpreter import operations
 from accordant.model.liveness.calls import Calls
-from accordant.modelcheck.liveness import fairness
+from accordant.modelcheck.liveness import eventually, fairness
 from accordant.modelcheck.scenarios import search
 
 from tests.compiling import compile_text
@@ -90,6 +90,8 @@ def test_a_hidden_lack_of_values_is_noticed(monkeypatch):
 
 def test_a_false_refutation_is_noticed(monkeypatch):
     monkeypatch.setattr(fairness, "waits", lambda *_: True)
+    assert examine(178).findings == []  # the reference evaluator finds the lasso unfair
+    monkeypatch.setattr(eventually, "unfairness", lambda *_: None)
     assert examine(178).findings == ["proved and refuted"]
 
 
