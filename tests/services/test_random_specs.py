@@ -60,7 +60,7 @@ OUTLINE_MUTANTS = {
         "covering(inner, (),",
     ),
     "an outline covers only its task's first await": (
-        TaskRewrite.outlines,
+        TaskRewrite._outline,
         "site.arguments) for site in sites)",
         "site.arguments) for site in sites[:1])",
     ),
