@@ -27,6 +27,7 @@ from tests.editor.client import at
 from tests.features.data.tools import code_of, error_of, validation, verified
 from tests.fuzz.group_specs import GroupSpec, as_import, with_scenario
 from tests.fuzz.services import examine, spec_of_seed
+from tests.inference.derived.off import without_derived_lemmas as without_derived_lemmas
 from tests.services.indexed import Scanning
 from tests.services.test_databases import of_text, opened
 
@@ -123,11 +124,12 @@ def test_clear_leaves_the_other_groups(cleared, status, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_derived_lemmas")
 def test_inferred_lemmas_are_written_with_their_groups(tmp_path):
     spec = tmp_path / "floors.accord"
     spec.write_text(FLOORS)
-    assert accordant.infer(spec, write=True, jobs=1).status == "proved"
-    assert re.search(r"(?m)^ +invariant .*Store\[g\]\.floor", spec.read_text())
+    assert accordant.infer(spec, write=True, jobs=1, cache=False).status == "proved"
+    assert re.search(r"(?m)^ *invariant (?:.|\n +)*Store\[g\]\.floor", spec.read_text())
     assert accordant.verify(spec, infer=False, jobs=1).status == "proved"
 
 
