@@ -170,7 +170,7 @@ class Place:
             url = bucket.url(port=self.proxy(self.server.port))
             self.urls = dict.fromkeys(module.BUCKETS, url)
         elif self.kind == "postgresql":
-            self.server, self.pattern = postgresql.shared(), rb"(?s)INSERT.*COMMIT"
+            self.server, self.pattern = postgresql.shared(), rb"(?s)DO \$commit\$.*COMMIT"
             name = self.server.database().rpartition("/")[2]
             url = self.server.url(name, port=self.proxy(self.server.port))
             self.urls = dict.fromkeys(services(module), url)
