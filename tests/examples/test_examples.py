@@ -74,7 +74,7 @@ def test_words_are_counted_as_in_a_sequential_run(tmp_path: Path) -> None:
     assert (result["count"]["café"], result["index"]["café"]) == (1, ["0/old.txt"])
     assert "7 files, 2 workers: " in printed
     assert "killed 2: " in printed
-    assert "most frequent: you 15, tea 12, for 12, two 6\n" in printed
+    assert "most frequent: you 15, tea 12, for 12, two 6, " in printed  # the fifth is a tie
     assert "count and index are those of a sequential run" in printed
 
 
