@@ -10,12 +10,14 @@ from random import Random
 
 import accordant
 import pytest
+from accordant.conformance.services import Unexplained, _Recorded
 from accordant.pipeline.modules import module_of
+from accordant_runtime.frozen import FrozenMap
 from accordant_runtime.node import keep
 from accordant_runtime.random_values import drawer
 from accordant_runtime.services import postgresql
 from accordant_runtime.services.connection import Unknown
-from accordant_runtime.services.final_state import entries_of
+from accordant_runtime.services.final_state import FinalState, _variables, entries_of
 
 from tests.compiling import compile_text
 from tests.servers.postgresql import shared
@@ -145,13 +147,37 @@ def test_the_records_of_concurrent_calls_repeat_their_results(keys, calls):
             await asyncio.gather(*map(caller, connections))
             return await connections[0].state()
 
-    state, code, repeated = asyncio.run(main()), service.code(), Counter()
+    state, repeated = asyncio.run(main()), Counter()
     rows = {}  # unlike the code's own maps, these keep an entry that has its initial value
     for name, encoded, now, _, fresh in state.records:
         shapes = service.operations[name].parameters.values()
         arguments = tuple(map(service.codec.decode, shapes, encoded))
+        code = service.code(rows.values())
         ran = service.run(code, name, arguments, now=now, fresh=iter(fresh).__next__)
         repeated[name, arguments, ran.result] += 1
         keep(rows, ran.writes)
     assert repeated == +results
     assert entries_of(service, service.code(rows.values())) == entries_of(service, state.code)
+
+
+@pytest.mark.parametrize("amount", [0, 1])
+def test_a_final_state_may_lack_an_entry_only_if_that_has_its_initial_value(amount):
+    service = variables()
+    calls = [("bump", ("d", 0)), ("replace", (FrozenMap(),)), ("prune", (1,))]
+    calls += [("bump", ("e", amount))] if amount else []
+
+    async def main():
+        async with opened(service, shared().database(), keep_outputs=True) as connection:
+            for call in calls:
+                await connection.call(*call)
+            return await connection.state()
+
+    state = asyncio.run(main())
+    assert "d" not in state.code.totals
+    state.code.totals.pop("e", None)
+    recorded = _Recorded(service, FinalState(_variables(service, state.code), None, state.records))
+    if amount:
+        with pytest.raises(Unexplained, match="totals.*e.* is unset in the final state"):
+            recorded.compare([])
+    else:
+        recorded.compare([])

@@ -205,6 +205,18 @@ class _Recorded(_Service):
             self.labels.append((name, tuple(map(declaration.codec.decode, shapes, encoded))))
             self._ran.append(self._repeat(code, now, iter(picked), iter(fresh)))
         self._outputs = final.outputs
+        self._excuse_initial_entries(code)
+
+    def _excuse_initial_entries(self, code: Role) -> None:
+        """Accept a final state that lacks an entry with its initial value, which says the same.
+
+        `code` has run all records. Its state means what its rows mean, so an entry that only the
+        rows have is such a one. A place that loads them for each call may have deleted it.
+        """
+        if self.final is not None:
+            stored = entries_of(self.declaration, self.code(len(self.labels)))
+            for at in stored.keys() - entries_of(self.declaration, code).keys():
+                self.final.setdefault(at, stored[at])
 
     def _repeat(
         self, code: Role, now: int, picked: Iterator[Any], fresh: Iterator[Any]
