@@ -211,18 +211,31 @@ class Reachable(Struct, frozen=True):
     endless: Endless | None = None
 
 
+class DeepBound(Struct, frozen=True):
+    """How far novelty search has looked: its instances in words, and its `steps` in all.
+
+    `depth`: the steps of the longest execution that has led to a new kind of state.
+    """
+
+    sizes: tuple[str, ...]
+    steps: int
+    depth: int
+
+
 class NotReached(Struct, frozen=True):
     """The bounded search found no violation; `bound` says in words how far it looked.
 
     `complete`: the instances whose states were all checked, and which are large enough to violate
     the claim. `partial`: those of which only some states were. Both are in the order of the search.
-    `shallow`: whether no instance in which nodes can conflict was searched to its end.
+    `shallow`: whether no instance in which nodes can conflict was searched to its end. `deep`: the
+    novelty search, if it has run.
     """
 
     bound: str
     complete: tuple[Explored, ...] = ()
     partial: tuple[Skipped, ...] = ()
     shallow: bool = False
+    deep: DeepBound | None = None
 
 
 class Finding(Struct, frozen=True):
@@ -303,13 +316,19 @@ class Possible(Struct, frozen=True):
     """It holds in each of these instances, and only of them is this said.
 
     `budget`: in words, the bounds on executions, such as those on crashes or on the values of a
-    type. `bounded`: for each of them, the name in a scope of a size that enlarges it.
+    type. `bounded`: for each of them, the name in a scope of a size that enlarges it. `ran`: the
+    handlers that ran in the deciding instances. `probed`: how far the search from deep states has
+    looked; if it could not run, `unprobed` says why. `cautions`: why this pass says little.
     """
 
     instances: tuple[Explored, ...]
     skipped: tuple[Skipped, ...] = ()
     budget: str = ""
     bounded: tuple[str, ...] = ()
+    ran: tuple[str, ...] = ()
+    probed: DeepBound | None = None
+    unprobed: str = ""
+    cautions: tuple[str, ...] = ()
 
 
 class PossibilityResult(Struct, frozen=True):
@@ -534,7 +553,9 @@ class Report(Struct, frozen=True):
 
     `given`: the names of the properties that proofs depend on and that were not looked at, since
     only actions were selected. `abstracted`: all `obligations` were proved with opaque payloads.
-    `not_tried`: the work that a quick run has left out, in words.
+    `not_tried`: the work that a quick run has left out, in words. `deep`: the novelty search of
+    this process, which a time limit may have kept out of the verdicts. `keeps_proofs`: whether the
+    next run finds the proofs of this one in the cache.
     """
 
     model: Model
@@ -554,6 +575,8 @@ class Report(Struct, frozen=True):
     linearizabilities: tuple[LinearizabilityResult, ...] = ()
     abstracted: bool = False
     not_tried: tuple[str, ...] = ()
+    deep: DeepBound | None = None
+    keeps_proofs: bool = True
 
     @property
     def in_instances(self) -> tuple[PossibilityResult | EventualityResult, ...]:

@@ -15,6 +15,7 @@ from accordant.document import common as doc
 if TYPE_CHECKING:
     from accordant.frontend import Compiled
     from accordant.model.system import Model
+    from accordant.verdict import DeepBound
 
 
 class Header(TypedDict):
@@ -24,6 +25,11 @@ class Header(TypedDict):
     protocol: str
     status: str
     diagnostics: list[doc.Diagnostic]
+
+
+def deep(bound: DeepBound | None) -> doc.DeepSearch | None:
+    """Return how far novelty search has looked."""
+    return None if bound is None else doc.DeepSearch([*bound.sizes], bound.steps, bound.depth)
 
 
 def header(file: object, protocol: str, status: str, warnings: Iterable[Diagnostic] = ()) -> Header:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from accordant.describe import common
+from accordant.describe.handlers import handler_list, handler_titles
 from accordant.describe.verify import excluded_by, execution
 from accordant.document import runs as doc
 from accordant.finite.integers import intervals
@@ -14,19 +15,26 @@ from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.model.term import INT
 from accordant.modelcheck.explicit.exhaustive import Exploration, Visited
+from accordant.modelcheck.handler_sizes import covering
 from accordant.modelcheck.needs import meets
 from accordant.modelcheck.scope import TICKS, Scope, faults, size_option
 from accordant.report.text.plurals import plural
 
 
 def exploration(
-    one: Compiled, found: Exploration, status: str, operations: int | None
+    one: Compiled, found: Exploration, status: str, operations: int | None, is_sized: bool = False
 ) -> doc.Exploration:
-    """Return the document. `operations` is their limit on each linearizable object."""
+    """Return the document. `operations` is their limit on each linearizable object.
+
+    `is_sized`: whether the user has given sizes.
+    """
     model, violated = one.model, None if found.found is None else found.found.name
+    caution = _never_ran(model, one.source.path, found)
     return doc.Exploration(
         **common.spec_header(one, status),
-        reason=unchecked(model, one.source.path, found) or None,
+        reason=unchecked(model, one.source.path, found, is_sized) or None,
+        deep=common.deep(found.deep),
+        cautions=[caution] if is_sized and caution else [],
         ending=found.ending,
         resumable=bool(found.saved),
         engine="native" if found.without is None else "evaluator",
@@ -80,10 +88,21 @@ def _instance(model: Model, instance: Visited) -> doc.Instance:
         missing=instance.missing,
         integers=integers,
         limited=instance.limited,
+        never_ran=handler_titles(model, instance.lacking),
     )
 
 
-def unchecked(model: Model, path: str, found: Exploration) -> str:
+def _never_ran(model: Model, path: str, found: Exploration) -> str:
+    """Say which reachable handlers ran in no complete instance, and where they do; or nothing."""
+    if found.found is not None or not found.missing:
+        return ""
+    command = common.command("explore", path, *size_option(model, covering(found.missing.values())))
+    return (
+        f"{handler_list(model, found.missing)} ran in no fully explored instance; run `{command}`"
+    )
+
+
+def unchecked(model: Model, path: str, found: Exploration, is_sized: bool = False) -> str:
     """Say why the complete instances do not support a pass, and what to run; or return nothing."""
     whole = [v.scope for v in found.visited if v.complete and v.states]
     if found.found is not None or not whole:
@@ -119,4 +138,4 @@ def unchecked(model: Model, path: str, found: Exploration) -> str:
                 f"no instance with {what} was fully explored; "
                 f"{run('explore', *size_option(model, scope))}"
             )
-    return ""
+    return "" if is_sized else _never_ran(model, path, found)

@@ -15,6 +15,7 @@ from accordant.describe.outline_advice import already_excluded, line_of, remedy
 from accordant.describe.variables import renamed_locals
 from accordant.model.system import Action, Model
 from accordant.prove.obligations import uses_sums
+from accordant.report.text.instances import deep_text
 from accordant.report.text.outlines import is_of_late_call
 from accordant.verdict import TIME_RAN_OUT, NotReached, ObligationResult, Refuted, Report, Unknown
 
@@ -22,7 +23,7 @@ _LONGER, _LEAST_SECONDS = 4, 300
 """After a timeout, the next run gets so many times the time, and at least the default."""
 
 _AFTER_TIMEOUT = "`--only CLAIM` works on one claim at a time, and `--profile` shows where the time"
-_AFTER_TIMEOUT += " goes. Or continue from the cached proofs:"
+_AFTER_TIMEOUT += " goes."
 
 _SEARCH_FIRST = "No instance of a useful size was searched completely, so first look for a bug with"
 _SEARCH_FIRST += " the command below. If it finds none:"
@@ -95,12 +96,31 @@ def failure_of(report: Report, path: str) -> Failure | None:
         advice = f"{' '.join(report.inferred.spellings)} Otherwise: {advice}"
     line = common.command(command, path, *options)
     search, searched = _search(report)
+    if _is_late(report, chosen):
+        advice = f"{_may_be_wrong(report, search)} {advice}"
     if search is not None and search.shallow and _advises_invariant(report, chosen):
         further = _further_search(report, path)
         then = f"{advice.removesuffix(':')}." if line == further else f"{advice} `{line}`."
         advice = f"{_SEARCH_FIRST} {then}"
         line = further
     return Failure(report, nodes, chosen, others, search, searched, advice, line)
+
+
+def _is_late(report: Report, chosen: ObligationResult | None) -> bool:
+    """Whether the time limit has ended the work on a proof."""
+    if report.inferred.cut_short or report.inferred.reason == TIME_RAN_OUT:
+        return True
+    is_stopped = any(finding.kind == "out_of_time" for finding in report.findings)
+    return is_stopped or chosen is None or chosen.verdict == Unknown("out of time")
+
+
+def _may_be_wrong(report: Report, search: NotReached | None) -> str:
+    """Say that an unfinished proof may hide a bug, and how deep the search for one has looked."""
+    bounds = filter(None, (report.deep, search and search.deep))
+    deep = common.deep(max(bounds, key=lambda bound: bound.steps, default=None))
+    if deep is None:
+        return "The design may be wrong: there was no search for deep bugs."
+    return f"The design may be wrong: the search for a bug has only taken {deep_text(deep)}."
 
 
 def _advises_invariant(report: Report, chosen: ObligationResult | None) -> bool:
@@ -199,12 +219,15 @@ def _next(
     seconds = str(60 * math.ceil(max(_LEAST_SECONDS, _LONGER * report.seconds) / 60))
     longer = ("verify", "--timeout", seconds)
     gave_up = report.inferred.reason
+    later = "continue from the cached proofs" if report.keeps_proofs else "allow more time"
+    after_timeout = f"{_AFTER_TIMEOUT} Or {later}:"
+    again = "continues from there" if report.keeps_proofs else "then begins again"
     if report.inferred.facts:
         advice = "The proof needs a `fact` about these quorums. What follows is proved from the"
         return f"{advice} thresholds, and closes an open obligation. Add it, then run:", "verify"
     if report.inferred.cut_short:
         advice = "The time limit ended the selection of derived lemmas, which may suffice."
-        return f"{advice} {_AFTER_TIMEOUT}", *longer
+        return f"{advice} {after_timeout}", *longer
     if report.inferred.nearly:
         advice = "The proof would use the lemmas below. A short search did not refute them, but"
         advice += " they may be false. Add those that you believe, to see the step that"
@@ -212,10 +235,10 @@ def _next(
         if report.model.tasks and not report.model.outlines:
             advice += f" {_BY_OUTLINES}"
         if report.inferred.exhausted or report.inferred.stalled:
-            return f"{advice} Inference continues from there:", "verify"
-        return f"{advice} Inference continues from there, and may need more time:", *longer
+            return f"{advice} Inference {again}:", "verify"
+        return f"{advice} Inference {again}, and may need more time:", *longer
     if chosen is None or chosen.verdict == Unknown("out of time"):
-        return f"Time ran out, and no claim is known to fail. {_AFTER_TIMEOUT}", *longer
+        return f"Time ran out, and no claim is known to fail. {after_timeout}", *longer
     name = chosen.obligation.name
     # `--only` infers nothing, and knows only the spec's own names.
     named = not gave_up and any(r.property.name == name for r in results_of(report))
@@ -262,7 +285,7 @@ def _next(
         advice += "; more time is unlikely to help inference"
     if report.model.tasks:
         return f"{advice}. {outlines} Then run:", "verify"
-    return f"{advice}. Inference continues from there:", "verify"
+    return f"{advice}. Inference {again}:", "verify"
 
 
 def _later_violation(report: Report, claim: Node, nodes: Mapping[str, Node]) -> str:

@@ -328,7 +328,9 @@ def _relevant(model: Model, result: ObligationResult, text: str) -> doc.Relevant
 def _searched(search: object) -> doc.Searched | None:
     if not isinstance(search, NotReached):
         return None
-    return doc.Searched(_explored(search.complete), _skipped(search.partial))
+    return doc.Searched(
+        _explored(search.complete), _skipped(search.partial), common.deep(search.deep)
+    )
 
 
 def _explored(instances: Iterable[Explored]) -> list[doc.Explored]:
@@ -474,7 +476,8 @@ def _checked(
     reason = verdict.reason if isinstance(verdict, Unknown) else None
     if isinstance(verdict, Unknown) and (passed := verdict.held) is not None:
         bounds = f" with {passed.budget}" if passed.budget else ""
-        reason = f"{reason}; until then it held in these instances{bounds}"
+        held = "it holds" if passed.cautions else "until then it held"
+        reason = f"{reason}; {held} in these instances{bounds}"
     proof = None
     if isinstance(result, EventualityResult) and result.proof is not None:
         proof = liveness_proof(model, result.eventuality, result.proof)
@@ -499,6 +502,8 @@ def _checked(
         provisos=claim.provisos if isinstance(claim, Eventuality) else "",
         witness=_witness(model, verdict),
         budget=verdict.budget or None if isinstance(verdict, Possible) else None,
+        deep=None if passed is None else common.deep(passed.probed),
+        cautions=[*verdict.cautions] if isinstance(verdict, Possible) else [],
     )
 
 

@@ -80,6 +80,17 @@ class Finding(Record, frozen=True):
     undecided: bool
 
 
+class DeepSearch(Record, frozen=True):
+    """How far novelty search has looked: its instances in words, and its `steps` in all.
+
+    `depth`: the steps of the longest execution that has led to a new kind of state.
+    """
+
+    sizes: list[str]
+    steps: int
+    depth: int
+
+
 class Action(Record, frozen=True):
     """An action of the model: a handler, or an event such as a crash.
 

@@ -6,6 +6,7 @@ from typing import Any, Literal
 from accordant.document.common import (
     Action,
     Claim,
+    DeepSearch,
     Document,
     Event,
     Exclusion,
@@ -85,6 +86,7 @@ class Searched(Record, frozen=True):
 
     complete: list[Explored]
     partial: list[Skipped]
+    deep: DeepSearch | None = None
 
 
 class Alternative(Execution, frozen=True):
@@ -181,6 +183,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     `next` is a command that may decide it. `provisos`: the clauses after an `eventually`'s name.
     `budget`: the bounds with which it holds, on the environment or on values: `up to 2 crashes`.
     `next_caveat` is present if the `next` command checks less than this run tried to.
+    `deep`: the search from deep states. `cautions`: why a claim that holds says little.
     """
 
     name: str
@@ -203,6 +206,8 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     witness: Witness | None = None
     budget: str | None = None
     next_caveat: str | None = None
+    deep: DeepSearch | None = None
+    cautions: list[str] = []
 
     @property
     def within(self) -> str:

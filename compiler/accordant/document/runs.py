@@ -8,6 +8,7 @@ from typing import Any, Literal
 from accordant.document.common import (
     Action,
     Claim,
+    DeepSearch,
     Document,
     Exclusion,
     Execution,
@@ -21,6 +22,7 @@ class Instance(Record, frozen=True):
     """A finite instance: its reachable `states`, and how many are `distinct` up to symmetry.
 
     `missing` is what it omits. It is `limited` if steps would leave the range of its `integers`.
+    It is too small to count if some reachable handlers `never_ran` in it.
     """
 
     sizes: dict[str, int]
@@ -33,13 +35,15 @@ class Instance(Record, frozen=True):
     missing: str | None
     integers: list[list[int]] | None
     limited: bool
+    never_ran: list[str] = []
 
 
 class Exploration(Document, frozen=True, kw_only=True, tag="explore"):
     """The result of `explore`. `reason` says why complete instances do not make it pass.
 
     `too_small_for` has the sizes that a violation of a claim needs. `unsure` claims fail only for
-    lack of further values. `broken` is the same as `violated`.
+    lack of further values. `broken` is the same as `violated`. `deep`: the search of larger
+    instances. `cautions`: why a pass says little.
     """
 
     reason: str | None
@@ -60,6 +64,8 @@ class Exploration(Document, frozen=True, kw_only=True, tag="explore"):
     excluded_by: list[Exclusion]
     assumptions: list[str] = []
     searched: str | None
+    deep: DeepSearch | None = None
+    cautions: list[str] = []
 
 
 class Violation(Record, frozen=True):

@@ -44,7 +44,7 @@ _Result = TypeVar("_Result")
 class Question:
     """Which claims may be violated, and the `work` for all of them.
 
-    `hints`: see `Search`. `endless`: see `Agenda`. `seed`: see `SearchOptions`. `jobs`: the cores
+    `hints`: see `Search`. `endless`, `seed`: see `SearchOptions`. `jobs`: the cores
     of the search and inference together. `ahead`: the work that the search has had before, for
     which inference is compensated on one core.
     """
@@ -166,9 +166,9 @@ def answers(
 
     if not (names := question.names):
         return
-    options = SearchOptions(shorter=_AFTERWARDS, seed=question.seed)
+    options = SearchOptions(shorter=_AFTERWARDS, seed=question.seed, endless=question.endless)
     search = Search(question.model, options, question.hints, begun)
-    search.sweep.agenda.endless, search.on_violation = question.endless, on_violation
+    search.on_violation = on_violation
     for found in search.turns(names, question.work):
         if found is None:
             yield from ((name, search.not_reached(name)) for name in names)

@@ -16,6 +16,7 @@ from accordant.finite.integers import counter_literals
 from accordant.finite.links import burst
 from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Linearizability, Model
+from accordant.model.term import INT
 from accordant.modelcheck.linearizability.slots import (
     OPERATIONS,
     begins_operation,
@@ -164,22 +165,30 @@ def hinted_scopes(model: Model, hints: Iterable[Needs]) -> Iterator[tuple[Scope,
         yield scope, Bounds(tasks=2, faults=1, timed=True, integers=(1,))
 
 
-def deep_scopes(model: Model, needs: Sequence[Needs] = ()) -> Iterator[tuple[Scope, ...]]:
+def deep_scopes(
+    model: Model, needs: Sequence[Needs] = (), given: Mapping[str, int] = {}
+) -> Iterator[tuple[Scope, ...]]:
     """Yield the instances of the deep search, each with smaller ones in case it is too large.
 
     They have more ordered values than can be searched completely. First come three voters and two
-    nodes of other roles, then four voters, then three of everything.
+    nodes of other roles, then four voters, then three of everything. One node can run many tasks,
+    so a spec with tasks begins with one of each other role. The `given` sizes come before all this.
     """
     voters = voters_of(model) & LEAST.by_name(model).keys()
     most = {name: max(need.get(name, 1) for need in needs) for need in needs for name in need}
+    most = {name: size for name, size in most.items() if name not in given}
     seen: set[Scope] = set()
     links = max(3, burst(model))
-    for voting, others in ((3, 2), (4, 2), (3, 3)):
-        given = {name: voting for name in voters if not is_single(model, name)}
-        own = Sizes(others, others, 0, 3, link=links, call=others - 1)
+    plans = [(3, 2), (4, 2), (3, 3)]
+    if model.tasks:
+        plans.insert(0, (3, 1))
+    for voting, others in plans:
+        fixed = {name: voting for name in voters if not is_single(model, name)} | {**given}
+        own = Sizes(others, max(2, others), 0, 3, link=links, call=max(1, others - 1))
+        own = own._replace(integer=given.get(INT.name, 0))
         sizes = (own._replace(ordered=n, ticks=n - 1, fresh=n - 1) for n in (6, 5, 4, 3))
-        named = dict.fromkeys(_enlarged(_named(model, one, given), most) for one in sizes)
-        for scope in with_parameters(model, next(iter(named))):
+        named = dict.fromkeys(_enlarged(_named(model, one, fixed), most) for one in sizes)
+        for scope in with_parameters(model, next(iter(named)), given=given):
             if scope not in seen:
                 seen.add(scope)
                 yield tuple(Scope(one, scope.parameters) for one in named)
@@ -202,7 +211,7 @@ def sweep_scopes(model: Model, scopes: Sequence[Scope]) -> Iterator[Scope]:
 
     What goes wrong with many ballots or terms mostly does so in a short log. If more than timers
     depends on time, each instance has one, two and three ticks. Links are short, since each place
-    multiplies the states; the agenda makes them longer where that is cheap.
+    multiplies the states.
     """
     if model.positions is not None:
         scopes = [scope.resized(model.positions.name, max(2, burst(model))) for scope in scopes]
@@ -340,6 +349,26 @@ def small_instances(model: Model, given: Mapping[str, int] = {}) -> Iterator[tup
                 seen.add(scope)
                 covered |= faults(model, scope)
                 yield basic, scope
+
+
+def probe_scopes(model: Model, given: Mapping[str, int], *, stable: bool) -> Iterator[Scope]:
+    """Yield instances for the search from deep states, the most useful one first.
+
+    It has three voters, or three nodes if none votes and none runs tasks, unless the spec assumes
+    more. A `stable` network gets further ordered values anyway.
+    """
+    voters = voters_of(model) & LEAST.by_name(model).keys()
+    others = 2 if voters or model.tasks else 3
+    ranks = 3 if stable else 4
+    plans = ((others, 2, ranks), (others, 1, ranks), (others - 1, 1, ranks), (others - 1, 1, 3))
+    for nodes, values, ordered in dict.fromkeys(plans):
+        sizes = _small(nodes, values, ordered)._replace(link=max(3, burst(model)))
+        for voting in (3, *_LARGER):
+            more = {name: voting for name in voters if not is_single(model, name)}
+            scopes = [scope for scope, basic in _ranged(model, sizes, {**more, **given}) if basic]
+            if scopes:
+                yield max(scopes, key=lambda scope: len(faults(model, scope)))
+                break
 
 
 def _for_thresholds(

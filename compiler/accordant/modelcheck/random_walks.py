@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from random import Random
 from typing import TypeAlias
 
@@ -35,6 +36,7 @@ from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.instance import small_sets
 from accordant.modelcheck.replay import ReplayError, replay, take, violations
 from accordant.modelcheck.scope import Scope, carriers, voters_of
+from accordant.modelcheck.shrinking import shrunk
 from accordant.modelcheck.task_order import TaskOrder
 from accordant.modelcheck.watch import Watch
 from accordant.verdict import Reachable, Step, Trace
@@ -271,7 +273,7 @@ class Walks:
         self, scope: Scope, start: Structure, steps: Sequence[Step], broken: str
     ) -> Reachable:
         """Return a violating execution without the steps and values that it does not need."""
-        steps = self._shortened(start, list(steps), Watch(self.model, (broken,)))
+        steps = shrunk(steps, partial(self._violating, start, watch=Watch(self.model, (broken,))))
         trace = replay(self.model, start, steps)
         if trace is None or broken not in violations(self.model, trace):
             raise ReplayError("an execution does not replay without some of its steps")
@@ -350,24 +352,6 @@ class Walks:
         found = list(starts(self.model, known, dict(scope.parameters), deadline=deadline))
         spend(_START * max(1, len(found)))
         return found
-
-    def _shortened(self, start: Structure, steps: list[Step], watch: Watch) -> list[Step]:
-        """Remove the steps that the violation does not need: first long runs, then single ones.
-
-        A later step that is then disabled is removed too.
-        """
-        size = len(steps)
-        while size:
-            size = min(size, len(steps))
-            end, before = len(steps), len(steps)
-            while end > 0:
-                fewer = self._violating(start, steps[: max(0, end - size)] + steps[end:], watch)
-                if fewer is not None and len(fewer) < len(steps):
-                    steps = fewer
-                end = min(end - size, len(steps))
-            if size > 1 or len(steps) == before:
-                size //= 2
-        return steps
 
     def _violating(
         self, start: Structure, steps: Sequence[Step], watch: Watch

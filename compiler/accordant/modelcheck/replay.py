@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from accordant.finite.evaluate import evaluate
 from accordant.finite.links import new_positions
+from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure, Value
 from accordant.finite.successors import apply, enabled, extend, initial_structure, machine
 from accordant.finite.unbounded import Unbounded, fails
@@ -52,6 +53,13 @@ def replay(model: Model, start: Structure, steps: Sequence[Step]) -> Trace | Non
         taken.append(result[0])
         states.append(result[1])
     return Trace(tuple(states), tuple(taken))
+
+
+def respects_priority(model: Model, trace: Trace) -> bool:
+    """Whether each step's handler is the first that accepts its event, as in generated code."""
+    priority = HandlerPriority(model)
+    steps = zip(trace.states, trace.steps, strict=False)
+    return not any(priority.take(state, step.action, step.arguments) for state, step in steps)
 
 
 def with_positions(model: Model, start: Structure, steps: Sequence[Step]) -> Iterator[Structure]:

@@ -91,6 +91,16 @@ class Scope:
         sizes = tuple((n, size if n == name else s) for n, s in self.sizes)
         return Scope(sizes, self.parameters, self.free_quorums)
 
+    def is_within(self, other: Scope) -> bool:
+        """Whether no sort that both scopes have is larger in this one."""
+        sizes = dict(other.sizes)
+        return all(size <= sizes.get(name, size) for name, size in self.sizes)
+
+    def without(self, name: str) -> Scope:
+        """Return the scope without the size of one sort."""
+        sizes = tuple(pair for pair in self.sizes if pair[0] != name)
+        return Scope(sizes, self.parameters, self.free_quorums)
+
     def named_sizes(self, model: Model) -> dict[str, int]:
         """Return the sizes under the names that `--size` has for them."""
         shown = {own: name for name, own in (size_names(model) | budget_names(model)).items()}

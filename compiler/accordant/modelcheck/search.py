@@ -1,14 +1,14 @@
 """The portfolio of searches for executions that violate a claim.
 
 Four engines take turns by their work (see `turns`): the searches on the evaluator (`evaluated`),
-beam search of small instances (`explicit/reachability.py`), novelty search of larger ones
-(`explicit/deep.py`), and bounded model checking (`bmc/`). They start in that order, except that a
-model with integers goes to the solver second, since the others know only small ones.
+breadth-first search of small instances (`explicit/reachability.py`), novelty search of larger ones
+(`explicit/deep.py`), and bounded model checking (`bmc/`). The solver starts last, unless the model
+has integers, of which the others know only small ones.
 
 The first execution that an exhaustive search finds is a shortest one of its instance. Any other one
-is shown only if the beam search and the solver do not soon find one as short. `Reachable.bound`
-says what is known of an execution's length. Every execution is replayed in the evaluator, which
-must agree on each step and on the violation.
+is shown only if breadth-first search and the solver do not soon find one as short.
+`Reachable.bound` says what is known of an execution's length. Every execution is replayed in the
+evaluator, which must agree on each step and on the violation.
 """
 
 from __future__ import annotations
@@ -20,13 +20,10 @@ from functools import cached_property
 from typing import TYPE_CHECKING, TypeVar
 from weakref import finalize
 
-from msgspec.structs import replace
-
 from accordant.deadline import Deadline, allowance, spend
 from accordant.finite.integers import has_computed_values
 from accordant.finite.timed import has_ticks
-from accordant.model.system import Assertion, Model
-from accordant.model.term import FALSE
+from accordant.model.system import Model, Ticked
 from accordant.modelcheck.armed import preferring_armed, with_armed_timers
 from accordant.modelcheck.enumeration import (
     search_scopes,
@@ -36,6 +33,7 @@ from accordant.modelcheck.enumeration import (
 from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.handlers import marked
 from accordant.modelcheck.needs import Needs, claim_needs
 from accordant.modelcheck.replay import is_broken
 from accordant.modelcheck.scope import (
@@ -44,7 +42,7 @@ from accordant.modelcheck.scope import (
 )
 from accordant.modelcheck.untimed import retimed
 from accordant.turns import Share, Turns, interleave
-from accordant.verdict import NotReached, Reachable
+from accordant.verdict import NotReached, Reachable, Step
 
 if TYPE_CHECKING:
     from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
@@ -77,11 +75,14 @@ _OTHERS = 0.25
 _LEAST = 0.01
 """The work that a turn counts at least."""
 
-_EVALUATED, _BEAM, _NOVELTY, _SOLVER = 0.12, 0.32, 0.43, 0.13
+_EVALUATED, _SWEEP, _NOVELTY, _SOLVER = 0.12, 0.2, 0.55, 0.13
 """The engines' shares of the work."""
 
-_SOLVER_START, _NOVELTY_START = 5.0, 6.0
-"""When these begin; see `Share`. With less work than that, novelty search would only compile."""
+_SOLVER_START = 5.0
+"""When the solver begins; see `Share`."""
+
+_NOVELTY_LEAST = 4.0
+"""With less work than this for all engines, novelty search would only compile."""
 
 _INVARIANT = 0.05
 """The share of an invariant, relative to that of another claim, for whose sake it is there."""
@@ -103,6 +104,7 @@ class SearchOptions:
 
     `shorter`: the work of each search for a shorter execution, if not the usual ones. `seed`: of
     the random walks and the deep search. `compiles`: whether the engines in C get turns.
+    `endless`: whether novelty search continues when all small instances are finished.
     `unsearched`: what a report says if no engine has had a turn.
     """
 
@@ -111,6 +113,7 @@ class SearchOptions:
     shorter: float | None = None
     seed: int = 0
     compiles: bool = True
+    endless: bool = False
     unsearched: str = "nothing was searched within the time limit"
 
 
@@ -145,14 +148,15 @@ class Search:
         if isinstance(begun, Search):
             self._evaluated: EvaluatedSearch = begun._evaluated
             self.sweep: Sweep = begun.sweep
-            self.sweep.agenda.extend(planned, needs)
+            self.sweep.agenda.extend(planned)
+            self.deep: DeepSearch = begun.deep
         else:
             self._evaluated = begun
-            self.sweep = Sweep(begun.simplified, planned, needs)
+            self.sweep = Sweep(begun.simplified, planned)
             finalize(self, self.sweep.close)  # its suspended searches form a cycle with it
+            self.deep = DeepSearch(self.sweep.model, needs, self.options.seed)
         self._evaluated.take_hints(hints)
         self.walks = self._evaluated.walks
-        self._deep = DeepSearch(self.sweep.model, needs, self.options.seed)
         self._met: dict[str, Reachable | None] = {}
         self._looked = self._evaluated.work
         self.on_violation: Callable[[], object] = lambda: None
@@ -198,6 +202,18 @@ class Search:
             shortest = self._shortened(met[name], name, deadline)
             yield self._with_armed_timers(shortest, self._shorter)
 
+    def deep_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
+        """Yield an execution for each claim that novelty search violates."""
+        wanted = [name for name in names if name not in self._evaluated.invariants] or [*names]
+        met: list[Reachable] = []
+        while wanted and (found := self._deep_violation(wanted, _OTHERS if met else work)):
+            met.append(found)
+            wanted.remove(found.name)
+        deadline = allowance(self._shorter)
+        for found in met:
+            shortest = self._shortened(found, found.name, deadline)
+            yield self._with_armed_timers(shortest, self._shorter)
+
     def small_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
         """Yield an execution for each claim that explicit-state search of small instances violates.
 
@@ -218,17 +234,14 @@ class Search:
                     break
                 if found := self._unroll(name, deadline.after_work(share * _BRIEF)):
                     met[name] = found
-        unrolled = {*met}
         while left := [name for name in names if name not in met]:
             if not invariants.issuperset(met):
                 deadline = deadline.after_work(_OTHERS)
-            if (found := self.sweep.first_violation(left, deadline.work_left)) is None:
+            if (found := self._swept(left, deadline.work_left)) is None:
                 break
             met[found.name] = found
-        deadline = allowance(self._shorter)
         for name in sorted(met, key=lambda name: name in invariants):
-            found = met[name] if name in unrolled else self._nearer(met[name], deadline.work_left)
-            yield self._with_armed_timers(found, self._shorter)
+            yield self._with_armed_timers(met[name], self._shorter)
 
     def find_violation(
         self, name: str | None = None, work: float | None = None
@@ -262,25 +275,22 @@ class Search:
             left = max(deadline.work_left, min(work, self._shorter))
             return found and self._shortened(found, found.name if names else None, allowance(left))
 
-        def nearest(found: Reachable | None) -> Reachable | None:
-            return found and self._nearer(found, min(self._shorter, work / 4))
-
         def evaluated() -> Turns[Reachable]:
             for turn in turns(_FIRST, _FIRST):
                 if not (met or self.walks.grown) and all(map(self._solved.get, asked)):
                     return
                 yield shortened(met or next(self._evaluated.violations(names, turn), None))
 
-        def beam() -> Turns[Reachable]:
+        def sweep() -> Turns[Reachable]:
             for turn in turns(_TURN, _LONGEST_TURN) if self.options.compiles else ():
-                yield nearest(self.sweep.first_violation(names, turn))
+                yield self._swept(names, turn)
                 if self.sweep.idle:
                     return
 
         def novelty() -> Turns[Reachable]:
-            is_due = self.options.compiles and work >= _NOVELTY_START
+            is_due = self.options.compiles and work >= _NOVELTY_LEAST
             for turn in turns(_TURN, _LONGEST_TURN) if is_due else ():
-                if self.sweep.idle or self._deep.idle:
+                if self.deep.idle or (self.sweep.idle and not self.options.endless):
                     return
                 yield shortened(self._deep_violation(names or [*claim_needs(self.model)], turn))
 
@@ -297,14 +307,14 @@ class Search:
         shares = (
             Share(evaluated(), own, 0.0 if met else done / own),
             Share(solver(), _SOLVER, 0.0 if early else scale * _SOLVER_START),
-            Share(beam(), _BEAM),
-            Share(novelty(), _NOVELTY, 0.0 if self.model.tasks else _NOVELTY_START),
+            Share(sweep(), _SWEEP),
+            Share(novelty(), _NOVELTY),
         )
         with closing(interleave(shares)) as results:
             for result in results:
                 found, late = result, deadline.remaining <= 0
                 if late and found is None:  # an earlier question may have met a violation
-                    found = nearest(self.sweep.first_violation(names, 0.0))
+                    found = self._swept(names, 0.0)
                 yield found and self._with_armed_timers(found, max(work, _FIRST))
                 if late or found:
                     return
@@ -323,8 +333,8 @@ class Search:
 
     def _deep_violation(self, names: Collection[str], work: float) -> Reachable | None:
         """Give novelty search a turn. Invariants count only if there is no other claim."""
-        invariants = {p.name for p in self.model.properties if p.kind == "invariant"}
-        found = self._deep.violation([n for n in names if n not in invariants] or names, work)
+        invariants = self._evaluated.invariants
+        found = self.deep.violation([n for n in names if n not in invariants] or names, work)
         if found is None:
             return None
         scope, execution = found
@@ -332,18 +342,16 @@ class Search:
         return self.walks.shortened(scope, trace.states[0], trace.steps, execution.name)
 
     def _shortened(self, met: Reachable, name: str | None, deadline: Deadline) -> Reachable:
-        """Return a random execution, unless the solver or the beam search finds one as short."""
+        """Return a random execution, unless an exhaustive search finds one as short."""
         self.on_violation()
         met, found = self._rounded(met), None
+        names = None if name is None else (name,)
         if deadline.work_left < _COMPILATION * len(self.model.actions):
-            found = self.sweep.violation(name, 0.0)  # only if it is known already
-            return _no_longer(found and self._nearer(found, 0.0), met)
+            return _no_longer(self._swept(names, 0.0), met)  # only if it is known already
         self.sweep.begin_with(with_fewer_voters(self.model, self.walks.instances[met.name]))
         if has_computed_values(self.model):
             found = self._unroll(name, deadline.after_work(min(_TURN, deadline.work_left / 4)))
-        if found is None:
-            found = self.sweep.violation(name, min(self._shorter, deadline.work_left))
-            found = found and self._nearer(found, min(self._shorter, deadline.work_left / 4))
+        found = found or self._swept(names, min(self._shorter, deadline.work_left))
         found = found or self._unroll(name, deadline.after_work(self._shorter))
         return _no_longer(found, met)
 
@@ -351,20 +359,20 @@ class Search:
         """Return a random execution with fewer ticks and round clock values, if it has clocks."""
         if self.model.clocks is None or not has_computed_values(self.model):
             return met
+        first = met.trace.states[0]
+        readings = (n for s in self.model.clocks.starts for n in first.functions[s].values())
+        if not any(readings) and not any(_is_tick(step) for step in met.trace.steps):
+            return met
         found = self._bounded.simplified(met.name, self.walks.instances[met.name], met.trace)
         better = found.trace.steps != met.trace.steps and is_broken(
             self.model, met.name, found.trace
         )
         return found if better else met
 
-    def _nearer(self, found: Reachable, work: float) -> Reachable:
-        """Return a shorter execution than one from a sweep that may have passed by some."""
-        scope, shortest = self.sweep.shortest(found, work)
-        shortest = retimed(self.model, shortest)
-        if shortest.bound:
-            return shortest
-        trace = shortest.trace
-        return self.walks.shortened(scope, trace.states[0], trace.steps, found.name)
+    def _swept(self, names: Collection[str] | None, work: float) -> Reachable | None:
+        """Give the search of small instances a turn."""
+        found = self.sweep.first_violation(names, work)
+        return found and retimed(self.model, found)
 
     def _unroll(self, name: str | None, deadline: Deadline) -> Reachable | None:
         """Give the solver a turn."""
@@ -383,7 +391,7 @@ class Search:
         whole = [f"all {i.states:,} states with {i.sizes}" for i in complete[-3:]]
         bound = "; ".join((*whole, self._layers_seen(name)))
         useful = any(has_several_nodes(self.model, scope) for scope in self.sweep.finished(name))
-        return NotReached(bound, complete, partial, shallow=not useful)
+        return NotReached(bound, complete, partial, shallow=not useful, deep=self.deep.bound)
 
     def _layers_seen(self, name: str | None) -> str:
         if words := self._bounded.describe(name):
@@ -408,7 +416,7 @@ class Search:
         seen = set(known)
         seen |= self.walks.actions(frozenset(missing), min(deadline.work_left / 4, _BRIEF_WALKS))
         if missing - seen:
-            width = EvaluatedSearch(_marked(self.model, missing - seen), (), self.options.seed)
+            width = EvaluatedSearch(marked(self.model, missing - seen), (), self.options.seed)
             work = min(deadline.work_left / 4, _BRIEF_WIDTH)
             seen.update(found.name for found in width.violations(sorted(missing - seen), work))
         walking = _FIRST if has_computed_values(self.model) else deadline.work_left
@@ -427,21 +435,16 @@ class Search:
 
     def _taken_in_time(self, names: Collection[str], deadline: Deadline) -> set[str]:
         """Return the actions that executions with zones take; they may need many exact ticks."""
-        marked = _marked(self.sweep.model, names)
-        sweep = Sweep(marked, tuple(sweep_scopes(self.model, self.scopes)))
+        scopes = tuple(sweep_scopes(self.model, self.scopes))
+        sweep = Sweep(marked(self.sweep.model, names), scopes)
         try:
             return {name for name in sorted(names) if sweep.violation(name, deadline.work_left)}
         finally:
             sweep.close()
 
 
-def _marked(model: Model, names: Collection[str]) -> Model:
-    """Return a model whose only claims are that each of some actions is never taken."""
-    actions = (
-        replace(a, assertions=(Assertion(a.name, FALSE),) if a.name in names else ())
-        for a in model.actions
-    )
-    return replace(model, actions=tuple(actions), properties=())
+def _is_tick(step: Step) -> bool:
+    return isinstance(step.action.trigger, Ticked)
 
 
 def _no_longer(found: Reachable | None, met: Reachable) -> Reachable:

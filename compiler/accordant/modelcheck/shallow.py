@@ -24,6 +24,11 @@ _LEAST = 0.08
 _MOST = 2.0
 """The limits of that work."""
 
+_DEEP_PER_ACTION = 0.1
+_DEEP_LEAST = 2.0
+_DEEP_MOST = 8.0
+"""The work of a first turn of novelty search, for each action, and its limits."""
+
 SHORTER = 1.0
 """The work of each search for a shorter execution."""
 
@@ -33,6 +38,11 @@ def usual_work(model: Model) -> float:
     invariants = sum(claim.kind == "invariant" for claim in model.properties)
     work = _PER_ACTION * len(model.actions) ** 2 + _PER_INVARIANT * invariants
     return min(_MOST, max(_LEAST, work))
+
+
+def deep_work(model: Model) -> float:
+    """Return the work of the first turn of novelty search, which follows that look."""
+    return min(_DEEP_MOST, max(_DEEP_LEAST, _DEEP_PER_ACTION * len(model.actions)))
 
 
 def first_look(

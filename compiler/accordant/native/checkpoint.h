@@ -38,7 +38,7 @@ int save(int file) {
         saved.now += w->in != 0, saved.next += w->out != 0;
     }
     saved.now += E.taken < E.now.count ? E.now.count - E.taken : 0;
-    if (!put(file, &saved, sizeof saved)) return 0;
+    if (!put(file, &saved, sizeof saved) || !put(file, E.ran, sizeof E.ran)) return 0;
     for (int i = 0; i < E.threads; i++)
         if (E.workers[i]->in && !put_block(file, E.workers[i]->in)) return 0;
     for (u64 i = E.taken; i < E.now.count; i++)
@@ -75,7 +75,7 @@ static int get_blocks(int file, Blocks *blocks, u64 count) {
 /* Load a checkpoint into a search that has just begun; return whether it was complete. */
 int restore(int file) {
     Saved saved;
-    if (!get(file, &saved, sizeof saved)) return 0;
+    if (!get(file, &saved, sizeof saved) || !get(file, E.ran, sizeof E.ran)) return 0;
     while (E.taken < E.now.count) free_block(E.now.all[E.taken++]);
     E.now.count = E.taken = 0;
     if (!get_blocks(file, &E.now, saved.now) || !get_blocks(file, &E.next, saved.next)) return 0;

@@ -179,6 +179,10 @@ class Engine:
         self._library.numbers(numbers)
         return Progress(*numbers)
 
+    def has_run(self, action: int) -> bool:
+        """Whether some expanded state has a step of the action with this number."""
+        return bool(self._library.has_run(action))
+
     @property
     def hits(self) -> tuple[Hit, ...]:
         """The violations so far: a few states for each claim, in their order."""

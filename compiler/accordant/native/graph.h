@@ -13,6 +13,9 @@
    With zones, a state begins with its zone, and edges tell their actions apart. The second event is
    then always enabled, and is taken by the ticks in which time passes (see zones.h).
 
+   A graph may begin with the states of an execution, its *seeds*. All steps between them are edges.
+   Other steps are edges only from the later seeds on, and only if their action is not skipped.
+
    Renewals are further edges, which rearrange the bits of a state; see renewal.py. */
 
 #ifdef INSTANTS
@@ -49,7 +52,8 @@ static struct {
     const Move *moves;
     const u32 *places;
     u64 frozen[SW];
-    u8 skipped[STEPS + 1];
+    u8 skipped[STEPS + 1], ran[STEPS + 1];      /* ran: whether the action has had a step */
+    u32 seeds, branching;                       /* the number of seeds, and of the first later one */
     int probing;                                /* whether only a covering successor is wanted */
     Mark mark;
     jmp_buf full;
@@ -172,7 +176,8 @@ void successor(Worker *w, u64 *t, u32 action) {
     add_bits(kind.took, t, LABELS + EVENTS, EVENTS);
     add_bits(kind.sent, t, LABELS + 2 * EVENTS, EVENTS);
     add_bits(state, t, 0, LABELS);
-    if (G.skipped[action]) return;
+    G.ran[action] = 1;
+    if ((G.skipped[action] || G.ends.count < G.branching) && *slot(&G.states, state, SW) - 1 >= G.seeds) return;
     for (u32 i = 0; i < SW; i++) if ((state[i] ^ w->s[i]) & G.frozen[i]) return;
     int stays = same(state, w->s, SW);
     if (stays ? has_monotone(state) : G.probing && !covers(state, w->s)) return;
@@ -258,6 +263,20 @@ void end(void) {
     free_pool(&worker.pool);
     memset(&G, 0, sizeof G);
 }
+
+/* Begin again with `count` seeds, the first of which is the initial state. `later`: see above. */
+int seed(const u64 *states, u64 count, u64 later) {
+    end();
+    if (setjmp(G.full)) return -1;
+    G.branching = ~0u;
+    for (u32 i = 0, last = 0; i < count; i++) {
+        last = number_of(states + (u64)i * SW, last);
+        if (i >= later && last < G.branching) G.branching = last;
+    }
+    return G.seeds = G.parents.count;
+}
+
+int has_run(u32 action) { return G.ran[action]; }
 
 /* --- fair cycles ------------------------------------------------------------------------------ */
 

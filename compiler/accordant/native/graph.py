@@ -14,7 +14,7 @@ import ctypes
 import math
 import time
 from array import array
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from math import inf
 from typing import Literal, TypeAlias, get_args
@@ -24,7 +24,7 @@ from accordant.deadline import OutOfTime, spend
 from accordant.native.build import NoCompiler, load
 from accordant.native.layout import WORD, Layout
 from accordant.native.renewal import Renewals
-from accordant.native.source import Labels, write_graph
+from accordant.native.source import NO_INLINING, Labels, write_graph
 
 Column: TypeAlias = Literal[
     "states", "kinds", "marks", "ends", "targets", "by", "parents", "marked"
@@ -38,8 +38,6 @@ _EDGE, _WORD = 1e-7, 5e-9
 
 _UNOPTIMIZED_SECONDS = 0.4
 """How long the first program may expand states before it is replaced."""
-
-_NO_INLINING = "#define INLINE static inline\n"
 
 
 class NativeGraph:
@@ -65,7 +63,7 @@ class NativeGraph:
             "kinds": (events, events, 4, 4),
             "marks": (events, events, rows, rows),
         }
-        self._use(load([_NO_INLINING + text for text in program.files], quick=True))
+        self._use(load([NO_INLINING + text for text in program.files], quick=True))
         spend(program.compilation)
 
     def _use(self, library: ctypes.CDLL) -> None:
@@ -74,6 +72,7 @@ class NativeGraph:
         library.expand.argtypes = (number, number, ctypes.c_double)
         library.search.argtypes = (number, pointer)
         library.spread.argtypes = (pointer, pointer, number)
+        library.seed.argtypes = (pointer, number, number)
         library.find.argtypes, library.find.restype = (pointer,), ctypes.c_uint32
         library.count_of.argtypes = library.data_of.argtypes = (number,)
         library.count_of.restype, library.data_of.restype = number, pointer
@@ -81,6 +80,22 @@ class NativeGraph:
         self._free = finalize(self, library.end)
         if self._renewals is not None:
             self._set_renewals(self._renewals, self._fields["states"][0], self._fields["kinds"][0])
+
+    def seed(self, states: Sequence[int], later: int, skipped: Iterable[int]) -> int:
+        """Begin again with the states of an execution; return how many different ones it has.
+
+        Only those from the index `later` on get further edges, and none of the `skipped` actions.
+        """
+        content = b"".join(state.to_bytes(self._fields["states"][0], "little") for state in states)
+        self._unoptimized_seconds = inf  # such a graph stays small
+        count = _checked(self._library.seed(content, len(states), later))
+        for action in skipped:
+            self._library.skip_action(action)
+        return count
+
+    def has_run(self, action: int) -> bool:
+        """Whether some expanded state has a step of the action with this number."""
+        return bool(self._library.has_run(action))
 
     def _optimize(self) -> None:
         """Change to the optimized program, and expand the same states in it."""

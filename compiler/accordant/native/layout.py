@@ -274,6 +274,11 @@ class Layout:
             own ^= 1 << number
             yield tuple([values[number // stride % len(values)] for values, stride in columns])
 
+    def mask(self, symbols: Iterable[Symbol]) -> int:
+        """Return the bits of some symbols, as far as they are stored."""
+        stored = (self.cells[symbol] for symbol in {*symbols} if symbol in self.cells)
+        return sum((1 << cells.width * cells.count) - 1 << cells.start for cells in stored)
+
     def unpack(self, bits: int) -> Structure:
         """Return the state that has these bits; what is not kept is as it was at the start."""
         relations, functions = dict(self.start.relations), dict(self.start.functions)

@@ -10,7 +10,8 @@
    gets as much as a common one, and the view's other variables supply the intermediate states from
    one group to the next (Lipovetzky and Geffner, Best-First Width Search, 2017).
 
-   It visits some reachable states and says nothing about the others. */
+   What it looks for is defined by the text that follows it: violations.h or stalls.h. It visits some
+   reachable states and says nothing about the others. */
 
 #define PARTITIONS 4                            /* novelty.py chooses views of this shape */
 #define VIEWS 16                                /* view v belongs to partition v % PARTITIONS */
@@ -20,7 +21,10 @@
 #define ENTRIES (1 << 19)                       /* of the archive at most; its table has twice as many */
 #define GROUPS (1 << 12)                        /* of a partition at most; likewise */
 #define TREE (1 << 23)                          /* words for the tree of steps */
-#define LENGTH 8                                /* steps without novelty that end a walk */
+#define LENGTH 8                                /* steps without novelty that end a walk; twice with tasks */
+#define NEVER 3                                 /* the rarity of a step that is left out; see walk.py */
+#define PATIENCE 4                              /* see `is_exhausted` */
+#define PATIENT 5000                            /* steps that a search takes in any case */
 #define TOURNAMENT 4                            /* candidates for a group, and for a state in it */
 #define REPLY 4                                 /* so a request and its replies tend to stay together */
 
@@ -48,11 +52,15 @@ static struct {
     Entry *archive;
     Partition *partitions;
     u64 *tree;
-    u32 max_depth, entries;
-    u32 at, end;                                /* at: the step that led to the present state */
+    u32 max_depth, deepest, entries;
+    u32 at, end, kept;                          /* at: the step that led to the present state */
+    u64 grown;                                  /* the steps that were taken when the archive last grew */
     int claim;
     double until;
 } N;
+
+static u64 after_step(Walker *r);               /* returns the symbols that it has changed itself */
+static void after_walk(Walker *r);
 
 #define STEP(at) ((Step *)(N.tree + (at)))
 #define ROOT 1
@@ -224,21 +232,26 @@ static u32 choose(void) {
 
 INLINE int is_full(void) { return N.end >= TREE || N.entries >= ENTRIES; }
 
-/* Take one walk from the archive. Only its archived part stays in the tree. No bits are frozen: with
-   them, violations of 60 steps take longer to find. */
+/* Take one walk from the archive. Only its archived part stays in the tree. No single bits are frozen:
+   with them, violations of 60 steps take longer to find. */
 static void walk(Walker *r) {
+    u32 length = LENGTH << r->alone;
+    N.end = N.kept;
     go_to(&r->worker, choose());
-    for (u32 f = 0; f < FUNCTIONS; f++) r->weight[f] = 1 << 7 >> below(r, 4) >> 2 * r->instance.rarity[f];
-    enable_all(r);
-    u32 kept = N.end;
-    for (u32 left = LENGTH; left-- && !is_full() && STEP(N.at)->depth < N.max_depth && step(r);) {
-        u64 changed = append(r);
-        judge(&r->worker, r->worker.s, 0, asked[r->worker.action]);
-        int result = offer(changed);
-        if (result != KNOWN) kept = N.end;
-        if (result == NOVEL) left = LENGTH;
+    for (u32 f = 0; f < FUNCTIONS; f++) {
+        u32 rarity = r->instance.rarity[f];
+        r->weight[f] = rarity == NEVER ? 0 : 1 << 19 >> below(r, 4) >> 2 * rarity;
     }
-    N.end = kept, r->steps++, tick(&r->worker);
+    if (r->alone) park(r);
+    enable_all(r);
+    for (u32 left = length; left-- && !is_full() && STEP(N.at)->depth < N.max_depth && step(r);) {
+        u64 changed = append(r);
+        int result = offer(changed | after_step(r));
+        if (result != KNOWN) N.kept = N.end;
+        if (result == NOVEL) left = length;
+        if (result == NOVEL && STEP(N.at)->depth > N.deepest) N.deepest = STEP(N.at)->depth;
+    }
+    r->steps++, after_walk(r), tick(&r->worker);
 }
 
 /* --- the interface of novelty.py ------------------------------------------------------------- */
@@ -252,31 +265,48 @@ void end(void) {
     memset(&N, 0, sizeof N);
 }
 
-/* Search with a new archive, for so many steps, ticks or seconds, among executions of up to `max_depth`
-   steps. Return the number of a violated one of the `claims` (a bit for each), or -1. Call `end`
-   afterwards. */
-int search(const Instance *instance, u64 seed, const u32 (*views)[FINE], u64 visible, const u64 *claims,
-           u32 max_depth, u64 steps, u64 ticks, double time) {
+/* Begin a search with a new archive, for so many ticks or seconds, among executions of up to `max_depth`
+   steps. `claims` has a bit for each one to check. Return whether there is memory. Call `end` afterwards. */
+int begin(const Instance *instance, u64 seed, const u32 (*views)[FINE], u64 visible, const u64 *claims,
+          u32 max_depth, u64 ticks, double time) {
     Walker *r = N.walker = new_walker(instance, seed);
-    N.facts = calloc(W, sizeof(Fact *)), N.tree = malloc((TREE + 4ull * W + 16) * 8);
+    N.facts = calloc(W, sizeof(Fact *)), N.tree = malloc((TREE + 8ull * W + 32) * 8);
     N.archive = calloc(2 * ENTRIES, sizeof(Entry)), N.partitions = calloc(PARTITIONS, sizeof(Partition));
-    if (!r || !N.facts || !N.tree || !N.archive || !N.partitions) return -1;
-    r->reply = REPLY, r->worker.quota = ticks, N.end = ROOT;
-    N.max_depth = max_depth, N.views = views, N.visible = visible, N.until = seconds() + time, N.claim = -1;
+    if (!r || !N.facts || !N.tree || !N.archive || !N.partitions) return 0;
+    r->reply = REPLY, r->alone = instance->groups > 0, r->worker.quota = ticks, N.end = ROOT;
+    N.max_depth = max_depth, N.views = views, N.visible = visible, N.until = seconds() + time;
     for (u32 view = 0; view < VIEWS; view++)
         for (u32 k = 0; k < FINE; k++) N.shown[view] |= BIT_OF(views[view][k]);
     for (u32 a = 0; a <= ACTIONS; a++)
         for (u32 i = 0; i < CW; i++) asked[a][i] = touches[a][i] & claims[i];
+    return 1;
+}
+
+/* Whether the archive has not grown for most of the search. */
+int is_exhausted(void) { return N.walker && N.walker->steps >= PATIENCE * N.grown + PATIENT; }
+
+/* Continue until the search has taken so many steps in all. Return the number of a violated claim, or -1. */
+int run(u64 steps) {
+    Walker *r = N.walker;
+    N.claim = -1;
     if (setjmp(r->worker.late)) return N.claim;
-    start_in(r, first_state), append(r), offer(~0ull);
-    judge(&r->worker, r->worker.s, 0, asked[ACTIONS]);
-    while (r->steps < steps && !is_full()) walk(r);
+    if (!N.kept) {
+        r->worker.action = ACTIONS;
+        start_in(r, first_state), append(r), after_step(r), offer(~0ull);
+        N.kept = N.end;
+    }
+    while (r->steps < steps && !is_exhausted() && !is_full()) {
+        u32 entries = N.entries;
+        walk(r);
+        if (N.entries > entries) N.grown = r->steps;
+    }
     return -1;
 }
 
-/* What the last search has done. */
+/* What the present search has done. */
 u64 steps_taken(void) { return N.walker ? N.walker->steps : 0; }
 u64 ticks_taken(void) { return N.walker ? N.walker->worker.ticks : 0; }
+u32 deepest(void) { return N.deepest; }
 
 /* After a violation: the number of steps to it, and the action of an assertion that fails there. */
 u32 depth(void) { return STEP(N.at)->depth; }

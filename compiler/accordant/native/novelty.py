@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import ctypes
-from collections.abc import Collection
+from collections.abc import Collection, Generator, Iterable, Sequence
+from contextlib import closing
 from dataclasses import dataclass
 from random import Random
+from typing import NamedTuple
 
 from accordant.deadline import allowance, spend, time_left
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
-from accordant.model.term import symbols_of
+from accordant.model.term import Symbol, symbols_of
 from accordant.native.build import load
 from accordant.native.layout import WORD
-from accordant.native.source import write_novelty
-from accordant.native.walk import Instance
+from accordant.native.source import Program, write_novelty
+from accordant.native.walk import Instance, faults, task_bits
 from accordant.native.zones import Zones
 
 _PARTITIONS, _VIEWS, _FINE = 4, 16, 5
@@ -26,13 +28,13 @@ _CLAIM_VARIABLE = 0.7
 _SECOND_VARIABLE = 0.2
 """The probability that it has two arbitrary variables and not one."""
 
-_MAX_DEPTH = 250
+MAX_DEPTH = 250
 """Steps from the initial state at most."""
 
 _FAILURES, _SHORTENING = 3, 2.0
 """The search for shorter executions ends after so many failed attempts, or so much work."""
 
-_ARCHIVE, _STEP = 0.005, 1.1e-6
+_ARCHIVE, _STEP = 0.005, 1.5e-6
 """The work of allocating an archive, and of offering a state to it."""
 
 
@@ -48,8 +50,136 @@ class Violation:
     last: int
 
 
-class Novelty:
-    """One compiled instance. It holds no memory between searches."""
+class Steering(NamedTuple):
+    """The random choices of one search: its `views`, their `visible` rows, and its `steps`."""
+
+    views: Sequence[int]
+    visible: int
+    steps: Instance
+
+
+class Archive:
+    """The compiled search of one instance. It holds no memory between searches.
+
+    Every other search has no faults, and lets one task run at a time. Most steps of a spec with
+    services are faults or belong to other tasks, so otherwise few tasks would come to their end.
+
+    `searches`: how many there have been. `steps`: of them all. `depth`: of the deepest novel state.
+    `exhausted`: how many of the last searches have ended for lack of novel states.
+    """
+
+    def __init__(self, program: Program, omitted: Collection[int] = ()) -> None:
+        """`omitted`: actions that no walk takes. Raises `NoCompiler`."""
+        self.layout = layout = program.layout
+        self.library = load(program.files)
+        self.library.steps_taken.restype = self.library.ticks_taken.restype = ctypes.c_uint64
+        spend(program.compilation)
+        self.searches = 0
+        self.steps = 0
+        self.depth = 0
+        self.exhausted = 0
+        self._program = program
+        self._numbers = {symbol: number for number, symbol in enumerate(layout.cells)}
+        self._data = [n for symbol, n in self._numbers.items() if _is_data(layout.model, symbol)]
+        calm = {*omitted, *faults(layout.model)}
+        self._kinds = (
+            Instance(layout, program.actions, [*task_bits(layout)], omitted=calm),
+            Instance(layout, program.actions, omitted=omitted),
+        )
+
+    def steering(self, mentioned: Iterable[Iterable[Symbol]], rng: Random) -> Steering:
+        """Return the choices for the next search, given the symbols that each claim mentions."""
+        none = len(self._numbers)
+        variables = self._data or [none]
+        each = (sorted(self._numbers[s] for s in own if s in self._numbers) for own in mentioned)
+        claims = [own for own in each if own] or [[none]]
+
+        def maybe(probability: float, among: list[int]) -> int:
+            return rng.choice(among) if rng.random() < probability else none
+
+        partitions = [
+            (
+                maybe(_CLAIM_VARIABLE, rng.choice(claims)),
+                rng.choice(variables),
+                maybe(_SECOND_VARIABLE, variables),
+            )
+            for _ in range(_PARTITIONS)
+        ]
+        views = []
+        for view in range(_VIEWS):
+            views += (*partitions[view % _PARTITIONS], rng.choice(variables), maybe(0.5, variables))
+        # Of a variable with ordered keys they show all rows, or only two, such as a log's start.
+        visible = int.from_bytes(bytes(rng.choice((0x01, 0xFF)) for _ in range(8)), "little")
+        kind = self._kinds[self.searches % len(self._kinds)]
+        self.searches += 1
+        return Steering(views, visible, kind)
+
+    def hits(
+        self,
+        steering: Steering,
+        seed: int,
+        claims: Collection[str],
+        max_depth: int,
+        steps: int,
+        work: float,
+    ) -> Generator[int, None, None]:
+        """Yield the number of a claim whenever the search stops at a violation. Close this."""
+        asked = sum(1 << n for n, name in enumerate(self._program.claims) if name in claims)
+        words = range(len(self._program.claims) // WORD + 2)
+        library = self.library
+        long = ctypes.c_uint64
+        tick = self._program.tick
+        views = (ctypes.c_uint32 * len(steering.views))(*steering.views)  # C keeps the pointer
+        try:
+            is_running = library.begin(
+                ctypes.byref(steering.steps),
+                long(seed),
+                views,
+                long(steering.visible),
+                (long * len(words))(*(asked >> WORD * word & (1 << WORD) - 1 for word in words)),
+                max_depth,
+                long(int(min(work / tick, 2.0**60))),
+                ctypes.c_double(time_left()),
+            )
+            spend(_ARCHIVE)
+            counted = 0.0
+            while is_running:
+                number = library.run(long(steps))
+                done = _STEP * library.steps_taken() + tick * library.ticks_taken()
+                spend(done - counted)
+                counted = done
+                if is_running := number >= 0:
+                    yield number
+        finally:
+            self.steps += library.steps_taken()
+            self.depth = max(self.depth, library.deepest())
+            self.exhausted = self.exhausted + 1 if library.is_exhausted() else 0
+            library.end()
+
+    def path(self) -> tuple[tuple[int, int], ...]:
+        """Return the steps to the present hit: the number of each action, and the bits after it."""
+        return tuple(map(self._step, range(1, self.library.depth() + 1)))
+
+    def _step(self, number: int) -> tuple[int, int]:
+        state = (ctypes.c_uint64 * self.layout.words)()
+        action = self.library.state_after(number, state)
+        return action, int.from_bytes(bytes(state), "little")
+
+
+def _is_data(model: Model, symbol: Symbol) -> bool:
+    """Whether views may show a symbol: it holds data, or says how far a task is.
+
+    Nearly every execution has its own messages, locals and calls under way, so all would be novel.
+    """
+    is_local = any(
+        symbol.holder == task.role and symbol.declared in task.variables[1:] for task in model.tasks
+    )
+    is_of_call = bool(model.tasks) and symbol.kind == "variable" and not symbol.holder
+    return symbol.kind not in ("sent", "pending") and not is_local and not is_of_call
+
+
+class Novelty(Archive):
+    """The search for violations of safety."""
 
     def __init__(
         self,
@@ -59,21 +189,10 @@ class Novelty:
         zones: Zones | None = None,
     ) -> None:
         """Compile the instance with some claims, or all. Raises `NoCompiler`."""
-        program = write_novelty(model, start, claims, zones)
-        self.layout, self._claims = program.layout, program.claims
-        self._library, self._tick = load(program.files), program.tick
-        self._instance = Instance(program.layout, program.actions)
-        self._library.steps_taken.restype = self._library.ticks_taken.restype = ctypes.c_uint64
-        spend(program.compilation)
-        numbers = {symbol: number for number, symbol in enumerate(self.layout.cells)}
+        super().__init__(write_novelty(model, start, claims, zones))
         formulas = [(p.name, p.formula) for p in model.properties]
         formulas += [(a.name, a.formula) for action in model.actions for a in action.assertions]
-        self._mentioned = [
-            (name, sorted(numbers[s] for s in symbols_of(formula) if s in numbers))
-            for name, formula in formulas
-        ]
-        # Nearly every execution has its own set of messages, so those make poor views.
-        self._variables = [n for s, n in numbers.items() if s.kind not in ("sent", "pending")]
+        self._mentioned = [(name, symbols_of(formula)) for name, formula in formulas]
 
     def search(
         self, claims: Collection[str], rng: Random, steps: int, work: float
@@ -82,83 +201,21 @@ class Novelty:
 
         Views that have led to a violation suit it, so they are used again to find shorter ones.
         """
-        views = self._views(claims, rng)
-        # Of a variable with ordered keys they show all rows, or only two, such as a log's start.
-        visible = int.from_bytes(bytes(rng.choice((0x01, 0xFF)) for _ in range(8)), "little")
+        steering = self.steering((own for name, own in self._mentioned if name in claims), rng)
         budget = allowance(work)
 
         def attempt(names: Collection[str], max_depth: int) -> Violation | None:
-            seed, left = rng.getrandbits(64), budget.work_left
-            return self._run(seed, views, visible, names, max_depth, steps, left)
+            seed = rng.getrandbits(64)
+            hits = self.hits(steering, seed, names, max_depth, steps, budget.work_left)
+            with closing(hits):
+                for number in hits:
+                    claim = self._program.claims[number]
+                    return Violation(claim, self.path(), self.library.last_action())
+            return None
 
-        best, failures = attempt(claims, _MAX_DEPTH), 0
+        best, failures = attempt(claims, MAX_DEPTH), 0
         budget = allowance(_SHORTENING)
         while best is not None and best.steps and failures < _FAILURES and budget.remaining > 0:
             shorter = attempt((best.claim,), len(best.steps) * 4 // 5)
             best, failures = shorter or best, failures + (shorter is None)
         return best
-
-    def _run(
-        self,
-        seed: int,
-        views: list[int],
-        visible: int,
-        claims: Collection[str],
-        max_depth: int,
-        steps: int,
-        work: float,
-    ) -> Violation | None:
-        asked = sum(1 << number for number, name in enumerate(self._claims) if name in claims)
-        words = range(len(self._claims) // WORD + 2)
-        library, long = self._library, ctypes.c_uint64
-        try:
-            number = library.search(
-                ctypes.byref(self._instance),
-                long(seed),
-                (ctypes.c_uint32 * (_VIEWS * _FINE))(*views),
-                long(visible),
-                (long * len(words))(*(asked >> WORD * word & (1 << WORD) - 1 for word in words)),
-                max_depth,
-                long(steps),
-                long(int(min(work / self._tick, 2.0**60))),
-                ctypes.c_double(time_left()),
-            )
-            spend(_ARCHIVE + _STEP * library.steps_taken() + self._tick * library.ticks_taken())
-            if number < 0:
-                return None
-            path = tuple(map(self._step, range(1, library.depth() + 1)))
-            return Violation(self._claims[number], path, library.last_action())
-        finally:
-            library.end()
-
-    def _views(self, claims: Collection[str], rng: Random) -> list[int]:
-        """Return the numbers of the symbols of all views, one view after the other."""
-        none = len(self.layout.cells)
-        variables = self._variables or [none]
-        mentioned = [own for name, own in self._mentioned if name in claims and own] or [[none]]
-
-        def maybe(probability: float, among: list[int]) -> int:
-            return rng.choice(among) if rng.random() < probability else none
-
-        partitions = [
-            (
-                maybe(_CLAIM_VARIABLE, rng.choice(mentioned)),
-                rng.choice(variables),
-                maybe(_SECOND_VARIABLE, variables),
-            )
-            for _ in range(_PARTITIONS)
-        ]
-        return [
-            symbol
-            for view in range(_VIEWS)
-            for symbol in (
-                *partitions[view % _PARTITIONS],
-                rng.choice(variables),
-                maybe(0.5, variables),
-            )
-        ]
-
-    def _step(self, number: int) -> tuple[int, int]:
-        state = (ctypes.c_uint64 * self.layout.words)()
-        action = self._library.state_after(number, state)
-        return action, int.from_bytes(bytes(state), "little")

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import ctypes
 from array import array
-from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from functools import cache
-from itertools import chain, product
+from itertools import chain
 
 from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.native.build import load
 from accordant.native.source import roaming_head, write_roaming
 from accordant.native.templates import load_actions
-from accordant.native.walk import Instance
+from accordant.native.walk import Instance, delayed_call_bits, task_bits
 
 
 class Roamer:
@@ -29,21 +28,8 @@ class Roamer:
         pointers = ((one.address, one.constants.buffer_info()[0]) for one in self._loaded)
         code = array("Q", chain.from_iterable(pointers)).tobytes()
         actions = [function.number for function in program.functions]
-        self._instance = Instance(self.layout, actions, [*self._groups(model)], code)
-
-    def _groups(self, model: Model) -> Iterator[int]:
-        """Yield the bits that say how far each task is, and those of each set of delayed calls."""
-        every = self.layout.cells.items()
-        for task in model.tasks:
-            names = {(task.role, task.variables[0]), *(("", name) for name in task.mailbox[:1])}
-            found: defaultdict[tuple[int, ...], int] = defaultdict(int)
-            for one in (cells for s, cells in every if (s.holder, s.declared) in names):
-                for row in product(*map(range, one.sizes)):
-                    found[row] |= (1 << one.width) - 1 << one.bit(row)
-            yield from found.values()
-        operations = {("", f"{site.service}.{site.operation}") for site in model.calls}
-        for one in (cells for s, cells in every if (s.holder, s.declared) in operations):
-            yield (1 << one.width * one.count) - 1 << one.start
+        groups = [*task_bits(self.layout), *delayed_call_bits(self.layout)]
+        self._instance = Instance(self.layout, actions, groups, code)
 
     def pack(self, states: Iterable[Structure]) -> bytes:
         """Return states as bytes."""

@@ -103,6 +103,7 @@ void left_range(Worker *w, u64 *t) { note_limit(BY_RANGE), end_step(w, t); }
 void successor(Worker *w, u64 *t, u32 action) {
     u64 names = 1, print = print_after(w, t, &names);
     w->generated++;
+    if (!E.ran[action]) E.ran[action] = 1;      /* threads share it, so it is written only once */
     if (w->mode != SEARCH) {
         list_successor(w, t, print, action);
     } else if (print && print != w->print && !COVERED(w, t)) {
@@ -346,6 +347,8 @@ void numbers(u64 *to) {
     to[7] = all;
     to[8] = E.dropped, to[9] = E.narrowed, to[10] = E.limited;
 }
+
+int has_run(u32 action) { return E.ran[action]; }
 
 u64 print_of(const u64 *s) {
     u64 names;

@@ -12,6 +12,7 @@ from importlib.resources import files
 from itertools import accumulate
 from math import prod
 from struct import iter_unpack
+from typing import TypeAlias
 
 from accordant.finite.integers import with_own_integers
 from accordant.finite.priority import HandlerPriority
@@ -59,12 +60,21 @@ _OPAQUE = -1
 _TICK, _SYMMETRIC_TICK, _LIST_TICK, _ZONE_WORD = 5e-8, 1.2e-7, 3e-7, 8e-9
 """The work of a tick (see `Program`), and what each word of a zone adds."""
 
-_COMPILATION = 1e-5
-"""The work of compiling one character."""
+_COMPILATION, _UNOPTIMIZED_COMPILATION = 1e-5, 3e-6
+"""The work of compiling one character, with and without optimization."""
+
+NO_INLINING = "#define INLINE static inline\n"
+"""A text that begins with this compiles several times as fast, unless it is optimized."""
+
+_PLAIN = '#pragma GCC optimize("O0")\n#pragma clang optimize off'
+"""What follows this is not optimized, whatever the flags are."""
 
 _SEARCH = 6_000
 """Characters of actions and claims that take as long to compile as the search. With more, there
 are two files."""
+
+_Split: TypeAlias = Callable[[str, Sequence[str]], list[str]]
+"""Makes a program's files from their common head and the functions. The first gets the search."""
 
 
 @dataclass(frozen=True)
@@ -84,7 +94,10 @@ class Program:
     @property
     def compilation(self) -> float:
         """The work of compiling it. It counts even if the result is cached."""
-        return _COMPILATION * sum(map(len, self.files))
+        return sum(
+            len(text) * (_UNOPTIMIZED_COMPILATION if _PLAIN in text else _COMPILATION)
+            for text in self.files
+        )
 
 
 def write(
@@ -119,19 +132,25 @@ def write(
         parts = (_text(name) for name in _PARTS if zones or name != "covered.h")
         return "".join((telling, _symmetry(writer) if elements else "", *parts))
 
-    return _checking(layout, claims, priority, sparse, sizes, main)
+    return _checking(layout, claims, priority, sparse, sizes, main, _balanced)
 
 
 def write_novelty(
-    model: Model, start: Structure, claims: Collection[str] | None, zones: Zones | None = None
+    model: Model,
+    start: Structure,
+    claims: Collection[str] | None,
+    zones: Zones | None = None,
+    *,
+    kept: Collection[Symbol] | None = None,
+    header: str = "violations.h",
 ) -> Program:
-    """Return the program of novelty.h for an instance. Raises `TooLarge`."""
+    """Return the program of novelty.h, and of the `header` that follows it. Raises `TooLarge`."""
     roles = [d.sort for d in model.sorts_of(RoleSort)]
     opaque = [d.sort for d in model.sorts_of(OpaqueSort)]
     ordered = [sort for sort in model.orders if sort != model.positions]
     inside = sorts_inside(model, *collection_sorts(model))
     spread = [sort for sort in (*roles, *opaque, *ordered) if sort not in inside]
-    layout = Layout(model, start, None, spread, zones=zones)
+    layout = Layout(model, start, kept, spread, zones=zones)
     *firsts, nodes = accumulate(map(layout.size, roles), initial=1)
     about = dict(zip(roles, firsts, strict=True)) | dict.fromkeys(opaque, _OPAQUE)
     about |= {sort: _OPAQUE - 1 - number for number, sort in enumerate(ordered)}
@@ -142,10 +161,12 @@ def write_novelty(
         )
         + _text("walk.h")
         + _text("novelty.h")
+        + _text(header)
     )
     sizes = {"SYMMETRIC": 0, "ELEMENTS": 0, "FEW": 0, "LISTED": 1, "NODES": nodes}
-    sizes["OPAQUE"] = _OPAQUE
-    return _checking(layout, claims, True, _is_sparse(layout), sizes, lambda writer: main)
+    sizes |= {"OPAQUE": _OPAQUE, "ROUNDS_PER_TICK": 4}  # loops are not optimized
+    sparse = _is_sparse(layout)
+    return _checking(layout, claims, True, sparse, sizes, lambda writer: main, _unoptimized)
 
 
 def _is_sparse(layout: Layout) -> bool:
@@ -160,6 +181,7 @@ def _checking(
     sparse: bool,
     sizes: Mapping[str, int],
     search: Callable[[Writer], str],
+    split: _Split,
 ) -> Program:
     """Return a program with the actions, the claims and the initial state, and then a `search`."""
     model = layout.model
@@ -194,7 +216,7 @@ def _checking(
     tick = _SYMMETRIC_TICK if sizes["SYMMETRIC"] else _TICK
     tick = _LIST_TICK if layout.ranged else tick
     tick += _ZONE_WORD * layout.zones.words if layout.zones else 0.0
-    texts = _files(layout, sizes, common, functions, judge, main)
+    texts = _files(layout, sizes, common, functions, judge, main, split)
     return Program(layout, names, texts, tick, tuple(function.number for function in functions))
 
 
@@ -279,7 +301,7 @@ def write_graph(layout: Layout, labels: Labels) -> Program:
         + _text("graph.h")
     )
     common = _common(writer, actions.takers)
-    return Program(layout, (), _files(layout, sizes, common, functions, "", main))
+    return Program(layout, (), _files(layout, sizes, common, functions, "", main, _balanced))
 
 
 def _functions(model: Model, actions: Actions) -> list[Function]:
@@ -304,6 +326,7 @@ def _files(
     functions: Sequence[Function],
     judge: str,
     main: str,
+    split: _Split,
 ) -> tuple[str, ...]:
     """Return the files of a program: each has what is `common`, and the first one `main`."""
     sizes = {
@@ -322,10 +345,7 @@ def _files(
     calls = _array(
         "const Numbered actions[FUNCTIONS]", (f"{{{f.name},{f.number}}}" for f in functions)
     )
-    parts = [[*(f.text for f in functions), judge]]
-    if sum(map(len, parts[0])) > _SEARCH:
-        parts = _halves(parts[0])
-    first, *others = ("\n".join((head, common, *part, "")) for part in parts)
+    first, *others = split(f"{head}\n{common}", [*(f.text for f in functions), judge])
     return first + calls + main, *others
 
 
@@ -369,13 +389,24 @@ def _judge(writer: Writer, formulas: Mapping[str, Term], numbers: Mapping[str, i
     return f"void judge(Worker*w,const u64*s,u64 print,const u64*ask){{\n{tests}}}\n"
 
 
-def _halves(texts: Iterable[str]) -> list[list[str]]:
-    """Distribute texts over two files that take equally long, the first of them with the search."""
+def _balanced(head: str, texts: Sequence[str]) -> list[str]:
+    """Return one file, or for a large program two that take equally long to compile."""
+    if sum(map(len, texts)) <= _SEARCH:
+        return ["\n".join((head, *texts, ""))]
     first, second = list[str](), list[str]()
     for text in sorted(texts, key=len, reverse=True):
         longer = _SEARCH + sum(map(len, first)) > sum(map(len, second))
         (second if longer else first).append(text)
-    return [first, second]
+    return ["\n".join((head, *part, "")) for part in (first, second)]
+
+
+def _unoptimized(head: str, texts: Sequence[str]) -> list[str]:
+    """Return a file for the search, and one with the functions that is not optimized.
+
+    A large spec then compiles in a quarter of the time, and a random walk is half as fast. Most
+    bugs that such walks find take less time than the optimization would.
+    """
+    return [f"{head}\n", "\n".join((NO_INLINING + head, _PLAIN, *texts, ""))]
 
 
 def _array(declaration: str, values: Iterable[str]) -> str:

@@ -40,6 +40,7 @@ static struct {
     APART u64 taken, in_memory;
     u64 *met, width, spread, begun, dropped, narrowed;   /* see `is_in_beam` */
     u64 limited;                                /* why steps were left out: see `note_limit` */
+    u8 ran[ACTIONS + 1];                        /* whether the action has had a step */
     pthread_mutex_t lock;
     Hit hits[CLAIMS + 1][KEPT_HITS];
 } E;

@@ -21,10 +21,12 @@ typedef struct {
     Instance instance;
     u64 steps, sum;                             /* sum: of `live` */
     u32 *weight, *live;                         /* by function; live: 0 while it is known to be disabled */
+    int alone;                                  /* whether all groups but one are frozen */
     u32 reply;                                  /* doublings of a handler's weight by a new message */
     struct { u64 seed; u32 power; } swarm;      /* one of 2^power bits is frozen, or none */
     struct { u64 seed, bits; } frozen[W];       /* cached by word */
     u64 parked[W];                              /* the bits of the groups that are frozen */
+    u32 grouped, grouped_words[W];              /* the few words in which some group has a bit */
     u32 count;
     Flip flips[W];                              /* the first `count` are those of the last step */
 } Walker;
@@ -39,6 +41,11 @@ static Walker *new_walker(const Instance *instance, u64 seed) {
     if (!r) return 0;
     r->instance = *instance, r->weight = (u32 *)(r + 1), r->live = r->weight + instance->functions;
     r->worker.random = scrambled(seed), r->worker.successor = successor;
+    for (u64 i = 0; i < instance->words; i++) {
+        u64 bits = 0;
+        for (u64 g = 0; g < instance->groups; g++) bits |= instance->group[g * instance->words + i];
+        if (bits) r->grouped_words[r->grouped++] = i;
+    }
     return r;
 }
 
@@ -84,13 +91,15 @@ INLINE u64 frozen(Walker *r, u32 i) {
 }
 
 /* A race has one task wait while others run from start to end. So some groups are frozen for a while,
-   and in one walk the same ones are frozen most of the time. */
+   and in one walk the same ones are frozen most of the time, unless one group moves `alone`. */
 static void park(Walker *r) {
     u64 words = r->instance.words;
-    memset(r->parked, 0, words * 8);
+    u32 moving = r->alone ? below(r, r->instance.groups) : 0;
+    const u32 *first = r->grouped_words, *end = first + r->grouped;
+    for (const u32 *i = first; i < end; i++) r->parked[*i] = 0;
     for (u32 g = 0; g < r->instance.groups; g++)
-        if (below(r, 2 << scrambled(r->swarm.seed ^ g) % 3))
-            for (u32 i = 0; i < words; i++) r->parked[i] |= r->instance.group[g * words + i];
+        if (r->alone ? g != moving : below(r, 2 << scrambled(r->swarm.seed ^ g) % 3))
+            for (const u32 *i = first; i < end; i++) r->parked[*i] |= r->instance.group[g * words + *i];
 }
 
 /* --- steps ----------------------------------------------------------------------------------- */

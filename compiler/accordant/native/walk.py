@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import ctypes
 from array import array
-from collections.abc import Sequence
+from collections import defaultdict
+from collections.abc import Container, Iterator, Sequence
+from itertools import product
 
 from accordant.model.system import Action, Crashed, Model, Received, Recovered, Requested, Started
 from accordant.model.term import Symbol, symbols_of
@@ -13,11 +15,15 @@ from accordant.native.layout import Layout
 _READS, _RECEIVES = 1, 2
 """Flags of a symbol: an action's steps depend on it; it holds the action's messages."""
 
+_FAULT, _NEVER = 2, 3
+"""The rarity of a fault, and of a step that novelty.h leaves out."""
+
 
 class Instance(ctypes.Structure):
     """The tables for the functions of some `actions`, which are given by their numbers.
 
     `groups`: sets of bits that are frozen together. `code`: addresses for `call` in roam.c.
+    `omitted`: actions that are never taken.
     """
 
     _fields_ = (
@@ -26,7 +32,12 @@ class Instance(ctypes.Structure):
     )
 
     def __init__(
-        self, layout: Layout, actions: Sequence[int], groups: Sequence[int] = (), code: bytes = b""
+        self,
+        layout: Layout,
+        actions: Sequence[int],
+        groups: Sequence[int] = (),
+        code: bytes = b"",
+        omitted: Container[int] = (),
     ) -> None:
         model, cells = layout.model, sorted(layout.cells.values(), key=lambda one: one.start)
         uses = [_uses(model, action) for action in model.actions]
@@ -35,9 +46,34 @@ class Instance(ctypes.Structure):
         table = bytes(uses[number].get(one.symbol, 0) for one in cells for number in actions)
         self.words, self.functions, self.groups = layout.words, len(actions), len(groups)
         self.ends, self.uses = ends.tobytes(), table + bytes([_READS] * len(actions))
-        self.rarity = bytes(_rarity(model, model.actions[number]) for number in actions)
+        self.rarity = bytes(
+            _NEVER if number in omitted else _rarity(model, model.actions[number])
+            for number in actions
+        )
         self.group = b"".join(bits.to_bytes(layout.words * 8, "little") for bits in groups)
         self.code = code
+
+
+def task_bits(layout: Layout) -> Iterator[int]:
+    """Yield the bits that say how far each task is."""
+    for task in layout.model.tasks:
+        names = {(task.role, task.variables[0]), *(("", name) for name in task.mailbox[:1])}
+        found: defaultdict[tuple[int, ...], int] = defaultdict(int)
+        for one in (c for s, c in layout.cells.items() if (s.holder, s.declared) in names):
+            for row in product(*map(range, one.sizes)):
+                found[row] |= (1 << one.width) - 1 << one.bit(row)
+        yield from found.values()
+
+
+def delayed_call_bits(layout: Layout) -> Iterator[int]:
+    """Yield the bits of each set of delayed calls."""
+    operations = {("", f"{site.service}.{site.operation}") for site in layout.model.calls}
+    return (layout.mask([s]) for s in layout.cells if (s.holder, s.declared) in operations)
+
+
+def faults(model: Model) -> set[int]:
+    """Return the numbers of the actions that crash a node, delay a call or lose its answer."""
+    return {n for n, action in enumerate(model.actions) if _rarity(model, action) == _FAULT}
 
 
 def _rarity(model: Model, action: Action) -> int:

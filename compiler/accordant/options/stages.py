@@ -32,6 +32,10 @@ class Stage(StrEnum):
     FIRST_INFERENCE = "first-inference"
     """Try the provenance lemmas, which need no samples from C."""
 
+    DEEP_SEARCH = "deep-search"
+    """Search large instances by novelty. A large spec gets a first turn while lemmas are derived,
+    as soon as the first ones are seen not to suffice."""
+
     SMALL_INSTANCES = "small-instances"
     """Search small instances exhaustively, before anything slow is spent on a proof."""
 

@@ -59,7 +59,8 @@ def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Explorati
         )
         found = replace(found, found=better)
     confirmed(one.model, found.found)
-    document = exploration(one, found, _status(one, found), operations)
+    is_sized = bool(settings.size)
+    document = exploration(one, found, _status(one, found, is_sized), operations, is_sized)
     call.report(document, Extras(one.source, warnings))
     if found.found is not None:
         save(settings, one, [(found.found.name, found.found)], call.warn)
@@ -90,8 +91,8 @@ def _explored(
         return explore_shared(pool, model, options, lambda n: call.advance(n, None, "instances"))
 
 
-def _status(one: Compiled, found: Exploration) -> str:
+def _status(one: Compiled, found: Exploration, is_sized: bool) -> str:
     if found.found is not None or found.is_vacuous:
         return "vacuous" if found.found is None else "refuted"
-    holds = found.ending == "done" and not unchecked(one.model, one.source.path, found)
+    holds = found.ending == "done" and not unchecked(one.model, one.source.path, found, is_sized)
     return "holds" if holds else "unknown"

@@ -140,21 +140,22 @@ def _result(
         return LinearizabilityResult(claim, None, marks)
     if found is not None:
         return LinearizabilityResult(claim, replace(found, name=claim.name), marks)
+    from accordant.modelcheck.handler_sizes import HandlerSizes
     from accordant.modelcheck.linearizability.check import decide
+    from accordant.pipeline.exercised import exercised, unexercised
 
     progress(0, 1, f"checking linearizability of {claim.name}")
     if marks is not None and marks.execution is None:
         marks = _searched(model, marks, options.search_seconds / 4)
     suspect = None if marks is None else marks.execution
-    verdict = decide(
-        model,
-        claim,
-        options.search_seconds * _SHARE,
-        options.liveness_states,
-        options.cache,
-        suspect if isinstance(suspect, Reachable) else None,
-        dict(options.sizes),
-    )
+    limits = (options.search_seconds * _SHARE, options.liveness_states, options.cache)
+    violating = suspect if isinstance(suspect, Reachable) else None
+    verdict = decide(model, claim, *limits, violating, dict(options.sizes))
+    if report.status == "refuted":
+        verdict = unexercised(verdict)
+    else:
+        again = None if options.sizes else partial(decide, model, claim, *limits, None)
+        verdict = exercised(model, verdict, HandlerSizes(model, options.seed), again)
     if options.quick:
         verdict = cut_short(verdict, claim.name, BY_QUICK)
     return LinearizabilityResult(claim, verdict, marks)

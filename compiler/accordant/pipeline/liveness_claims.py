@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
-from typing import TypeVar
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, TypeVar
 
 from msgspec import structs
 
@@ -37,6 +37,9 @@ from accordant.verdict import (
     Result,
     Unknown,
 )
+
+if TYPE_CHECKING:
+    from accordant.modelcheck.handler_sizes import HandlerSizes
 
 _Checked = TypeVar("_Checked", PossibilityResult, EventualityResult)
 
@@ -77,12 +80,29 @@ class Liveness:
         self._progress = induction.progress
         self._properties = properties
         self._on_verdict = on_verdict
-        self._most = self._limits(properties)
+        # Misplaced linearization points do not make the report fail.
+        marks = {claim.name for claim in self._model.linearizabilities}
+        counted = (result for result in properties if result.property.name not in marks)
+        self._failures = {result.status for result in counted} - {"proved"}
+        self._most = self._limits()
 
-    def _limits(self, properties: Sequence[PropertyResult]) -> tuple[float, float]:
+    @cached_property
+    def _is_brief(self) -> bool:
+        """Whether the report fails whatever these claims do, and they get only a glance."""
+        if self._options.quick and self._failures:
+            return True
+        return "refuted" in self._failures and not (self._options.only or self._options.sizes)
+
+    @cached_property
+    def _handler_sizes(self) -> HandlerSizes:
+        from accordant.modelcheck.handler_sizes import HandlerSizes
+
+        return HandlerSizes(self._model, self._options.seed)
+
+    def _limits(self) -> tuple[float, float]:
         """Return the work and seconds for one liveness check: less if safety is not proved."""
         most = _POSSIBLE_SHARE * self._options.search_seconds
-        statuses = {result.status for result in properties} - {"proved"}
+        statuses = self._failures
         count = len(self._model.possibilities) + len(self._model.eventualities)
         if "refuted" in statuses and count and not (self._options.only or self._options.sizes):
             return min(most, _LIVENESS_IF_UNSAFE / count), self._induction.left
@@ -115,6 +135,7 @@ class Liveness:
         is not while safety is open: that can take minutes, and safety has to be repaired first.
         """
         from accordant.modelcheck.liveness.eventually import decide
+        from accordant.modelcheck.liveness.probe import Probe
 
         refuted = [one.property.name for one in self._properties if one.status == "refuted"]
         missing = refuted or sorted(unproved_in(results))
@@ -140,7 +161,9 @@ class Liveness:
                     unfinished = Unknown("its model check has not ended")
                     self._options.on_early(EventualityResult(eventuality, unfinished, proof))
                 self._progress(0, 1, f"checking liveness of {eventuality.name}")
-                check = partial(decide, self._model, eventuality, paused=self._options.paused)
+                probe = None if self._is_brief else Probe(self._options.seed)
+                paused = self._options.paused
+                check = partial(decide, self._model, eventuality, paused=paused, probe=probe)
                 checked = self._checked(check, *self._most)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self._model, result.verdict)
@@ -153,6 +176,7 @@ class Liveness:
 
     def _checked(self, decide: Callable[..., _Checked], work: float, seconds: float) -> _Checked:
         """Model check a claim. Larger sizes are not advised if a short trial leaves it open too."""
+        from accordant.pipeline.exercised import exercised, unexercised
         from accordant.pipeline.sizes import instance_sizes
 
         end = Deadline(seconds).after_work(work)
@@ -161,7 +185,18 @@ class Liveness:
             with budget(end.seconds_left):
                 return decide(most, self._options.cache, self._options.liveness_states, sizes)
 
+        def with_sizes(sizes: Mapping[str, int]) -> Possible | Reachable | Unknown:
+            return check(end.work_left, sizes).verdict
+
         result = check(work, dict(self._options.sizes))
+        if isinstance(verdict := result.verdict, Possible):
+            if self._is_brief:
+                return structs.replace(result, verdict=unexercised(verdict))
+            again = None if self._options.sizes else with_sizes
+            counted = exercised(self._model, verdict, self._handler_sizes, again)
+            result = structs.replace(result, verdict=counted)
+            if not (isinstance(counted, Unknown) and counted.out_of_time):
+                return result
         match result.verdict:
             case Unknown(out_of_time=True) as late:
                 if self._options.quick:
@@ -174,8 +209,8 @@ class Liveness:
             case Unknown(reason=reason, options=("--size", larger), out_of_time=False):
                 with suppress(UsageError):  # they are beyond what the option allows
                     sizes = instance_sizes(larger, self._model, liveness=True)
-                    again = check(min(_TRIAL, end.work_left), sizes).verdict
-                    if not isinstance(again, Unknown) or again.out_of_time:
+                    trial = check(min(_TRIAL, end.work_left), sizes).verdict
+                    if not isinstance(trial, Unknown) or trial.out_of_time:
                         return result
                 futile = Unknown(f"{reason}; `--size {larger}` does not decide it either")
                 return structs.replace(result, verdict=futile)

@@ -96,7 +96,7 @@ def prove(
             report = replace(report, not_tried=tuple(_not_tried(report, settings, can_infer)))
         report = _with_more(report, settings, partial(call.advance, 0, 1))
         call.advance(1, 1, "writing the report")
-        return report
+        return replace(report, keeps_proofs=options.cache is not None)
 
 
 def _not_tried(report: Report, settings: VerifySettings, can_infer: bool) -> Iterator[str]:

@@ -120,17 +120,19 @@ class OnDemand(Fixpoint[str, Goal]):
         roots: Sequence[str],
         deadline: Deadline,
         progress: Callable[[str], None],
+        on_failure: Callable[[], None] = lambda: None,
     ) -> set[str]:
         """Prove some claims as far as possible; return the needed candidates.
 
-        They are proved from each other and the claims, unless they are `blamed`.
+        They are proved from each other and the claims, unless they are `blamed`. `on_failure` is
+        called after each of the `failed` obligations. Its work counts against no budget here.
         """
         start = meter().done
         self._patience = max(self._options.patience, QUICK_PATIENCE)
         is_stopped = False
 
         def attempt(claims: Sequence[str]) -> Iterator[tuple[str, Goal]]:
-            nonlocal is_stopped
+            nonlocal is_stopped, start
             needed = {*claims}
             due, goals = self._due(dict.fromkeys(claims))
             for goal in goals:
@@ -158,6 +160,9 @@ class OnDemand(Fixpoint[str, Goal]):
                     yield name, goal
                     if name not in self._candidates:
                         self._patience = min(self._patience, self._after_failure(due, start))
+                        paused = meter().done
+                        on_failure()
+                        start += meter().done - paused
                     elif due is not Pass.LIGHT:
                         return  # the claims that used it come first
 

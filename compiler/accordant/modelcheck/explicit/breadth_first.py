@@ -23,6 +23,7 @@ from accordant.finite.successors import machine
 from accordant.model.system import Action, Model, Ticked
 from accordant.model.term import INT, Equal, Or, Symbol, Var, conjuncts, free_variables
 from accordant.modelcheck.cutoff import NOTHING, Used
+from accordant.modelcheck.handlers import handler_name
 from accordant.modelcheck.replay import (
     ReplayError,
     broken_assertions,
@@ -157,6 +158,10 @@ class Visit(ABC):
         """How far it is."""
 
     @abstractmethod
+    def handlers_run(self) -> frozenset[str]:
+        """Return the `handler_name` of each action that has had a step. It must not be closed."""
+
+    @abstractmethod
     def close(self) -> None:
         """Free its resources."""
 
@@ -216,6 +221,11 @@ class NativeVisit(Visit):
     def progress(self) -> Progress:
         """How far it is."""
         return self.engine.progress
+
+    def handlers_run(self) -> frozenset[str]:
+        """See `Visit`."""
+        actions = enumerate(self.model.actions)
+        return frozenset(handler_name(one) for n, one in actions if self.engine.has_run(n))
 
     def close(self) -> None:
         """Free memory and disk."""
@@ -377,6 +387,7 @@ class EvaluatedVisit(Visit):
         self._depths: list[int] = []
         self._seen: dict[Hashable, int] = {}  # with the most ticks that were left
         self._steps = 0
+        self._ran: set[str] = set()
         self._next = self._next_free = 0
         self._broken: list[tuple[str, list[Step]]] = []
         self._dropped = self._limited = False
@@ -391,6 +402,10 @@ class EvaluatedVisit(Visit):
         waiting = self._depths.count(depth + 1)
         counts = (count, self._steps, depth, level, waiting, 0, 0, count)
         return Progress(*counts, dropped=self._dropped, limited=self._limited)
+
+    def handlers_run(self) -> frozenset[str]:
+        """See `Visit`."""
+        return frozenset(self._ran)
 
     def close(self) -> None:
         """Forget the states."""
@@ -408,6 +423,8 @@ class EvaluatedVisit(Visit):
 
     def _add(self, node: Node) -> None:
         key, ticks = self._key(node), node.ticks or 0
+        if node.step is not None:
+            self._ran.add(handler_name(node.step.action))
         if ticks > self._seen.get(key, -1):
             self._seen[key] = ticks
             self.nodes.append(node)

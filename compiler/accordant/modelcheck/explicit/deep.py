@@ -3,15 +3,17 @@
 It is a heuristic (see `native/novelty.h`): it finds executions, which are replayed like any other,
 and no verdict or bound depends on what it does not find.
 
+In the first instance of a spec with clocks, time stands still. Most bugs need none to pass, and
+zones make each step many times slower.
+
 Needed by `FIGURE_8` in benchmarks/ablation/mutants.py.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import count
 from random import Random
 
 from msgspec import structs
@@ -19,17 +21,18 @@ from msgspec import structs
 from accordant.deadline import Deadline, OutOfTime, allowance, meter
 from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure
-from accordant.model.system import Model
+from accordant.finite.timed import has_ticks
+from accordant.model.system import Model, Ticked
 from accordant.modelcheck.enumeration import deep_scopes
 from accordant.modelcheck.explicit.breadth_first import failing_step, step_to
 from accordant.modelcheck.explicit.searched import Searched, searched
 from accordant.modelcheck.needs import Needs
 from accordant.modelcheck.replay import ReplayError, is_broken, replay, violations
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.scope import TICKS, Scope
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.novelty import Novelty, Violation
 from accordant.turns import Share, Turns, interleave
-from accordant.verdict import Reachable, Trace
+from accordant.verdict import DeepBound, Reachable, Trace
 
 _STEPS = 150_000
 """Steps of one search. Most depends on its random views, so many short ones beat a long one."""
@@ -37,11 +40,14 @@ _STEPS = 150_000
 _LONG, _LONGER = 8, 4
 """One of so many searches of an instance is so many times longer."""
 
-_MOST = 4.0
+_MOST = 0.5
 """The most work of one search, during which it cannot be interrupted."""
 
 _HEAD_START = 2.5
 """The work in the first instance before a second is compiled; more if compiling costs more."""
+
+_EXHAUSTED = 24
+"""An instance is left after so many searches in a row that ran out of novel states."""
 
 _DOUBTS = 3
 """After so many violations that only the end of an instance causes, a claim is dropped there."""
@@ -63,22 +69,41 @@ _Found = tuple[_Instance, Violation]
 class DeepSearch:
     """The deep searches of one model. The n-th instance gets about 1/n of the first one's work."""
 
-    def __init__(self, model: Model, needs: Iterable[Needs] = (), seed: int = 0) -> None:
-        """`needs`: the sizes that the claims need."""
+    def __init__(
+        self,
+        model: Model,
+        needs: Iterable[Needs] = (),
+        seed: int = 0,
+        sizes: Mapping[str, int] = {},
+    ) -> None:
+        """`needs`: the sizes that the claims need. `sizes`: those that are fixed."""
         self.model = model
+        self._sizes = sizes
         self._rng = Random(seed)
         self._instances: dict[Share[_Found], _Instance] = {}
         self._asked: Collection[str] = ()
         self._claims: frozenset[str] = frozenset()
         self._needs = tuple(needs)
         self._head_start = _HEAD_START
-        self._plans: list[Sequence[Scope]] = []
+        self._plans: list[tuple[Model, Sequence[Scope]]] = []
         self._waiting: list[tuple[Searched, Iterator[Structure]]] = []
 
     @property
     def idle(self) -> bool:
         """Whether there is no instance that it can search."""
-        return bool(self._claims) and not (self._instances or self._plans or self._waiting)
+        is_live = any(not share.ended for share in self._instances)
+        return bool(self._claims) and not (is_live or self._plans or self._waiting)
+
+    @property
+    def bound(self) -> DeepBound | None:
+        """How far it has looked, if it has begun."""
+        engines = ((one.begun, one.engine) for one in self._instances.values())
+        return joined([DeepBound((self._described(b),), e.steps, e.depth) for b, e in engines])
+
+    def _described(self, begun: Searched) -> str:
+        is_still = has_ticks(self.model) and not has_ticks(begun.model)
+        sizes = begun.scope.describe(self.model)
+        return f"{sizes}, while no time passes" if is_still else sizes
 
     def violation(self, names: Collection[str], work: float) -> tuple[Scope, Reachable] | None:
         """Return an execution that violates one of some claims, with its instance.
@@ -88,7 +113,7 @@ class DeepSearch:
         self._asked, deadline = names, allowance(work)
         if not self._claims.issuperset(names):
             self._claims, self._instances, self._waiting = self._claims.union(names), {}, []
-            self._plans = [*deep_scopes(self.model, self._needs)]
+            self._plans = [*self._planned()]
         turns = interleave((), lambda _: self._next(deadline))
         for instance, found in filter(None, turns):
             trace = self._trace(instance, found)
@@ -99,9 +124,20 @@ class DeepSearch:
             instance.doubts[found.claim] += 1
         return None
 
+    def _planned(self) -> Iterator[tuple[Model, Sequence[Scope]]]:
+        plans = [*deep_scopes(self.model, self._needs, self._sizes)]
+        if has_ticks(self.model) and plans:
+            steps = (one for one in self.model.actions if not isinstance(one.trigger, Ticked))
+            still = structs.replace(self.model, clocks=None, actions=tuple(steps))
+            yield still, [scope.without(TICKS) for scope in plans[0]]
+        for scopes in plans:
+            yield self.model, scopes
+
     def _searches(self, instance: _Instance) -> Turns[_Found]:
-        """Search an instance once in each turn."""
-        for number in count(1):
+        """Search an instance once in each turn, until it seems to have no other states."""
+        number = 0
+        while instance.engine.exhausted < _EXHAUSTED:
+            number += 1
             steps = _STEPS * (1 if number % _LONG else _LONGER)
             found = instance.engine.search(_open(instance, self._asked), self._rng, steps, _MOST)
             yield None if found is None else (instance, found)
@@ -110,7 +146,8 @@ class DeepSearch:
         """Return the search whose turn it is, which may be that of a new instance."""
         if deadline.remaining <= 0:
             return None
-        ready = [share for share, one in self._instances.items() if _open(one, self._asked)]
+        live = ((share, one) for share, one in self._instances.items() if not share.ended)
+        ready = [share for share, one in live if _open(one, self._asked)]
         due = [(share.work + self._head_start) * n for n, share in enumerate(ready, 1)]
         if not ready or min(due) > self._head_start * (len(ready) + 1):
             begun = meter().done
@@ -131,12 +168,13 @@ class DeepSearch:
         while self._plans or self._waiting:
             deadline.check()
             if self._plans:
-                scope, *smaller = self._plans[0]
-                begun = searched(self.model, scope, self._claims, deadline)
+                planned, (scope, *smaller) = self._plans[0]
+                begun = searched(planned, scope, self._claims, deadline)
                 starts = self._shuffled(begun.starts if begun.without is None else ())
                 del self._plans[0]
             else:
-                (begun, starts), smaller = self._waiting.pop(0), []
+                begun, starts = self._waiting.pop(0)
+                smaller = []
             try:
                 if (start := next(starts, None)) is not None:
                     zones = begun.zones(start) if begun.zoned else None
@@ -145,7 +183,7 @@ class DeepSearch:
                     self._waiting.append((begun, starts))
                     return _Instance(begun, start, engine, Counter())
             except TooLarge:
-                self._plans[:0] = [smaller] if smaller else []
+                self._plans[:0] = [(planned, smaller)] if smaller else []
         return None
 
     def _shuffled(self, given: Iterable[Structure]) -> Iterator[Structure]:
@@ -170,6 +208,14 @@ class DeepSearch:
         if trace is None or found.claim not in violations(model, trace):
             raise ReplayError("an execution to a violating state does not replay")
         return trace
+
+
+def joined(bounds: Collection[DeepBound]) -> DeepBound | None:
+    """Return how far several searches have looked together."""
+    if not bounds:
+        return None
+    sizes = tuple(dict.fromkeys(words for bound in bounds for words in bound.sizes))
+    return DeepBound(sizes, sum(one.steps for one in bounds), max(one.depth for one in bounds))
 
 
 def _open(instance: _Instance, names: Collection[str]) -> list[str]:

@@ -1,7 +1,7 @@
 """`explore`: exhaustive breadth-first search of growing instances.
 
-Any instance may be too large to finish, so each is first *probed* with a limited amount of work: by
-breadth-first search, and then by beam search or random walks. See `Schedule` for the order.
+Any instance may be too large to finish, so each is first *probed* with a limited amount of work.
+Novelty search of larger instances takes turns with the probes. See `Schedule` for the order.
 
 There is no partial-order reduction. Invariants mention nearly every variable, so it could skip
 little, and it would lose the shortest counterexample. `benchmarks.commuting` gives its best case.
@@ -13,6 +13,7 @@ import dataclasses
 import math
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import islice
@@ -22,29 +23,30 @@ from typing import Literal, TypeAlias, assert_never
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime, limited, meter
-from accordant.finite.priority import HandlerPriority
 from accordant.finite.settings import KINDS_WORK, untried_settings, with_all_kinds
 from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
-from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda, Entry
 from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Visit
+from accordant.modelcheck.explicit.deep import DeepSearch, joined
 from accordant.modelcheck.explicit.few_values import few_values
-from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.explicit.growth import Growth
 from accordant.modelcheck.explicit.searched import Searched, searched
 from accordant.modelcheck.explicit.starts import FAR_CLOCKS, SELECTED_TICKS, lacking
 from accordant.modelcheck.explicit.starts import begin as begin
 from accordant.modelcheck.explicit.starts import shortest_bound as shortest_bound
 from accordant.modelcheck.needs import Needs, claim_needs, is_inductive, meets, minimum_sizes
 from accordant.modelcheck.random_walks import Walks
+from accordant.modelcheck.replay import respects_priority
 from accordant.modelcheck.scope import TICKS, Scope
+from accordant.modelcheck.shallow import deep_work
 from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
 from accordant.native.build import NoCompiler
 from accordant.native.engine import BY_INSTANTS, BY_OFFSETS, BY_RANGE, Limits, Progress, Stop
 from accordant.turns import Turns, interleave
-from accordant.verdict import Reachable
+from accordant.verdict import DeepBound, Reachable
 
 _PROBING = 60.0
 """Without a time limit, instances are probed as if there were this one."""
@@ -53,7 +55,16 @@ _LONGER, _PROBES = 3, 6
 """Each further probe of an instance gets so many times the work, and there are so many at most."""
 
 _EXTRA = 1 << 32
-"""The number of the first extra instance, so that these are listed after the planned ones."""
+"""The number of the first turn that is about no planned instance, and so is listed after these."""
+
+_BEFORE_DEEP = 1.0
+"""The work that probes have before novelty search begins. Most small specs are finished by then."""
+
+_ALONE, _ALONE_SECONDS = 4.0, 20.0
+"""The work of the probe of an only instance, and the time limit below which it has none."""
+
+_FEW_ACTIONS, _SHORTEST = 30, 1.0
+"""With so few actions, breadth-first search gets so much work to shorten a deep execution."""
 
 _UNREDUCED, _BEAM = 1.5, 1 << 11
 """The work of searching an instance again without its reductions, and the width of that beam."""
@@ -70,7 +81,8 @@ class Visited:
     `missing` says in words what the instance lacks of what the spec allows, if anything.
     `limited`: whether a step was left out because it would store a value outside its range.
     `description`: of the instance, if its scope does not say all. `stopped`: whether time stopped
-    in some execution because a zone ran out of instants.
+    in some execution because a zone ran out of instants. `ran`: the handlers that have run.
+    `lacking`: the reachable ones that have not, if the instance is therefore too small to count.
     """
 
     scope: Scope
@@ -82,6 +94,8 @@ class Visited:
     limited: bool = False
     description: str | None = None
     stopped: bool = False
+    ran: frozenset[str] = frozenset()
+    lacking: tuple[str, ...] = ()
 
 
 Ending: TypeAlias = Literal["done", "broken", "time", "memory", "disk", "interrupted"]
@@ -95,6 +109,8 @@ class Exploration:
     `unsure`: claims of which nothing is known,
     since they are broken in instances only for lack of further values. `native`: whether the
     native engine did it; else `without` says why not. `saved`: whether it can be resumed.
+    `missing`: the reachable handlers that ran in no complete instance, each with sizes at which it
+    does. `deep`: how far novelty search has looked.
     """
 
     visited: tuple[Visited, ...]
@@ -103,6 +119,8 @@ class Exploration:
     unsure: tuple[str, ...] = ()
     without: str | None = None
     saved: bool = False
+    missing: Mapping[str, Scope] = dataclasses.field(default_factory=dict)
+    deep: DeepBound | None = None
 
     @property
     def is_vacuous(self) -> bool:
@@ -146,7 +164,7 @@ Watch: TypeAlias = Callable[[Scope, Progress], None]
 class Seen:
     """The result of one instance; `without` and `saved` as in `Exploration`.
 
-    `work`: that of a probe. `inductive`: see `is_inductive`.
+    `work`: that of a probe. `inductive`: see `is_inductive`. `deep`: of a turn of novelty search.
     """
 
     visited: Visited
@@ -157,6 +175,7 @@ class Seen:
     saved: bool = False
     work: float = 0.0
     inductive: bool | None = None
+    deep: DeepBound | None = None
 
 
 def explore(
@@ -178,7 +197,8 @@ class Turn:
 
     `induction`: whether an unfinished probe also looks for a counterexample to induction. A turn
     that is not `reduced` looks for a violation that few values and zones leave out. One with
-    `all_kinds` looks for one that needs other values of the settings.
+    `all_kinds` looks for one that needs other values of the settings. A `deep` turn is so much work
+    of novelty search, which chooses its own instances.
     """
 
     number: int
@@ -188,6 +208,7 @@ class Turn:
     induction: bool = False
     reduced: bool = True
     all_kinds: bool = False
+    deep: float | None = None
 
     def take(
         self,
@@ -195,9 +216,12 @@ class Turn:
         options: ExploreOptions,
         watch: Callable[[Progress], None] = lambda progress: None,
     ) -> Seen:
-        """Search the instance. A probe writes no checkpoint, and ends with a search in depth."""
+        """Search the instance. A probe writes no checkpoint."""
         before = meter().done
         until = None if self.seconds == math.inf else time.monotonic() + self.seconds
+        if self.deep is not None:
+            nothing = Seen(Visited(self.scope, 0, 0, 0, False), "done")
+            return _unless_stopped(nothing, until, partial(_deep_turn, model, options, self, until))
         if self.all_kinds:
             wider = with_all_kinds(model, dict(model.settings)) or model
             brief = dataclasses.replace(options, saved=None)
@@ -207,69 +231,50 @@ class Turn:
             return look(model, self.scope, whole, until, watch, _UNREDUCED)
         if self.probe is None:
             return look(model, self.scope, options, until, watch)
-        deadline, unsaved = Deadline(self.seconds), dataclasses.replace(options, saved=None)
+        unsaved = dataclasses.replace(options, saved=None)
         seen = look(model, self.scope, unsaved, until, watch, self.probe)
-        if seen.ending not in ("done", "broken", "interrupted"):
-            try:
-                deeper = partial(self._deeper, model, options, seen, self.probe)
-                seen = limited(deadline.remaining, deeper) if deadline.remaining > 0 else seen
-            except OutOfTime:
-                pass
-            except KeyboardInterrupt:
-                seen = dataclasses.replace(seen, ending="interrupted")
+        if self.induction and seen.ending not in ("done", "broken", "interrupted"):
+            check = partial(is_inductive, model, self.scope, options.claims, self.probe)
+            seen = _unless_stopped(
+                seen, until, lambda: dataclasses.replace(seen, inductive=check())
+            )
         return dataclasses.replace(seen, work=meter().done - before)
 
-    def _deeper(self, model: Model, options: ExploreOptions, seen: Seen, work: float) -> Seen:
-        scope, names = self.scope, options.claims
-        if self.induction:
-            seen = dataclasses.replace(seen, inductive=is_inductive(model, scope, names, work))
-        if seen.inductive:
-            return seen
-        if seen.without is not None or model.sorts_of(ListSort):
-            found = _walked(model, scope, names, work)
-        else:
-            found = _beamed(model, scope, options, work)
-        return seen if found is None else dataclasses.replace(seen, ending="broken", found=found)
 
-
-def _beamed(model: Model, scope: Scope, options: ExploreOptions, work: float) -> Reachable | None:
-    """Return an execution that a beam search finds, as short as the same work again can make it."""
-    plain = simplified(model, claims(model))
-    sweep = Sweep(plain, [scope], (), options.claims, options.memory, breadth_first=False)
+def _unless_stopped(known: Seen, until: float | None, run: Callable[[], Seen]) -> Seen:
+    """Return the result of `run`, or what is `known` if the time ends or the user interrupts it."""
     try:
-        found = sweep.violation(None, work)
-    finally:
-        sweep.close()
-    if found is None:
-        return None
-    found = retimed(model, sweep.shortest(found, work)[1])
-    if found.bound:
-        return found
-    start, steps = found.trace.states[0], found.trace.steps
-    shorter = Walks(model, [scope]).shortened(scope, start, steps, found.name)
-    if _respects_priority(model, shorter):
-        return shorter
-    return replace(found, bound=f"with {scope.describe(model)}, shorter ones may exist")
+        return limited(None if until is None else max(0.0, until - time.monotonic()), run)
+    except OutOfTime:
+        return known
+    except KeyboardInterrupt:
+        return dataclasses.replace(known, ending="interrupted")
 
 
-def _walked(
-    model: Model, scope: Scope, names: Collection[str] | None, work: float
-) -> Reachable | None:
-    """Return a random execution that breaks a claim and respects the priority of handlers.
-
-    A list as input has so many values that a breadth-first search gets only a few steps deep.
-    """
-    any_ticks = dataclasses.replace(scope, sizes=tuple(s for s in scope.sizes if s[0] != TICKS))
-    found = Walks(model, [any_ticks]).violations(names, work)
-    return next(filter(partial(_respects_priority, model), found), None)
-
-
-def _respects_priority(model: Model, found: Reachable) -> bool:
-    priority, steps = (
-        HandlerPriority(model),
-        zip(found.trace.states, found.trace.steps, strict=False),
-    )
-    return not any(priority.take(state, step.action, step.arguments) for state, step in steps)
+def _deep_turn(model: Model, options: ExploreOptions, turn: Turn, until: float | None) -> Seen:
+    """Return what novelty search finds, and a shortest execution if that is soon found too."""
+    assert turn.deep is not None
+    needs = claim_needs(model, options.claims)
+    lemmas = {p.name for p in model.properties if p.kind == "invariant"}
+    plain = simplified(model, claims(model))
+    search = DeepSearch(plain, needs.values(), turn.number, options.sizes or {})
+    result = search.violation([name for name in needs if name not in lemmas] or [*needs], turn.deep)
+    seen = Seen(Visited(turn.scope, 0, 0, 0, False), "done", deep=search.bound)
+    if result is None:
+        return seen
+    scope, found = result
+    found = retimed(model, found)
+    walks = Walks(model, [scope])
+    shorter = walks.shortened(scope, found.trace.states[0], found.trace.steps, found.name)
+    if respects_priority(model, shorter.trace):
+        found = shorter
+        scope = walks.instances[found.name]
+    else:
+        found = replace(found, bound=f"with {scope.describe(model)}, shorter ones may exist")
+    if len(model.actions) <= _FEW_ACTIONS:
+        alone = dataclasses.replace(options, claims=[found.name], saved=None)
+        found = look(model, scope, alone, until, searching=_SHORTEST).found or found
+    return dataclasses.replace(seen, ending="broken", found=found)
 
 
 class Schedule:
@@ -277,9 +282,10 @@ class Schedule:
 
     Instances in which no claim can fail are left out, unless their sizes are given. Any one of the
     others may be too large to finish, so short probes come first, in the order of an `Agenda`, with
-    the work of half of the time limit. Then the unfinished ones are searched to their end in order.
-    The first and the last instance also get a short turn without reductions, and one with all kinds
-    of values of the settings. These can only refute.
+    the work of half of the time limit. Novelty search gets as much work as they have had. Then
+    the unfinished instances are searched to their end in order, except those that `Growth` finds
+    futile. The first and the last instance also get a short turn without reductions, and one with
+    all kinds of values of the settings. These can only refute.
     """
 
     def __init__(self, model: Model, options: ExploreOptions) -> None:
@@ -300,23 +306,33 @@ class Schedule:
         lemmas = {p.name for p in model.properties if p.kind == "invariant"}
         self._needs = [asked[name] for name in asked if name not in lemmas] or [*asked.values()]
         self._plain = untimed(model, claims(model)) or model
-        self._agenda = Agenda(
-            self._plain, self._probes, self._numbered(), self._needs, options.sizes or {}
-        )
+        self._agenda = Agenda(self._probes, self._numbered())
+        self._growth = Growth(model, options.sizes or {})
+        self._deep: list[DeepBound] = []
+        self._deep_turns: list[float] = []
 
     def turns(self) -> Iterator[Turn]:
         """Yield turns until a recorded result ends the search."""
-        if not self._options.resume and len([*islice(self._planned(), 2)]) > 1:
+        first = [] if self._options.resume else [*islice(self._planned(), 2)]
+        if len(first) > 1:
             for count, turn in enumerate(filter(None, interleave((), self._choose))):
                 yield turn
                 yield from () if count else self._unreduced(turn.scope)
+                if self._probed >= max(_BEFORE_DEEP, sum(self._deep_turns)):
+                    yield from self._deep_turn(turn.scope)
+        elif first and self._seconds >= _ALONE_SECONDS and (only := self._agenda.choose()):
+            yield Turn(0, only.scope, self._deadline.remaining, _ALONE)
+            if not only.finished:
+                yield from self._deep_turn(only.scope)
         last = None
-        for number, last in enumerate(self._planned()):
+        for number, scope in enumerate(self._planned()):
             if self._stopped:
                 return
-            number = self._numbers.get(last, number)
-            if number not in self.seen or not self.seen[number].visited.complete:
-                yield Turn(number, last, self._deadline.remaining)
+            if number in self.seen and self.seen[number].visited.complete:
+                last = scope
+            elif not self._growth.is_futile(scope):
+                last = scope
+                yield Turn(number, scope, self._deadline.remaining)
         yield from () if last is None else self._unreduced(last)
         if not any(seen.visited.states for seen in self.seen.values()):
             # The assumptions may allow only instances that are too small; that is not vacuous.
@@ -329,6 +345,13 @@ class Schedule:
                     return
                 yield Turn(number, scope, self._deadline.remaining)
 
+    def _deep_turn(self, scope: Scope) -> Iterator[Turn]:
+        """Yield a turn of novelty search. Each has twice the work of the last, and another seed."""
+        if self._needs and not self._stopped and self._deadline.remaining > 0:
+            count = len(self._deep_turns)
+            self._deep_turns.append(work := deep_work(self._model) * 2**count)
+            yield Turn(_EXTRA + count, scope, self._deadline.remaining, deep=work)
+
     def _unreduced(self, scope: Scope) -> Iterator[Turn]:
         due = not self._stopped and self._deadline.remaining > 0
         if due and (has_ticks(self._plain) or few_values(self._plain, scope).missing):
@@ -340,8 +363,9 @@ class Schedule:
 
     def _numbered(self) -> Iterator[Scope]:
         for number, scope in enumerate(self._planned()):
-            self._numbers.setdefault(scope, number)
-            yield scope
+            if not self._growth.is_futile(scope):
+                self._numbers[scope] = number
+                yield scope
 
     @property
     def _probed(self) -> float:
@@ -355,7 +379,7 @@ class Schedule:
     def _probes(self, scope: Scope) -> Turns[Turn]:
         """Yield longer and longer probes of an instance. More time also buys longer ones."""
         entry = self._agenda.entries[scope]
-        number = self._numbers.setdefault(scope, _EXTRA + len(self._numbers))
+        number = self._numbers[scope]
         for count in range(_PROBES):
             work = math.sqrt(self._seconds) / 6 * _LONGER**count
             work = min(work, 0.8 * self._seconds - self._probed)
@@ -365,8 +389,13 @@ class Schedule:
 
     def record(self, turn: Turn, seen: Seen) -> None:
         """Note a result. Of two unfinished searches of an instance, the larger counts."""
-        if (turn.all_kinds or not turn.reduced) and seen.ending not in ("broken", "interrupted"):
-            return
+        if seen.deep is not None:
+            self._deep.append(seen.deep)
+        if turn.all_kinds or not turn.reduced or turn.deep is not None:
+            if seen.ending not in ("broken", "interrupted"):
+                return
+        elif seen.visited.states:
+            self._note_handlers(seen)
         if seen.ending in ("broken", "interrupted") or (
             turn.probe is None and seen.ending != "done"
         ):
@@ -377,7 +406,7 @@ class Schedule:
             entry.ended |= seen.ending != "time"
             if turn.induction and seen.ending != "done":
                 self._agenda.record_induction(entry, seen.inductive)
-            self._agenda.end_attempt(entry, seen.ending == "done" or bool(seen.inductive))
+            entry.end_attempt(seen.ending == "done" or bool(seen.inductive))
         old = self.seen.get(turn.number)
         if old is not None and seen.ending not in ("done", "broken"):
             if old.ending in ("done", "broken"):
@@ -386,15 +415,28 @@ class Schedule:
                 seen = dataclasses.replace(seen, visited=old.visited, unsure=old.unsure)
         self.seen[turn.number] = seen
 
+    def _note_handlers(self, seen: Seen) -> None:
+        """Record what has run. Only a search for all claims says which instances count."""
+        if self._options.claims is not None:
+            return
+        visited = seen.visited
+        self._growth.note(visited.scope, visited.ran, complete=visited.complete)
+        if seen.ending == "done":
+            seconds = self._deadline.remaining
+            with suppress(OutOfTime):
+                limited(None if seconds == math.inf else seconds, self._growth.look_for_the_others)
+
     def summary(self, ending: Ending = "done") -> Exploration:
         """Return the results so far; see `summary`."""
-        seen = [self.seen[number] for number in sorted(self.seen)]
-        if not self._stopped and any(number >= _EXTRA for number in self.seen):
-            # The extra instances were not asked for, so they need not be finished
-            planned = set(islice(self._planned(), len(seen) + 1))
-            if planned <= {one.visited.scope for one in seen if one.visited.complete}:
-                seen = [one for one in seen if one.visited.complete]
-        return summary(seen, ending)
+        found = summary([self.seen[number] for number in sorted(self.seen)], ending)
+        deep = {id(seen.visited) for n, seen in self.seen.items() if _EXTRA <= n < 2 * _EXTRA}
+        visited = tuple(
+            dataclasses.replace(one, lacking=self._growth.lacking(one.scope))
+            for one in found.visited
+            if id(one) not in deep
+        )
+        missing = self._growth.missing if any(one.lacking for one in visited) else {}
+        return dataclasses.replace(found, visited=visited, missing=missing, deep=joined(self._deep))
 
 
 def summary(seen: Sequence[Seen], ending: Ending = "done") -> Exploration:
@@ -452,6 +494,7 @@ def _look(
     ending: Ending = "done"
     states = distinct = depth = 0
     unsure: set[str] = set()
+    ran: frozenset[str] = frozenset()
     without, saved, limits, narrowed = None, False, 0, False
     for start in instance.starts:
         try:
@@ -474,6 +517,7 @@ def _look(
         progress = visit.progress
         stopped = ending in ("time", "interrupted") and options.saved is not None
         saved = stopped and visit.save(options.saved or Path())
+        ran |= visit.handlers_run()
         visit.close()
         unsure.update(visit.unsure)
         states, distinct = states + progress.all_states, distinct + progress.states
@@ -489,7 +533,7 @@ def _look(
     done, cut, stopped = ending == "done", bool(limits & BY_RANGE), bool(limits & BY_INSTANTS)
     details = instance.details(endless=done and not stopped)
     words = ", ".join((instance.scope.describe(model), *details)) if details else None
-    visited = Visited(scope, states, distinct, depth, done, missing, cut, words, stopped)
+    visited = Visited(scope, states, distinct, depth, done, missing, cut, words, stopped, ran)
     execution = None
     if found is not None:
         trace = replace(found[1], parameters=scope.parameters)

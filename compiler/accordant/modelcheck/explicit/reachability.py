@@ -1,60 +1,40 @@
 """Explicit-state search for violations, in one instance after another.
 
 All claims are checked together, so the second question about a model costs little. A short
-breadth-first pass finishes a small instance, and finds the shallow bugs of a larger one. Beam
-search follows. Of a level that is wider than the beam, only the states that differ most are
-expanded; that reaches depths which breadth-first search never does. Each further pass has a wider
-beam, and one that has dropped no state is exhaustive (Weixiong Zhang, Complete Anytime Beam Search,
-1998). An `Agenda` chooses the instances.
+breadth-first pass finishes a small instance, and finds the shallow bugs of a larger one. Each
+further pass begins again with more work, so that only one instance holds memory. An `Agenda`
+chooses the instances.
 
-Needed by specs/flawed/logless_reconfiguration_uncommitted.accord without its proof, for its beams.
+Needed by specs/flawed/paxos_half_quorum.accord without its proof.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, allowance, spend, working_on
-from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda, Entry
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
 from accordant.modelcheck.explicit.searched import Searched, searched
 from accordant.modelcheck.explicit.starts import FAR_CLOCKS
 from accordant.modelcheck.explicit.trial import TrialVisit
-from accordant.modelcheck.needs import Needs, claim_needs, is_inductive, meets
+from accordant.modelcheck.needs import claim_needs, is_inductive, meets
 from accordant.modelcheck.scope import Scope
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.engine import BY_OFFSETS, BY_RANGE, Limits, Stop
 from accordant.turns import Turns, interleave
 from accordant.verdict import Explored, Reachable, Skipped
 
-_PASSES = (
-    (1 << 11, 2.0),
-    (1 << 13, 2.0),
-    (1 << 15, 4.0),
-    (1 << 17, 12.0),
-    (1 << 19, 32.0),
-    (1 << 21, 128.0),
-    (0, float("inf")),
-)
-"""For each pass: how many states of a level are expanded, 0 for all, and its most work."""
-
-_BREADTH_FIRST = (1 << 20, 0.35)
-"""The pass before these. It ends before a level is that wide, or its program is optimized."""
-
-_STARTS = 2
-"""With more initial states, each would get too little of that pass, and it is left out."""
+_PASSES = (0.35, 2.0, 8.0, 32.0, 128.0, float("inf"))
+"""The most work of each pass over an instance."""
 
 _MEMORY = 2 << 30
 
 _FULL = frozenset((Stop.MEMORY, Stop.DISK, Stop.LIMIT))
-
-_MANY = 100_000
-"""After a pass with so many states, other instances are due, and the next pass is optimized."""
 
 _SETUP, _OWN_MODEL = 0.001, 0.02
 """The work of preparing an instance, for each action. It is more if its inputs have few values,
@@ -78,7 +58,6 @@ class _Instance:
 
     scope: Scope
     searched: Searched
-    passes: Sequence[tuple[int, float]]
     work: float = 0.0
     visits: list[Visit] = field(default_factory=list)
     states: int = 0
@@ -87,11 +66,6 @@ class _Instance:
     finished: bool = False
     paused_at: int = 0  # the start at which the present pass continues
     unsure: set[str] = field(default_factory=set)
-
-    @property
-    def first_beam(self) -> int:
-        """The number of its first pass with a beam."""
-        return len(self.passes) - len(_PASSES)
 
     def count(self) -> None:
         """Note how many states the visits have seen."""
@@ -108,7 +82,7 @@ class _Instance:
 
 
 class Sweep:
-    """The beam search of the instances of one model, which all questions share.
+    """The search of the instances of one model, which all questions share.
 
     `whole`: those that were searched completely, and lack nothing. `idle`: whether the last
     question found no instance left to search.
@@ -118,19 +92,13 @@ class Sweep:
         self,
         model: Model,
         scopes: Sequence[Scope],
-        roots: Iterable[Needs] = (),
         claims: Collection[str] | None = None,
         memory: int = _MEMORY,
-        breadth_first: bool = True,
     ) -> None:
-        """`scopes`, `roots`: see `Agenda`. `claims`: see `Visit`.
-
-        `breadth_first`: whether that pass is wanted; not if the caller has made its own.
-        """
-        self._breadth_first = breadth_first
+        """`scopes`: the instances, in their order. `claims`: see `Visit`."""
         self.model, self.limits = model, Limits(memory=memory)
         self.whole: list[Explored] = []
-        self.agenda = Agenda(model, self._search, scopes, roots)
+        self.agenda = Agenda(self._search, scopes)
         self.idle = False
         self._claims = claims
         self._needs = claim_needs(model)
@@ -140,7 +108,6 @@ class Sweep:
         self._deadline = Deadline(None)
         self._compiles = True
         self._broken: dict[str, Reachable] = {}
-        self._scopes: dict[str, tuple[Searched, Structure]] = {}
 
     def begin_with(self, scopes: Iterable[Scope]) -> None:
         """Search some instances before the others, unless they were searched already."""
@@ -151,8 +118,7 @@ class Sweep:
     def violation(self, name: str | None, work: float) -> Reachable | None:
         """Return an execution of an instance that breaks a claim, any if None.
 
-        It has as few steps as any of the instance, but for one without a bound: levels before it
-        were too wide to be seen whole.
+        It has as few steps as any from its initial state.
         """
         return self.first_violation(None if name is None else (name,), work)
 
@@ -186,30 +152,6 @@ class Sweep:
         scopes = (scope for scope, instance in self._instances.items() if instance.finished)
         return [scope for scope in scopes if self._can_fail(scope, asked)]
 
-    def shortest(self, found: Reachable, work: float) -> tuple[Scope, Reachable]:
-        """Return the instance of an execution found here, and a shortest one if possible."""
-        instance, start = self._scopes[found.name]
-        scope = instance.scope
-        deadline = allowance(work)
-        if found.bound or deadline.remaining <= 0:
-            return scope, found
-        visit = instance.native(start, self.limits)
-        visit.deadline = deadline
-        visit.pass_by(())
-        while deadline.remaining > 0:
-            stop, broken = visit.run(deadline.work_left)
-            trace = dict(broken).get(found.name)
-            if trace is not None:
-                bound = instance.bound(self.model)
-                found = Reachable(
-                    found.name, structs.replace(trace, parameters=scope.parameters), bound
-                )
-            if trace is not None or stop is not Stop.BROKEN:
-                break
-            visit.pass_by([claim for claim, _ in broken])
-        visit.close()
-        return scope, found
-
     def close(self) -> None:
         """Free the memory of unfinished passes, which then start again."""
         for instance in self._instances.values():
@@ -233,51 +175,38 @@ class Sweep:
         return self._current
 
     def _search(self, scope: Scope) -> Turns[Reachable]:
-        """Search an instance with wider and wider beams. Yield a violation that was asked for."""
+        """Search an instance in longer and longer passes. Yield a violation that was asked for."""
         entry = self.agenda.entries[scope]
         if not self._can_fail(scope, self._claims):
-            self.agenda.end_attempt(entry, True)
+            entry.end_attempt(True)
             return
         while scope not in self._instances:
             try:
                 found = searched(self.model, scope, self._claims, self._deadline)
-                is_whole = self._begins_breadth_first(found)
-                passes = (_BREADTH_FIRST, *_PASSES) if is_whole else _PASSES
-                self._instances[scope] = _Instance(scope, found, passes)
+                self._instances[scope] = _Instance(scope, found)
                 spend((_OWN_MODEL if found.phrases else _SETUP) * len(self.model.actions))
             except OutOfTime:  # in the search for its constants: the others come first from now on
                 yield from self._give_way(entry)
         instance = self._instances[scope]
         try:
-            for number in range(len(instance.passes)):
+            for number in range(len(_PASSES)):
                 while (stops := self._pass(instance, number)) is None:
                     yield self._known()
-                if instance.finished or stops & _FULL or number + 1 == len(instance.passes):
+                if instance.finished or stops & _FULL:
                     break
-                is_small = instance.distinct < _MANY and Stop.TIME not in stops
-                if is_small or number < instance.first_beam:
-                    yield None
-                elif self._is_inductive(entry):
+                if self._is_inductive(entry):
                     instance.finished, instance.gap = True, "no counterexample to induction"
                     break
-                else:
-                    yield from self._give_way(entry)
+                yield from self._give_way(entry)
         except NoCompiler as error:
             spend(_REFUSED)
             self._compiles = isinstance(error, TooLarge)
             instance.close()
-        self.agenda.end_attempt(entry, instance.finished)
-
-    def _begins_breadth_first(self, instance: Searched) -> bool:
-        """Whether a pass without a beam comes first, since a beam may drop a shallow bug.
-
-        Needed by benchmarks/broken/slot_lost_by_gossip.accord.
-        """
-        return self._breadth_first and len(instance.starts) <= _STARTS
+        entry.end_attempt(instance.finished)
 
     def _give_way(self, entry: Entry[Reachable]) -> Turns[Reachable]:
         """End an attempt, and wait until the agenda chooses the instance again."""
-        self.agenda.end_attempt(entry, False)
+        entry.end_attempt(False)
         self._current = None
         yield None
 
@@ -293,10 +222,10 @@ class Sweep:
 
         It pauses at a violation that was asked for, since no further question may follow.
         """
-        width, most = instance.passes[number]
+        most = _PASSES[number]
         own, starts, visits = instance.searched, instance.searched.starts, instance.visits
         work = min(most - instance.work, self._deadline.work_left) / max(1, len(starts))
-        limits, stops = replace(self.limits, width=width), set[Stop]()
+        stops = set[Stop]()
         first = instance.paused_at
         instance.paused_at = 0
         if first:
@@ -312,8 +241,7 @@ class Sweep:
             if not (number or own.zoned) or isinstance(visits[i], NativeVisit):
                 stop = self._run(instance, visits[i], work)
             if stop is Stop.LIMIT and isinstance(visits[i], EvaluatedVisit):
-                quick = number <= instance.first_beam or instance.distinct < _MANY * len(starts)
-                visits[i] = self._ready(own.native(start, limits, quick=quick))
+                visits[i] = self._ready(own.native(start, self.limits, quick=number == 0))
                 stop = self._run(instance, visits[i], work)
             stops.add(stop)
             instance.count()
@@ -321,10 +249,10 @@ class Sweep:
                 return None
         if Stop.TIME in stops and instance.work < 0.9 * most:
             return None
-        wider = Stop.TIME in stops or any(visit.progress.narrowed for visit in visits)
+        late = Stop.TIME in stops
         full = bool(stops & _FULL)
-        instance.finished = not (wider or full)
-        instance.gap = "out of memory" if full else "out of time" if wider else _gap(own, visits)
+        instance.finished = not (late or full)
+        instance.gap = "out of memory" if full else "out of time" if late else _gap(own, visits)
         if instance.gap is None and visits:
             self.whole.append(Explored(own.describe(self.model), instance.states))
         instance.close()
@@ -345,10 +273,8 @@ class Sweep:
             stop, broken = visit.run(until - before)
             instance.work += visit.work - before
             for claim, trace in broken:
-                bound = "" if visit.progress.narrowed else own.bound(self.model)
-                found = Reachable(claim, structs.replace(trace, parameters=scope.parameters), bound)
-                if claim not in self._broken:
-                    self._broken[claim], self._scopes[claim] = found, (own, visit.start)
+                named = structs.replace(trace, parameters=scope.parameters)
+                self._broken.setdefault(claim, Reachable(claim, named, own.bound(self.model)))
             if stop is not Stop.BROKEN:
                 return stop
             visit.pass_by([claim for claim, _ in broken])

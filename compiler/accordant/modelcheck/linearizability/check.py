@@ -198,12 +198,14 @@ class _Survey:
         self._sizes = sizes
         self._model, self._claim, self._deadline, self._states = model, claim, deadline, states
         self._answered: set[str] = set()  # the requests, in the present instance
+        self._ran: set[str] = set()  # the handlers, likewise
         self.stage = "the first instance"
 
     def verdict(self) -> Possible | Reachable | Unknown:
         explored, skipped, large = list[Explored](), list[Skipped](), list[tuple[Scope, int]]()
         planned, reason = list(operation_scopes(self._model, self._claim, self._sizes)), ""
         answered, unanswered = list[Scope](), set(self._claim.requests)
+        ran: set[str] = set()
         for number, (scope, count) in enumerate(planned, 1):
             timed = with_slots(self._model, self._claim, count)
             derived = untimed(timed, claims(timed))
@@ -214,6 +216,7 @@ class _Survey:
             larger = any(count >= n and _includes(scope, other) for other, n in large)
             last = not any(n >= count and _includes(other, scope) for other, n in planned[number:])
             self._answered = set()
+            self._ran = set()
             outcome = self._instance(derived, scope, count, larger, last)
             if isinstance(outcome, Reachable):
                 return confirmed(timed, retimed(timed, outcome))
@@ -225,6 +228,8 @@ class _Survey:
                 decides = bool(self._answered)
                 answered += [scope] * decides
                 unanswered -= self._answered
+                if decides:
+                    ran |= self._ran
                 lists = " or longer list" if derived.sorts_of(ListSort) else ""
                 lacks = (f"integer{lists}",) if outcome.limited else ()
                 explored.append(Explored(self.stage, outcome.states, lacks, decides))
@@ -234,7 +239,7 @@ class _Survey:
             return Unknown(f"{never}: {reason}" if reason else never, more)
         if answered:
             if (single := _unvaried(self._model, [s for s, _ in planned], answered)) is None:
-                return Possible(tuple(explored), tuple(skipped))
+                return Possible(tuple(explored), tuple(skipped), ran=tuple(sorted(ran)))
             only = f"operations are answered in complete instances for only one {single}"
             return Unknown(f"{only}: {reason}" if reason else only, more)
         if reason:  # solvers and random executions may still get further
@@ -286,6 +291,7 @@ class _Survey:
             try:
                 stop, found = self._run(visit, progress, counts=not width)
                 seen = visit.progress
+                self._ran |= visit.handlers_run()
             finally:
                 visit.close()
             states, cut = states + seen.states, cut or bool(seen.limited)

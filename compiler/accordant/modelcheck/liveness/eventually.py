@@ -51,6 +51,7 @@ from accordant.modelcheck.liveness.lasso import refutation
 from accordant.modelcheck.liveness.links import collapsed
 from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
 from accordant.modelcheck.liveness.observed import observed_terms
+from accordant.modelcheck.liveness.probe import Probe
 from accordant.modelcheck.liveness.reductions import Omission, concluded
 from accordant.modelcheck.liveness.stable.check import StableNetwork
 from accordant.modelcheck.liveness.state_graph import VISIT
@@ -94,15 +95,17 @@ def decide(
     states: int = LIVENESS_STATES,
     sizes: Mapping[str, int] = {},
     paused: dict[str, Survey] | None = None,
+    probe: Probe | None = None,
 ) -> EventualityResult:
     """Return the verdict on an `eventually`, with limits on `work` and on `states` per instance.
 
-    `paused`: see `Survey`. Raises `ReplayError` if the evaluator disagrees with what was found.
+    `paused`, `probe`: see `Survey`. Raises `ReplayError` if the evaluator disagrees with what was
+    found.
     """
-    first = _decide(model, eventuality, work, cache, states, sizes, paused)
+    first = _decide(model, eventuality, work, cache, states, sizes, paused, probe)
     if (wider := second_model(model, first.verdict)) is None:
         return first
-    second = _decide(wider, eventuality, second_work(wider), cache, states, sizes, None)
+    second = _decide(wider, eventuality, second_work(wider), cache, states, sizes, None, probe)
     return second if says_more(second.verdict, first.verdict) else first
 
 
@@ -114,6 +117,7 @@ def _decide(
     states: int,
     sizes: Mapping[str, int],
     paused: dict[str, Survey] | None,
+    probe: Probe | None,
 ) -> EventualityResult:
     deadline = allowance(work)
 
@@ -121,6 +125,7 @@ def _decide(
         kind = StableNetwork if claim.stable else _LeadsTo
         found = kind(own, claim, deadline, most, sizes, exact)
         found.rates = None if model.clocks is None else model.clocks.rates
+        found.probe = probe
         if paused is not None:
             found.paused = paused
         return found

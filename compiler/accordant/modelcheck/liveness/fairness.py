@@ -111,6 +111,9 @@ GROUPS: Final = ("can", "took", "sent")
 CHOICES: Final = "choices of"
 """Begins the names of the events in which one way to take a required event lacks a value."""
 
+COPY: Final = "copy of"
+"""Begins the names of the events that only limit the duplicates of a message."""
+
 REPEATED: Final = "repeated call"
 """Begins the names of the events that an unknown outcome takes and an answer sends."""
 
@@ -620,7 +623,7 @@ def _copies(model: Model, action: Action) -> Iterator[Taking]:
     link = link_of(model, action)
     if isinstance(action.trigger, Received) and (link is None or link.order == "any"):
         for history, row, condition in deliveries(model, action):
-            name, columns = f"copy of {history.name} at {action.role}", tuple(t.sort for t in row)
+            name, columns = f"{COPY} {history.name} at {action.role}", tuple(t.sort for t in row)
             yield Taking(Event(name, columns, history, False, finite=True), row, condition)
 
 

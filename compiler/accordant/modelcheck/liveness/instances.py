@@ -19,7 +19,7 @@ from typing import TypeAlias
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import Deadline, OutOfTime, limited, working_on
+from accordant.deadline import Deadline, OutOfTime, allowance, limited, working_on
 from accordant.finite.integers import inputs
 from accordant.finite.links import burst
 from accordant.finite.rigid import all_sets, constants
@@ -42,6 +42,7 @@ from accordant.modelcheck.liveness.left_out import FULL_LINK
 from accordant.modelcheck.liveness.new_values import search as new_values
 from accordant.modelcheck.liveness.new_values.renewals import Retirement
 from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution
+from accordant.modelcheck.liveness.probe import Probe
 from accordant.modelcheck.liveness.reductions import Reduction, concluded, leaves_out_executions
 from accordant.modelcheck.liveness.state_graph import VISIT
 from accordant.modelcheck.liveness.timed import (
@@ -70,6 +71,9 @@ _EVALUATED = 100
 
 _COMPILATION = 20_000
 """Compiling an instance for a further initial state counts as so many states."""
+
+_BEFORE_PROBE = 1.0
+"""Small instances have so much work before the probe, since their counterexamples are shorter."""
 
 _QUICK = 20_000
 """An instance with no more states than this is advised in place of one that takes too long."""
@@ -110,7 +114,8 @@ class Survey:
     leave it undecided. `check` adds to both. Only with a `claim` can an instance have a budget.
     `exact`: if the model has clocks, the one in which lassos need times; see `timed`. `finest`:
     if this graph has less of the times, returns the survey that has all. `paused`: the surveys
-    that have run out of time, by their keys in the cache; `cached` continues them.
+    that have run out of time, by their keys in the cache; `cached` continues them. `probe`: the
+    search from deep states, if one is wanted. `ran`: the handlers that have run in each instance.
     """
 
     model: Model
@@ -127,6 +132,8 @@ class Survey:
     tested: set[Scope] = field(default_factory=set)
     open: set[Scope] = field(default_factory=set)
     paused: dict[str, Survey] = field(default_factory=dict)
+    probe: Probe | None = None
+    ran: dict[Scope, set[str]] = field(default_factory=dict)
     _large: bool = False
     _joins: bool = True
     _budgeted: bool = False  # whether an instance has needed a budget, and fitted with one
@@ -159,9 +166,16 @@ class Survey:
 
     def plan(self) -> Iterator[tuple[bool, Scope]]:
         """Yield the instances to check, and whether each is required."""
+        seen: set[Scope] = set()
+        for needed, planned in small_instances(self.model, self.sizes):
+            if (scope := self.adjusted(planned)) not in seen:
+                seen.add(scope)
+                yield needed, scope
+
+    def adjusted(self, scope: Scope) -> Scope:
+        """Return what this check makes of some sizes. It adds the budgets that are given."""
         given = tuple((name, self.sizes[name]) for name in BUDGETS if name in self.sizes)
-        for needed, scope in small_instances(self.model, self.sizes):
-            yield needed, Scope((*scope.sizes, *given * bool(self.claim)), scope.parameters)
+        return Scope((*scope.sizes, *given * bool(self.claim)), scope.parameters)
 
     @leaves_out_executions("see `left_out.budgets`")
     def within(self, budget: Budget) -> Labelled:
@@ -216,6 +230,7 @@ class Survey:
         question += (
             self.rates,
             self.precision.fair_loss,
+            self.probe and self.probe.seed,
             self.exact and replace(self.exact.without_instances, properties=()),
         )
         key = key_of(
@@ -225,7 +240,8 @@ class Survey:
             return known
         survey = self.paused.pop(key, self)
         survey.deadline = self.deadline
-        if isinstance(verdict := survey.verdict(), Possible):
+        survey.probe = self.probe
+        if isinstance(verdict := survey.verdict(), Possible) and not verdict.unprobed:
             cache.put(key, verdict)
         is_late = isinstance(verdict, Unknown) and verdict.out_of_time
         # With zones, a survey refers to others, which have the old deadline.
@@ -244,7 +260,31 @@ class Survey:
             return Unknown(reason, held=self.held())
 
     def _verdict(self) -> Verdict:
+        """Return the verdict of the small instances, unless the probe finds a counterexample."""
+        verdict = self._of_instances()
+        if self.probe is None or isinstance(verdict, Reachable) or verdict is SPURIOUS:
+            return verdict
+        try:
+            if (found := self._probed()) is not None:
+                return found
+            obstacle = self.probe.obstacle
+        except OutOfTime:
+            obstacle = LATE
+        if isinstance(verdict, Possible):
+            return replace(verdict, probed=self.probe.bound, unprobed=obstacle)
+        return verdict
+
+    def _probed(self) -> Reachable | None:
+        if self.probe is None or self.probe.has_ended:
+            return None
+        self._stage = "in the search from deep states"
+        return self.probe.run(self)
+
+    def _of_instances(self) -> Verdict:
+        quick = allowance(_BEFORE_PROBE)
         for needed, scope in islice(self.plan(), self._done, None):
+            if quick.work_left <= 0 and (found := self._probed()) is not None:
+                return found
             self._begin(f"with {scope.describe(self.model)}", scope)
             if (verdict := self._planned(scope, needed)) is not None:
                 return verdict
@@ -261,7 +301,8 @@ class Survey:
         if self.finest and not any(map(self.finest().is_ever_pending, deciding)):
             return self.untested("with real times, the premise never holds without the goal")
         instances = (replace(one, decides=s in deciding) for s, one in self.explored.items())
-        passed = Possible(tuple(instances), tuple(self.skipped.values()))
+        ran = sorted(set[str]().union(*(self.ran[scope] for scope in deciding)))
+        passed = Possible(tuple(instances), tuple(self.skipped.values()), ran=tuple(ran))
         if self.claim is None:
             return concluded(passed, left_out.settings(self.model, self.asked, deciding))
         self._stage = "in the search with ever new values"
@@ -276,11 +317,15 @@ class Survey:
         self._stage = stage
         self._current = scope
         self._checkpoint = None
+        self._checkpoint = self.forked()
+
+    def forked(self) -> Survey:
+        """Return a copy whose results do not change this survey."""
         saved = copy(self)
         for name, value in vars(self).items():
             if isinstance(value, dict | set) and value is not self.paused:
                 setattr(saved, name, copy(value))
-        self._checkpoint = saved
+        return saved
 
     def _planned(self, planned: Scope, needed: bool) -> Reachable | Unknown | None:
         """Check an instance of the plan; return a verdict if it ends the survey."""
@@ -632,6 +677,7 @@ class Survey:
             return Skipped(sizes, "the constants have too many possible values")
         count, lacks, left, cut = 0, set[str](), self.states, False
         parameters = dict(scope.parameters)
+        ran: set[str] = set()
         for start in starts(model, known, parameters, deadline=self.deadline, offsets=False):
             try:
                 instance = self.instance(scope, start)
@@ -655,6 +701,7 @@ class Survey:
             if instance.may_lose_copies():
                 return Skipped(sizes, f"{UNSUPPORTED}: {ONCE},")
             count += len(instance.space.marks)
+            ran |= instance.handlers_run()
             cut = cut or bool(instance.cut_states())
             if not instance.space.complete and not cut:
                 slow = " (without a C compiler)" if instance.large and not instance.compiled else ""
@@ -665,6 +712,7 @@ class Survey:
             return Skipped(sizes, _CUT_LISTS if model.sorts_of(ListSort) else _CUT, count)
         if model.positions is not None:
             lacks = {FULL_LINK if name == model.positions.name else name for name in lacks}
+        self.ran[scope] = ran
         return Explored(sizes, count, tuple(sorted(lacks)))
 
 

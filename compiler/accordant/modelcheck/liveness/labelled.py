@@ -19,6 +19,7 @@ from accordant.finite.successors import machine
 from accordant.finite.timed import has_ticks
 from accordant.model.system import Model, Ticked
 from accordant.model.term import TRUE, Sort, Symbol
+from accordant.modelcheck.handlers import handler_name
 from accordant.modelcheck.liveness.draws import renewed
 from accordant.modelcheck.liveness.fair_cycles import Kind, Step
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, has_ranges, in_range
@@ -87,6 +88,36 @@ class Instance:
         )
         self.space = StateGraph(self.layout, self.labels)
         self._renewals: Renewals | None = None
+        self.only_rows: Sequence[Row] | None = None
+        """The rows to check in place of all, in a graph that `follow` has made asymmetric."""
+
+    def follow(
+        self,
+        states: Sequence[int],
+        later: int,
+        skipped: Iterable[int],
+        further: int,
+        deadline: Deadline,
+    ) -> bool:
+        """Begin the graph again with the `states` of an execution, and expand `further` ones.
+
+        Return whether each of them is indeed a successor of the one before. For `later` and
+        `skipped`, see `NativeGraph.seed`. Raises `NoCompiler` and `OutOfTime`.
+        """
+        if not isinstance(self.space, CompiledGraph):
+            self.labels = replace(self.labels, monotone=0)  # or else a seed could cover another
+            self.space = CompiledGraph(self.layout, self.labels)
+        space = self.space
+        count = space.seed(states, later, skipped)
+        space.expand(count + further, deadline)
+        return len(space.marks) >= count and all(
+            state in space.graph.targets[space.parents[state]] for state in range(1, count)
+        )
+
+    def handlers_run(self) -> set[str]:
+        """Return the `handler_name` of each action that has had a step in the graph."""
+        steps = self.asked.model.actions[: self.asked.actions]
+        return {handler_name(one) for n, one in enumerate(steps) if self.space.has_run(n)}
 
     def renew(self, renewals: Renewals) -> None:
         """Begin the graph again, with further edges."""
@@ -232,6 +263,9 @@ class Instance:
 
     def rows(self) -> Iterator[Row]:
         """Yield the rows of the property's variables, up to symmetry."""
+        if self.only_rows is not None:
+            yield from self.only_rows
+            return
         symbol, layout = self.asked.before, self.layout
         symmetric = symmetric_sorts(self.asked.model, self.start)
         for row in layout.rows(symbol):

@@ -72,6 +72,7 @@ class StateGraph:
         self._parents, self._marks, self._kinds = [0], list[Mark](), dict[Kind, int]()
         self._targets, self._by = list[list[int]](), list[list[int]]()
         self._sources: dict[int, list[int]] = {}
+        self._ran: set[int] = set()
         self.states: Sequence[int] = self._states
         self.parents: Sequence[int] = self._parents
         self.marks: Sequence[Mark] = self._marks
@@ -81,6 +82,10 @@ class StateGraph:
     def complete(self) -> bool:
         """Whether every reachable state is expanded."""
         return len(self.marks) == len(self.states)
+
+    def has_run(self, action: int) -> bool:
+        """Whether some expanded state has a step of the action with this number."""
+        return action in self._ran
 
     def evaluate(self, bits: int) -> tuple[Mark, list[tuple[int, Kind]]]:
         """Return the labels of a state, and its successors, according to the evaluator."""
@@ -101,6 +106,7 @@ class StateGraph:
             formulas |= said >> len(GROUPS) * width
             if (number := self._actions[action.name]) < len(labels.lasts):
                 here |= said & events
+                self._ran.add(number)
                 took, sent = said >> width & events, said >> 2 * width & events
                 is_frozen = (target ^ bits) & self._renewals.frozen
                 if not is_frozen and number not in self._renewals.skipped:
@@ -238,6 +244,14 @@ class CompiledGraph(StateGraph):
             _View(expanded, lambda s: column("by")[ends[s] : ends[s + 1]]),
             self._labels.finite,
         )
+
+    def seed(self, states: Sequence[int], later: int, skipped: Iterable[int]) -> int:
+        """See `NativeGraph`."""
+        return self._native.seed(states, later, skipped)
+
+    def has_run(self, action: int) -> bool:
+        """See `StateGraph`."""
+        return self._native.has_run(action)
 
     def number(self, bits: int) -> int | None:
         """See `StateGraph`."""

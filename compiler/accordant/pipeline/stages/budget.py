@@ -12,7 +12,7 @@ from typing import Final
 from accordant.deadline import time_left
 from accordant.inference.patience import patience_for
 from accordant.model.system import Model
-from accordant.modelcheck.shallow import usual_work
+from accordant.modelcheck.shallow import deep_work, usual_work
 from accordant.options.stages import Stage
 from accordant.prove.options import VerifyOptions
 
@@ -23,6 +23,7 @@ _SHARES: Final = {
     Stage.FIRST_SEARCH: 1 / 3,
     Stage.DERIVED: 0.7,
     Stage.SECOND_SEARCH: 1 / 3,
+    Stage.DEEP_SEARCH: 1 / 3,
     Stage.SMALL_INSTANCES: 1 / 3,
 }
 """Of the time that is left, a stage may take so much. The others may take all of it."""
@@ -33,8 +34,11 @@ _RESERVE: Final = 0.1
 _FIRST_SEARCH: Final = 0.4
 """The most work for a search before lemmas are derived. It is all that a small spec gets."""
 
-_SMALL_INSTANCES: Final = 5.0
-"""The work of the exhaustive search before inference: enough to compile about six instances."""
+_LARGE: Final = 25
+"""With so many actions, selecting lemmas takes much longer than compiling an instance."""
+
+_SMALL_INSTANCES: Final = 3.5
+"""The work of the exhaustive search before inference: enough to compile about four instances."""
 
 _CLAIM_SEARCH: Final = 2.0
 """The work of the searches in the stage of the verdicts, if inference follows; for all claims."""
@@ -63,7 +67,7 @@ _USUAL_ACTIONS: Final = 12
 class Budget:
     """The limits of one proof. Inference may take so many `infer_seconds`.
 
-    `searched`: the work that small instances have had. `kept`: seconds for the last stage.
+    `searched`: the work that compiled searches have had. `kept`: seconds for the last stage.
     """
 
     options: VerifyOptions
@@ -99,6 +103,14 @@ class Budget:
             both = min(both, _LARGE_SEARCH)
         first = min(both, _FIRST_SEARCH)
         return first if stage is Stage.FIRST_SEARCH else both - first
+
+    def deep_search(self, model: Model) -> float:
+        """Return the work of a turn of novelty search before inference."""
+        return min(deep_work(model), self.options.search_seconds)
+
+    def interrupts_derivation(self, model: Model) -> bool:
+        """Whether novelty search is worth a turn before all lemmas have been tried."""
+        return len(model.actions) >= _LARGE
 
     @property
     def small_instances(self) -> float:

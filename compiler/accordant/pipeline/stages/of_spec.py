@@ -9,6 +9,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from msgspec import structs
@@ -19,6 +20,7 @@ from accordant.describe.infer import postponed_notes
 from accordant.frontend import Compiled
 from accordant.model.claims import selects_all
 from accordant.model.system import Model
+from accordant.modelcheck.search import Search
 from accordant.options.stages import Stage
 from accordant.pipeline.linearizable import Tell, with_objects
 from accordant.pipeline.stages import guesses, inference, last_run, searches, written
@@ -35,9 +37,10 @@ STAGES: Final[Mapping[Stage, Callable[[SpecState], None]]] = {
     Stage.WRITTEN: written.written_proof,
     Stage.LAST_RUN: guesses.last_lemmas,
     Stage.FIRST_SEARCH: searches.first_search,
-    Stage.DERIVED: written.derived_lemmas,
+    Stage.DERIVED: partial(written.derived_lemmas, on_failure=searches.early_deep_search),
     Stage.SECOND_SEARCH: searches.second_search,
     Stage.FIRST_INFERENCE: guesses.first_inference,
+    Stage.DEEP_SEARCH: searches.deep_search,
     Stage.SMALL_INSTANCES: searches.small_instances,
     Stage.VERDICTS: written.verdicts,
     Stage.QUORUM_FACTS: inference.quorum_facts,
@@ -93,7 +96,9 @@ def verify_with_found(
     report = report_in_time(
         one.model, options.timeout, options.only, progress, on_verdict, work, so_far
     )
-    return structs.replace(report, seconds=time.monotonic() - start)
+    begun = None if state is None else state.options.begun
+    deep = begun.deep.bound if isinstance(begun, Search) else None
+    return structs.replace(report, seconds=time.monotonic() - start, deep=deep)
 
 
 def verify_with_derived(

@@ -2,14 +2,15 @@
 
 Scenarios come first, then a search on the evaluator in two parts. The first is short, since it
 delays the proof of every right spec that needs a derived lemma. The second continues it only if
-these lemmas do not suffice. If inference is next, small instances are searched exhaustively before
-it, and the search beside inference continues from there.
+these lemmas do not suffice. If inference is next, novelty search and the exhaustive search of
+small instances come before it, and the search beside inference continues from there.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from accordant.deadline import budget, meter
 from accordant.model.claims import assertions_of, selects_all
@@ -18,7 +19,11 @@ from accordant.modelcheck.needs import Needs, counterexample_sizes
 from accordant.options.stages import Stage
 from accordant.pipeline.claims import FIRST_CHECK
 from accordant.pipeline.stages.state import SpecState
+from accordant.stopwatch import timed
 from accordant.verdict import Reachable, ScenarioResult
+
+if TYPE_CHECKING:
+    from accordant.modelcheck.search import Search
 
 
 def first_search(state: SpecState) -> None:
@@ -38,8 +43,37 @@ def second_search(state: SpecState) -> None:
             _search(state, names, Stage.SECOND_SEARCH)
 
 
+def early_deep_search(state: SpecState) -> None:
+    """Give novelty search a turn in a large spec, whose first derived lemmas have just failed."""
+    is_wanted = Stage.DEEP_SEARCH not in state.options.skipped
+    if is_wanted and state.budget.interrupts_derivation(state.one.model):
+        with timed(Stage.DEEP_SEARCH):
+            deep_search(state)
+
+
+def deep_search(state: SpecState) -> None:
+    """Search large instances by novelty, if inference would follow."""
+    work = state.budget.deep_search(state.one.model)
+    activity = "searching deep executions for a counterexample"
+    _compiled(state, Stage.DEEP_SEARCH, activity, lambda s, names: s.deep_violations(names, work))
+
+
 def small_instances(state: SpecState) -> None:
     """Search small instances with the native engine, if inference would follow."""
+    work = state.budget.small_instances
+    activity = "searching small instances for a counterexample"
+    _compiled(
+        state, Stage.SMALL_INSTANCES, activity, lambda s, names: s.small_violations(names, work)
+    )
+
+
+def _compiled(
+    state: SpecState,
+    stage: Stage,
+    activity: str,
+    violations: Callable[[Search, list[str]], Iterator[Reachable]],
+) -> None:
+    """Continue the search with an engine that has to be compiled, which no quick round does."""
     model, options = state.one.model, state.options
     names = _searched_claims(state)
     if not (names and state.uses_inferred) or options.quick:
@@ -47,15 +81,15 @@ def small_instances(state: SpecState) -> None:
     from accordant.modelcheck.search import Search, SearchOptions
     from accordant.modelcheck.shallow import SHORTER
 
-    state.progress(0, 1, "searching small instances for a counterexample")
+    state.progress(0, 1, activity)
     before = meter().done
-    with budget(state.budget.seconds(Stage.SMALL_INSTANCES)):
+    with budget(state.budget.seconds(stage)):
         chosen = SearchOptions(shorter=SHORTER, seed=options.seed)
         search = Search(model, chosen, _hints(state), options.begun)
-        found = search.small_violations(names, state.budget.small_instances)
-        executions = tuple(confirmed(model, execution) for execution in found)
-    state.options = replace(options, executions=executions, begun=search)
-    state.budget = replace(state.budget, searched=meter().done - before)
+        found = {one.name: confirmed(model, one) for one in violations(search, names)}
+    known = (one for one in options.executions if one.name not in found)
+    state.options = replace(options, executions=(*known, *found.values()), begun=search)
+    state.budget = replace(state.budget, searched=state.budget.searched + meter().done - before)
 
 
 def _hints(state: SpecState) -> tuple[Needs, ...]:

@@ -62,12 +62,14 @@ def select(
     progress: Progress,
     optional: Sequence[str] = (),
     earlier: Sequence[Declaration] = (),
+    on_failure: Callable[[], None] = lambda: None,
 ) -> Selected:
     """Return the proved lemmas that the claims use.
 
     The `optional` invariants of the spec stay in its model only where no derived lemma will do.
     The `earlier` invariants, of another version of the spec, are candidates too. The facts among
-    them must be proved; they are kept if any of these invariants is.
+    them must be proved; they are kept if any of these invariants is. `on_failure` is called
+    whenever no candidate helps with an obligation of a claim.
     """
     budget = Budget(options)
     deadline = Deadline(budget.seconds(Stage.DERIVED))
@@ -103,7 +105,7 @@ def select(
     attempt = _Attempt(one, offered, optional, earlier)
     if not attempt.lemmas:
         return Selected(one)
-    selection, needed = attempt.select(roots, options, deadline, advance)
+    selection, needed = attempt.select(roots, options, deadline, advance, on_failure)
     if selection.failed:
         dropped = {*attempt.candidates_named(selection.dropped)}
         failed = [candidate for candidate in found if candidate in dropped]
@@ -111,7 +113,7 @@ def select(
             options.round.failed_candidates = frozenset(key_of(c.formula) for c in failed)
         if not {*offered}.issuperset(more := with_further(failed)):
             attempt = _Attempt(one, more, optional, earlier)
-            selection, needed = attempt.select(roots, options, deadline, advance)
+            selection, needed = attempt.select(roots, options, deadline, advance, on_failure)
     if options.round is not None:
         options.round.leave_open(selection.open_labels(roots))
     whole = attempt.whole
@@ -180,6 +182,7 @@ class _Attempt:
         options: VerifyOptions,
         deadline: Deadline,
         progress: Callable[[str], None],
+        on_failure: Callable[[], None],
     ) -> tuple[OnDemand, set[str]]:
         """Return the selection for some claims, and the candidates that it needs."""
         whole = self.whole
@@ -190,7 +193,7 @@ class _Attempt:
         for model in filter(None, (abstracted(whole.protocol, whole.model), whole.model)):
             facts = usable(model, prove_facts(model, options.cache))
             selection = OnDemand(model, facts, self.order, self.offers.groups, options, restated)
-            needed = selection.select(roots, deadline, progress)
+            needed = selection.select(roots, deadline, progress, on_failure)
             if selection.is_complete:
                 break
         return selection, needed

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import cache
 
 from msgspec import structs
 
@@ -47,8 +48,17 @@ def written_proof(state: SpecState) -> None:
         _conclude(state, report, lemmas, is_inferred=False)
 
 
-def derived_lemmas(state: SpecState) -> None:
-    """Select among the derived lemmas, and among the inferred ones of the last run."""
+class _Refuted(Exception):
+    """An execution that violates a claim was found, so no lemma can help."""
+
+
+def derived_lemmas(
+    state: SpecState, on_failure: Callable[[SpecState], None] = lambda state: None
+) -> None:
+    """Select among the derived lemmas, and among the inferred ones of the last run.
+
+    `on_failure` is called when a claim first fails with them. If it finds a bug, the stage ends.
+    """
     if not state.needs_lemmas:
         return
     from accordant.pipeline.stages import selection
@@ -57,7 +67,19 @@ def derived_lemmas(state: SpecState) -> None:
     if state.failure is not None:
         options = replace(options, first=options.first | {state.failure.obligation.key})
     earlier = guesses.earlier_lemmas(state)
-    chosen = selection.select(state.one, options, state.progress, earlier=earlier)
+
+    @cache
+    def pause() -> None:
+        on_failure(state)
+        if state.options.has_violation:
+            raise _Refuted
+
+    try:
+        chosen = selection.select(
+            state.one, options, state.progress, earlier=earlier, on_failure=pause
+        )
+    except _Refuted:
+        return
     state.selected = chosen
     if chosen.suffice and chosen.earlier:
         guesses.try_inferred(state, chosen.lemmas)

@@ -11,6 +11,7 @@ from accordant.report.html.document import Claim, Lines, Part, Tone, tone_of
 from accordant.report.html.executions import execution, handlers_of, lines_of, sentence
 from accordant.report.html.recovery import recovery_plots
 from accordant.report.text.explore import complete, conclusion
+from accordant.report.text.instances import a_few
 from accordant.report.text.plurals import plural
 from accordant.report.text.simulate import FAULTS, out_of_time, outcomes, recovery, tally
 from accordant.report.text.trace import call_lines
@@ -77,7 +78,10 @@ def explore_part(run: Exploration, text: str) -> Part:
         tone="bad" if found else "good" if holds else "open",
         verdict="refuted" if found else "nothing violated" if holds else "unknown",
         summary=summary,
-        remarks=tuple(f"Assumed, not proved: {line}" for line in run.assumptions),
+        remarks=(
+            *(f"Warning: {caution}" for caution in run.cautions),
+            *(f"Assumed, not proved: {line}" for line in run.assumptions),
+        ),
         figures={
             "states": f"{sum(instance.states for instance in run.instances):,}",
             "fully explored instances": str(complete(run)),
@@ -100,6 +104,7 @@ def _instance(one: Instance) -> Claim:
         verdict=plural(one.states, "state"),
         remarks=(
             "The search has finished." if one.complete else f"Explored to a depth of {depth}.",
+            *([f"Too small to count: {a_few(one.never_ran)} never ran."] if one.never_ran else []),
             *([f"It omits {one.missing}."] if one.missing else []),
             *(["Steps that leave its range of values are not taken."] * one.limited),
         ),

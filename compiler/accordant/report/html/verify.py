@@ -183,6 +183,7 @@ def _claims(data: Verification, executions: _Executions) -> Iterator[Claim]:
                     if proof and proof.failure
                 ),
                 *([f"warning: {goal.warning.text}"] if goal.warning else []),
+                *(f"warning: {caution}" for caution in goal.cautions),
                 *_given(goal.reason, goal.next and f"next: {goal.next}", goal.next_caveat),
             ),
             lines=lines_of(goal.place),

@@ -7,7 +7,7 @@ from typing import Final
 
 from accordant.document.runs import Exploration, Instance
 from accordant.report.text.assumptions import section
-from accordant.report.text.instances import execution_lines
+from accordant.report.text.instances import a_few, deep_text, execution_lines
 from accordant.report.text.plurals import plural
 
 VACUOUS: Final = "no instance of these sizes has an initial state that meets the assumptions"
@@ -25,7 +25,7 @@ ENDINGS: Final = {
 def exploration_lines(document: Exploration) -> Iterator[str]:
     """Yield the report; its last line is the verdict."""
     yield f"{document.file}: {document.protocol}"
-    yield from (f"  {line}" for line in (*document.notes, *map(_instance, document.instances)))
+    yield from (f"  {line}" for line in (*document.notes, *_instances(document)))
     vacuous: dict[str, list[str]] = {}
     for name, needs in document.too_small_for.items():
         vacuous.setdefault(", ".join(f"{n} {sort}" for sort, n in needs.items()), []).append(name)
@@ -42,14 +42,41 @@ def exploration_lines(document: Exploration) -> Iterator[str]:
     else:
         yield f"\n{document.violated} is violated by this execution ({document.searched}):"
         yield from execution_lines(document.execution, document.excluded_by)
+    yield from (f"  warning: {caution}" for caution in document.cautions)
     if document.reason is not None:
         yield f"  {document.reason}"
     yield f"\n{conclusion(document)}: {document.protocol}"
 
 
 def complete(document: Exploration) -> int:
-    """Return the number of instances that have states, and were explored completely."""
-    return sum(instance.complete for instance in document.instances if instance.states)
+    """Return the number of instances that were explored completely, and that count."""
+    return len(_counted(document))
+
+
+def _counted(document: Exploration) -> list[Instance]:
+    """Return the complete instances with states, without those in which some handler never ran.
+
+    If the user has chosen sizes at which one cannot run, the instances with most handlers count.
+    """
+    whole = [one for one in document.instances if one.complete and one.states]
+    fewest = min((len(one.never_ran) for one in whole), default=0) if document.cautions else 0
+    return [one for one in whole if len(one.never_ran) == fewest]
+
+
+def _instances(document: Exploration) -> Iterator[str]:
+    """Yield a line for each instance, one for all too small ones, and one for novelty search."""
+    counted = _counted(document)
+    small = [one for one in document.instances if one.never_ran and one not in counted]
+    if small:
+        largest = min(reversed(small), key=lambda one: len(one.never_ran))
+        verb = "are" if small[1:] else "is"
+        yield (
+            f"{plural(len(small), 'instance')} {verb} too small to count: "
+            f"with {largest.description}, {a_few(largest.never_ran)} never ran"
+        )
+    yield from (_instance(one) for one in document.instances if one not in small)
+    if document.deep is not None:
+        yield f"searched in part: {deep_text(document.deep)}"
 
 
 def _instance(instance: Instance) -> str:
@@ -71,13 +98,14 @@ def conclusion(document: Exploration) -> str:
     if document.status == "vacuous":
         return f"vacuous: {VACUOUS}"
     text = f"nothing violated in {plural(complete(document), 'fully explored instance')}"
-    if limited := sum(instance.limited for instance in document.instances if instance.complete):
+    if limited := sum(instance.limited for instance in _counted(document)):
         lists = " or the length of lists" * document.has_lists
         text += f", {limited} limited by the range of integers{lists}"
-    if partial := sum(bool(one.missing) for one in document.instances if one.complete):
+    if partial := sum(bool(one.missing) for one in _counted(document)):
         text += f", {partial} with values left out"
     if not complete(document):
-        text = "nothing violated so far, but no instance was fully explored"
+        useful = " that runs all handlers" * any(one.never_ran for one in document.instances)
+        text = f"nothing violated so far, but no instance{useful} was fully explored"
     ending = ENDINGS[document.ending] + "; continue with --resume" * document.resumable
     text += f"; not a proof for all sizes{ending and f' ({ending})'}"
     return text if document.status == "holds" else f"unknown: {text}"

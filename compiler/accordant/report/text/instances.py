@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from accordant.document.common import Event, Exclusion, Execution, Finding
+from accordant.document.common import DeepSearch, Event, Exclusion, Execution, Finding
 from accordant.document.proofs import (
     Assumption,
     Explored,
@@ -85,6 +85,18 @@ def under(assumptions: list[Assumption]) -> str:
 def listed(words: list[str]) -> str:
     """Return `a, b and c`."""
     return " and ".join([", ".join(words[:-1]), words[-1]] if words[1:] else words)
+
+
+def a_few(words: list[str]) -> str:
+    """Return `a, b, c and 5 more`, or all of them if they are few."""
+    return listed([*words[:3], f"{len(words) - 3} more"] if len(words) > 4 else words)
+
+
+def deep_text(deep: DeepSearch) -> str:
+    """Say how far novelty search has looked."""
+    more = f", and in {plural(len(deep.sizes) - 1, 'other instance')}" if deep.sizes[1:] else ""
+    executions = f"executions of up to {plural(deep.depth, 'step')}"
+    return f"{plural(deep.steps, 'step')} in {executions}, with {deep.sizes[0]}{more}"
 
 
 def limits(document: Verification, status: str) -> str:

@@ -286,6 +286,8 @@ def _model_checked(document: Verification, one: ModelChecked, details: bool) -> 
         if one.status == "holds":
             words = f"holds in these instances{one.within}; not a proof for every number of nodes"
         remarks = [*_instances(one, details)]
+        if one.deep is not None:
+            remarks.append(f"no counterexample from deep states with {'; '.join(one.deep.sizes)}")
         if one.proof is not None and one.proof.failure is None:
             count = plural(one.proof.obligations, "obligation")
             words = f"proved ({count})" if details else "proved"
@@ -297,6 +299,7 @@ def _model_checked(document: Verification, one: ModelChecked, details: bool) -> 
     yield from (f"  {line}" for line in (*remarks, *claim_lines(document, one, details)))
     if one.warning is not None:
         yield f"  warning: {one.warning.text}"
+    yield from (f"  warning: {caution}" for caution in one.cautions)
     if one.next is not None:
         yield f"  next: {one.next}"
     if one.next_caveat is not None:

@@ -134,21 +134,18 @@ class StableNetwork(Survey):
         yield from super().reductions()
         yield from self._phases.bounds()
 
-    def plan(self) -> Iterator[tuple[bool, Scope]]:
-        """Yield the instances of `Survey`, with the ordered values of each for every owner."""
-        seen, positions = set(), self.model.positions
-        sent = max((len(new_positions(self.model, a)) for a in rising(self.model)), default=0)
-        for needed, scope in super().plan():
-            if positions is not None and positions.name not in self.sizes:
-                scope = scope.resized(positions.name, max(sent, scope.size(positions.name)))
-            sizes = {Sort(name): size for name, size in scope.sizes}
-            for sort in (sort for sort in self._raised if sort.name not in self.sizes):
-                owners = period(self.model, sort, sizes.__getitem__)
-                more = _FURTHER[0] * (sort in self._arguments)
-                scope = scope.resized(sort.name, 1 + (scope.size(sort.name) - 1 + more) * owners)
-            if scope not in seen:
-                seen.add(scope)
-                yield needed, scope
+    def adjusted(self, scope: Scope) -> Scope:
+        """See `Survey`. There are so many ordered values for every owner."""
+        scope, positions = super().adjusted(scope), self.model.positions
+        if positions is not None and positions.name not in self.sizes:
+            sent = max((len(new_positions(self.model, a)) for a in rising(self.model)), default=0)
+            scope = scope.resized(positions.name, max(sent, scope.size(positions.name)))
+        sizes = {Sort(name): size for name, size in scope.sizes}
+        for sort in (sort for sort in self._raised if sort.name not in self.sizes):
+            owners = period(self.model, sort, sizes.__getitem__)
+            more = _FURTHER[0] * (sort in self._arguments)
+            scope = scope.resized(sort.name, 1 + (scope.size(sort.name) - 1 + more) * owners)
+        return scope
 
     def prepared(self, start: Structure) -> Structure:
         """Return an initial state whose own ordered values are the early ones."""

@@ -1,0 +1,22 @@
+"""Handlers that a check has not run, in words."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from accordant.describe.calls import title
+from accordant.model.system import Model
+from accordant.modelcheck.handlers import handlers
+from accordant.report.text.instances import a_few
+
+
+def handler_titles(model: Model, names: Collection[str]) -> list[str]:
+    """Return what to call some handlers. The later steps of tasks count only if all tasks start."""
+    actions = [action for name, action in handlers(model).items() if name in names]
+    written = [action.name for action in actions if title(model, action) is None]
+    return written or [*dict.fromkeys(title(model, action) or "" for action in actions)]
+
+
+def handler_list(model: Model, names: Collection[str]) -> str:
+    """Return the first few of these titles as the subject of a sentence."""
+    return a_few(handler_titles(model, names))
