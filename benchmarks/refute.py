@@ -51,6 +51,11 @@ TUNED = {
     "raft_membership_broken": Case("Server=4,Term=4,Index=2"),
     "room_held_twice": Case("Web=1,Reception=1,Sweeper=1,Refunder=1,Id=2,Room=1,Night=1,Guest=1"),
     "late_call_frees_locker": Case("Kiosk=1,Sweeper=1,DoorId=1,ParcelId=3,Customer=1,Pin=1"),
+    "rollback_collapsed_under_commit": Case("Client=1,Key=2,Ts=5"),
+    "two_parties_in_a_room": Case(
+        "Web=1,Reception=1,Sweeper=1,Refunder=1,Id=2,Room=1,Night=2,Guest=1"
+    ),
+    "snapshot_installed_for_ever": Case("Server=3,Term=3,Index=2", "followers_catch_up"),
 }
 SET_ASIDE = {
     "limiter_broken": Case("Front=1,Call=2,Count=2"),

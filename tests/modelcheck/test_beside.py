@@ -167,11 +167,10 @@ role Climber single:
 safety below: not Climber.top
 """
     ).model
-    sweep = Search(model).sweep
-    assert sweep.violation("below", 600) is None
-    assert sweep.idle
-    sweep.agenda.endless = True
-    assert len(sweep.violation("below", 600).trace.steps) == 6
+    search = Search(model)
+    assert search.sweep.violation("below", 600) is None
+    assert search.sweep.idle
+    assert len(search.find_violation("below", 600).trace.steps) == 6
 
 
 @pytest.mark.ci

@@ -169,23 +169,3 @@ def test_a_search_that_is_dropped_frees_its_unfinished_visits() -> None:
     assert any(instance.visits for instance in sweep._instances.values())
     del search
     assert not any(instance.visits for instance in sweep._instances.values())
-
-
-def test_a_fault_deep_down_is_found_where_no_visit_sees_all(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    model = flawed("two_phase_commit_majority")
-    scope = next(growing_scopes(model, {"Participant": 4, "Transaction": 2}))
-    monkeypatch.setattr(
-        "accordant.modelcheck.explicit.reachability._PASSES", ((1024, 60.0), (0, 60.0))
-    )
-    sweep = Sweep(model, [scope], breadth_first=False)
-    narrow = sweep.violation("commit_is_unanimous", 60)
-    assert narrow is not None
-    assert narrow.bound == ""
-    assert "commit_is_unanimous" in broken_properties(model, narrow.trace.states[-1])
-    where, shortest = sweep.shortest(narrow, 60)
-    assert where == scope
-    assert shortest.bound.endswith("no execution has fewer steps")
-    assert len(shortest.trace.steps) <= len(narrow.trace.steps)
-    assert sweep.whole == []

@@ -18,7 +18,6 @@ from accordant.modelcheck.needs import (
     is_inductive,
     minimum_sizes,
 )
-from accordant.modelcheck.prospects import LEAST_COST, Prospects
 from accordant.modelcheck.scope import uniform_scopes, with_parameters
 from accordant.modelcheck.search import Search
 from accordant.pipeline.claims import VerifyOptions, verify
@@ -148,82 +147,44 @@ def test_only_instances_in_which_a_claim_can_fail_count_as_checked():
     assert (complete.sizes, partial) == ("1 Registrar, 2 Applicant, 1 Handle", ())
 
 
-def test_an_instance_that_was_searched_narrowly_is_partial(monkeypatch):
-    monkeypatch.setattr("accordant.modelcheck.explicit.reachability._PASSES", ((64, 600.0),))
+def test_an_instance_that_was_not_finished_is_partial():
     model = model_of(GREEDY.replace("!= some applicant", "is none", 1))
-    sweep = Sweep(model, [scope_of(model, Applicant=3, Handle=3)], breadth_first=False)
-    assert sweep.violation("one_owner", 600) is None
+    sweep = Sweep(model, [scope_of(model, Applicant=5, Handle=5)])
+    assert sweep.violation("one_owner", 1.5) is None
     complete, (partial,) = sweep.coverage("one_owner")
     assert complete == ()
     assert partial.states > 0
 
 
-def agenda_of(model, is_small, *instances):
-    """Return an agenda whose attempts each take one unit of work, and yield their sizes."""
+def attempts(is_small, scopes):
+    """Yield the instances of an agenda whose attempts each take one unit of work."""
 
     def search(scope):
         while True:
             spend(1.0)
-            agenda.end_attempt(agenda.entries[scope], is_small(dict(scope.sizes)))
-            yield dict(scope.sizes)
+            agenda.entries[scope].end_attempt(is_small(scope))
+            yield scope
 
-    agenda = Agenda(model, search, *instances)
-    return agenda
-
-
-def taken(agenda):
+    agenda = Agenda(search, scopes)
     return interleave((), lambda _: agenda.choose())
 
 
-def test_planned_instances_are_taken_in_order_while_they_finish():
-    model = compile_file(TERMS).model
-    planned = [*islice(growing_scopes(model), 6)]
-    agenda = agenda_of(model, lambda sizes: True, planned, [{"Command": 2}])
-    assert [*taken(agenda)] == [dict(scope.sizes) for scope in planned]
-    agenda.endless = True
-    assert agenda.choose().scope not in planned
+def test_instances_are_taken_in_order_while_they_finish():
+    planned = [*islice(growing_scopes(compile_file(TERMS).model), 6)]
+    assert [*attempts(lambda scope: True, planned)] == planned
 
 
-def test_time_is_shared_with_small_instances():
-    model = compile_file(TERMS).model
-    large = scope_of(model, Server=3, Command=2, Term=4, Index=4)
-    needs = {"Command": 2}
-    agenda = agenda_of(model, lambda sizes: sum(sizes.values()) < 10, [large], [needs], needs)
-    turns = [*islice(taken(agenda), 90)]
-    extra = [(s["Server"], s["Term"], s["Index"]) for s in turns if s != dict(large.sizes)]
-    assert len(extra) == 45
-    assert extra[0] == (2, 2, 2)
-    assert len(extra) > len({*extra})  # an unfinished one gets further attempts
-    assert {s["Command"] for s in turns} == {2}
+def test_a_small_unfinished_instance_gets_more_attempts_than_a_large_one():
+    small, large = (scope_of(shelf("true"), Item=n) for n in (2, 3))
+    taken = [*islice(attempts(lambda scope: False, [large, small]), 30)]
+    assert taken[:2] == [large, small]
+    assert taken.count(small) == 2 * taken.count(large)
 
 
 def test_a_third_node_is_tried_before_longer_links():
     model = model_of(SHELF.replace("\n", "\nnetwork fifo\nmessage Note\n", 1) + NOTES)
-    link, first = model.positions.name, scope_of(model, Node=2, Item=2, Rank=8)
-    agenda = agenda_of(model, lambda sizes: sizes["Rank"] < 8, [first], [{}])
-    turns = [sizes for sizes in islice(taken(agenda), 20) if sizes != dict(first.sizes)]
-    nodes = next(n for n, sizes in enumerate(turns) if sizes["Node"] == 3)
-    assert nodes < 8
-    assert {sizes[link] for sizes in turns[:nodes]} == {1}
+    link = model.positions.name
     planned = [
         dict(scope.sizes) for scope in islice(growing_scopes(model, {"Item": 1, "Rank": 2}), 12)
     ]
     assert planned.index({**planned[0], "Node": 3}) < planned.index({**planned[0], link: 2})
-
-
-def test_the_cost_of_a_sort_is_learned_from_the_instances_that_have_run():
-    prospects = Prospects(shelf("true"), {"Node": 1, "Item": 1})
-    assert prospects.cost((1, 1)) == LEAST_COST
-    prospects.learn((1, 1), 1.0)
-    assert prospects.cost((2, 1)) > prospects.cost((1, 2))
-    prospects.learn((2, 1), 1.0)
-    prospects.learn((1, 2), 50.0)
-    assert prospects.cost((3, 1)) < 2.0
-    assert prospects.cost((1, 3)) > 200.0
-
-
-def test_an_instance_has_only_the_chance_that_others_leave():
-    chance = Prospects(shelf("true"), {"Node": 1, "Item": 1}).chance
-    whole, nodes, items, both = map(chance, ((2, 2), (2, 1), (1, 2), (1, 1)))
-    assert chance((2, 2), [(3, 1), (1, 2)]) == pytest.approx(whole - nodes - items + both)
-    assert chance((2, 2), [(3, 2)]) == 0

@@ -163,6 +163,7 @@ def explore(
     memory: float = ExploreSettings.memory,
     symmetry: bool = True,
     resume: bool = False,
+    seed: int = ExploreSettings.seed,
     save_executions: PathLike | None = None,
     itf: PathLike | None = None,
     jobs: int | None = None,

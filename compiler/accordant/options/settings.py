@@ -246,6 +246,7 @@ class ExploreSettings(Settings):
     resume: bool = option(
         FLAG, "continue from the checkpoint of an interrupted or timed-out search", False
     )
+    seed: int = option(INTEGER, "the random seed of the search for deep bugs", 0)
     save_executions: Path | None = _save_executions()
     itf: Path | None = _itf()
     jobs: int | None = _jobs()

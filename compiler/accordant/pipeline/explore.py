@@ -48,6 +48,7 @@ def explore(path: Path, settings: ExploreSettings, call: Call) -> runs.Explorati
         symmetric=settings.symmetry,
         saved=default_directory(),
         resume=settings.resume,
+        seed=settings.seed,
     )
     deadline = Deadline(options.seconds)
     found = _explored(one.model, options, settings.workers, call)

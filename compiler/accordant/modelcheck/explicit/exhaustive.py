@@ -144,7 +144,7 @@ class ExploreOptions:
     `sizes`: of roles, sorts and parameters, by name; those that are not given grow. `seconds`: None
     for no limit. `memory`: bytes. `claims`: see `Visit`. `saved`: a folder for visits that time or
     an interrupt has ended; with `resume` they continue. Unless instances are `reduced` (see
-    `searched`), they get only a beam search.
+    `searched`), they get only a beam search. `seed`: of the random searches.
     """
 
     sizes: Mapping[str, int] | None = None
@@ -155,6 +155,7 @@ class ExploreOptions:
     saved: Path | None = None
     resume: bool = False
     reduced: bool = True
+    seed: int = 0
 
 
 Watch: TypeAlias = Callable[[Scope, Progress], None]
@@ -257,7 +258,8 @@ def _deep_turn(model: Model, options: ExploreOptions, turn: Turn, until: float |
     needs = claim_needs(model, options.claims)
     lemmas = {p.name for p in model.properties if p.kind == "invariant"}
     plain = simplified(model, claims(model))
-    search = DeepSearch(plain, needs.values(), turn.number, options.sizes or {})
+    seed = options.seed * _EXTRA + turn.number
+    search = DeepSearch(plain, needs.values(), seed, options.sizes or {})
     result = search.violation([name for name in needs if name not in lemmas] or [*needs], turn.deep)
     seen = Seen(Visited(turn.scope, 0, 0, 0, False), "done", deep=search.bound)
     if result is None:
@@ -307,7 +309,7 @@ class Schedule:
         self._needs = [asked[name] for name in asked if name not in lemmas] or [*asked.values()]
         self._plain = untimed(model, claims(model)) or model
         self._agenda = Agenda(self._probes, self._numbered())
-        self._growth = Growth(model, options.sizes or {})
+        self._growth = Growth(model, options.sizes or {}, options.seed)
         self._deep: list[DeepBound] = []
         self._deep_turns: list[float] = []
 

@@ -1,0 +1,150 @@
+"""A model check passes only if the spec's code ran in it, and says how far it has looked."""
+
+from __future__ import annotations
+
+import json
+import shlex
+
+import pytest
+from accordant.modelcheck.explicit.growth import Growth
+from accordant.modelcheck.liveness import probe
+from accordant.modelcheck.scope import Scope
+from accordant.native.build import NoCompiler, compiler
+
+from tests.command.running import ROOT, run
+from tests.command.test_unearned import written
+from tests.compiling import model_of
+
+pytestmark = [pytest.mark.ci, pytest.mark.skipif(compiler() is None, reason="needs a C compiler")]
+
+BROKEN = ROOT / "benchmarks/broken"
+
+CODE = """protocol Rounds
+counter Round
+request Advance
+request Rotate
+role Node single never crashes:
+    round: Round
+    marks: set Round
+    done: bool
+    stopped: bool
+    timer tick
+    on start: arm tick
+    on timeout tick when not stopped:
+        done := true
+        arm tick
+    on request Advance:
+        marks += round
+        round += 1
+    on request Rotate when exists a, b, c, d in marks: a < b and b < c and c < d:
+        done := false
+"""
+EVENTUALLY = "eventually finishes: true leads to Node.done\n"
+POSSIBLE = "possible finishes: Node.done\n"
+STOPS = CODE + "        stopped := true\n"
+ROTATE = "Node.on_request_rotate"
+
+PAIRS = """protocol Pairs
+opaque Key
+request Move(source: Key, target: Key)
+request Touch(key: Key)
+role Client never crashes:
+    touched: set Key
+    moved: bool
+    on request Touch(key): touched += key
+    on request Move(source, target) when source != target and source in touched: moved := true
+safety moved_after_touch: forall c: Client: c.moved implies c.touched != {}
+"""
+
+
+def claim_of(text, *options):
+    told = run("verify", written(text), "--json", "--jobs=1", *options)
+    (report,) = json.loads(told.out)
+    (claim,) = report["eventualities"] + report["possibilities"]
+    return told.code, claim
+
+
+@pytest.mark.parametrize("claim", [EVENTUALLY, POSSIBLE])
+def test_a_claim_is_also_checked_where_a_missing_handler_runs(claim):
+    code, verdict = claim_of(CODE + claim)
+    assert (code, verdict["cautions"]) == (0, [])
+    assert "1 Node, 5 Round" in [one["sizes"] for one in verdict["instances"] if one["decides"]]
+    assert claim_of(STOPS + claim)[1]["status"] == "refuted"
+
+
+def test_it_is_unknown_if_that_instance_is_too_large_and_the_advice_works():
+    code, verdict = claim_of(CODE + EVENTUALLY, "--liveness-states=9")
+    assert (code, verdict["status"]) == (3, "unknown")
+    assert verdict["reason"].startswith(f"{ROTATE} ran in no deciding instance, but with 5 Round")
+    told = run(*shlex.split(verdict["next"])[1:])
+    assert (told.code, "warning" in told.out) == (0, False)
+
+
+def test_with_explicit_sizes_it_passes_with_a_warning():
+    told = run("verify", written(STOPS + EVENTUALLY), "--size", "Round=2")
+    assert told.code == 0
+    assert f"warning: {ROTATE} ran in no deciding instance, but with 5 Round" in told.out
+
+
+def test_a_handler_that_cannot_run_keeps_nothing_from_passing():
+    shadowed = CODE + "    on request Advance: stopped := true\n"
+    assert claim_of(shadowed + EVENTUALLY)[1]["status"] == "holds"
+
+
+def test_without_the_probe_only_explicit_sizes_pass(monkeypatch):
+    def refuse(*given):
+        raise NoCompiler("there is no C compiler")
+
+    monkeypatch.setattr(probe, "Stalls", refuse)
+    code, verdict = claim_of(CODE + EVENTUALLY)
+    assert (code, verdict["status"]) == (3, "unknown")
+    assert "pip install ziglang" in verdict["reason"]
+    code, verdict = claim_of(CODE + EVENTUALLY, "--size", "Round=5")
+    assert code == 0
+    assert verdict["cautions"][0].startswith("it was not searched from deep states")
+    monkeypatch.undo()
+    assert claim_of(CODE + EVENTUALLY, "--size", "Round=5")[1]["cautions"] == []
+
+
+def test_explore_folds_the_instances_in_which_a_handler_never_ran():
+    told = run("explore", written(PAIRS), "--size", "Client=1")
+    assert told.code == 0
+    folded = (
+        "1 instance is too small to count: with 1 Client, 1 Key, Client.on_request_move never ran"
+    )
+    assert folded in told.out
+    assert "nothing violated in 2 fully explored instances" in told.out
+
+
+def test_explore_warns_of_sizes_at_which_a_handler_cannot_run():
+    told = run("explore", written(PAIRS), "--size", "Client=1,Key=1")
+    assert told.code == 0
+    warning = "warning: Client.on_request_move ran in no fully explored instance; run `accordant "
+    command = told.out.split(warning)[1].partition("`")[0]
+    assert command.endswith("Key=2")
+    assert "warning" not in run(*shlex.split(command)).out
+
+
+def test_a_sort_that_has_reached_nothing_new_waits_for_the_one_that_is_needed():
+    def scope(clients, keys):
+        return Scope((("Client", clients), ("Key", keys)))
+
+    growth = Growth(model_of(PAIRS), {})
+    growth.note(scope(1, 1), {"Client.on_request_touch"}, complete=True)
+    growth.look_for_the_others()
+    assert not growth.is_futile(scope(2, 1))
+    growth.note(scope(2, 1), {"Client.on_request_touch"}, complete=True)
+    assert growth.is_futile(scope(3, 1))
+    assert not growth.is_futile(scope(1, 2))
+    assert not growth.is_futile(scope(3, 2))
+
+
+@pytest.mark.ci_cases("verify-rollback*-0", "explore-two_parties*-0")
+@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("name", ["rollback_collapsed_under_commit", "two_parties_in_a_room"])
+@pytest.mark.parametrize("command", ["verify", "explore"])
+def test_a_deep_bug_in_a_spec_with_services_is_refuted(command, name, seed):
+    limit = "--timeout" if command == "verify" else "--time"
+    told = run(command, BROKEN / f"{name}.accord", "--seed", str(seed), limit, "900")
+    assert told.code == 1
+    assert "is violated by this execution" in told.out

@@ -1,0 +1,137 @@
+"""The search from deep states finds livelocks in large instances, and refutes nothing that holds."""
+
+from __future__ import annotations
+
+from random import Random
+
+import accordant
+import pytest
+from accordant.deadline import Deadline
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.enumeration import deep_scopes
+from accordant.modelcheck.explicit.starts import begin
+from accordant.modelcheck.liveness.eventually import decide
+from accordant.modelcheck.liveness.fairness import labelled
+from accordant.modelcheck.liveness.instances import Survey
+from accordant.modelcheck.liveness.labelled import Instance
+from accordant.modelcheck.liveness.probe import Probe
+from accordant.modelcheck.random_walks import Walker
+from accordant.native.build import compiler
+from accordant.native.layout import Layout
+from accordant.native.recoding import Recoding
+from accordant.native.source import write_novelty
+from accordant.verdict import Reachable, Unknown
+
+from tests.command.running import ROOT
+from tests.compiling import compile_spec, model_of
+
+pytestmark = [pytest.mark.ci, pytest.mark.skipif(compiler() is None, reason="needs a C compiler")]
+
+SNAPSHOTS = ROOT / "benchmarks/broken/snapshot_installed_for_ever.accord"
+REPAIRED = ROOT / "tests/modelcheck/liveness/snapshot_conflict_cleared.accord"
+
+RELAY = """protocol Relay
+enum Stage: Idle, Asked, Busy, Done
+request Ask
+message Ping
+message Pong
+role Server single never crashes:
+    on Ping: reply Pong
+role Client never crashes:
+    stage: Stage
+    timer retry after 100 to 100
+    on request Ask when stage = Idle:
+        stage := Asked
+        arm retry
+    on timeout retry when stage != Done:
+        stage := Busy
+        send Ping to Server
+        arm retry
+    on Pong: stage := Done
+eventually answered: forall c: Client: c.stage = Asked leads to c.stage = Done
+"""
+STABLE = RELAY.replace("answered:", "answered when stable:")
+LASTING = RELAY.replace("leads to", "leads to always")
+CASES = {
+    "a resend": (RELAY, False),
+    "a lost message, after the premise has passed": (
+        RELAY.replace("Server\n        arm retry", "Server"),
+        True,
+    ),
+    "a reliable message is not lost": (
+        RELAY.replace("Server\n        arm retry", "Server").replace(
+            "\n", "\nnetwork reliable\n", 1
+        ),
+        False,
+    ),
+    "a stable network": (STABLE, False),
+    "a stable network that ignores the answer": (STABLE.replace(":= Done", ":= Busy"), True),
+    "a goal that lasts": (LASTING, False),
+    "a goal that comes and goes": (LASTING.replace(" when stage != Done", ""), True),
+}
+
+
+@pytest.fixture
+def only_the_probe(monkeypatch):
+    monkeypatch.setattr(Survey, "_of_instances", lambda survey: Unknown("no small instance"))
+
+
+def probed(model):
+    probe = Probe()
+    verdict = decide(model, model.eventualities[0], 600, probe=probe).verdict
+    assert probe.bound.steps > 0
+    return confirmed(model, verdict)
+
+
+@pytest.mark.parametrize(("text", "is_false"), CASES.values(), ids=CASES)
+def test_it_agrees_with_the_graph(text, is_false, request):
+    model = model_of(text)
+    status = decide(model, model.eventualities[0], 600, sizes={"Client": 1}).status
+    assert status == ("refuted" if is_false else "holds")
+    request.getfixturevalue("only_the_probe")
+    assert isinstance(probed(model), Reachable) is is_false
+
+
+def test_it_follows_clocks(only_the_probe):
+    model = compile_spec("tests/modelcheck/abstractions/rtt_outlast.accord").model
+    assert isinstance(probed(model), Reachable)
+
+
+@pytest.mark.slow_cases("1", "2")
+@pytest.mark.parametrize("seed", range(3))
+def test_a_livelock_that_needs_three_servers_and_two_leaders_is_refuted(seed):
+    result = accordant.verify(SNAPSHOTS, seed=seed, jobs=1, cache=False, timeout=3600)
+    (claim,) = result.document.eventualities
+    assert (result.exit_code, claim.status) == (1, "refuted")
+    assert claim.searched.startswith("from a deep state with 3 Server")
+    assert len(claim.execution.steps) < 50  # a probe alone has a hundred
+
+
+def test_its_repair_is_not_refuted_and_every_handler_runs():
+    result = accordant.verify(REPAIRED, jobs=1, cache=False, timeout=3600, liveness_states=20_000)
+    (claim,) = result.document.eventualities
+    assert (claim.status, claim.cautions) == ("holds", [])
+    assert claim.deep.sizes == ["3 Server, 4 Term, 4 Index"]
+
+
+def test_a_graph_follows_only_real_steps():
+    model = model_of(RELAY)
+    (start,), _ = begin(model, next(deep_scopes(model))[0])
+    whole, followed = (Instance(labelled(model, model.eventualities[0]), start) for _ in range(2))
+    next(whole.stages(1000, 1, Deadline(None)))
+    last = len(whole.space.marks) - 1
+    numbers = [0, *(target for _, target, _ in whole.space.path_to(last))]
+    states = [whole.space.states[number] for number in numbers]
+    assert followed.follow(states, len(states) - 1, (), 0, Deadline(None))
+    assert list(followed.space.marks) == [whole.space.marks[number] for number in numbers]
+    assert not followed.follow([states[0], states[-1]], 1, (), 0, Deadline(None))
+
+
+def test_recoding_agrees_with_packing():
+    model = compile_spec(SNAPSHOTS).model
+    (start,), _ = begin(model, next(deep_scopes(model))[0])
+    spread, plain = write_novelty(model, start, ()).layout, Layout(model, start)
+    walker = Walker(model, Random(0))
+    states = [after for _ in range(5) for _, _, after in walker.swarm(start)]
+    assert spread.bits > plain.bits
+    assert [*Recoding(spread, plain).path(map(spread.pack, states))] == [*map(plain.pack, states)]
