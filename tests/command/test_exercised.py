@@ -6,10 +6,14 @@ import json
 import shlex
 
 import pytest
+from accordant.describe.failure import failure_of
 from accordant.modelcheck.explicit.growth import Growth
 from accordant.modelcheck.liveness import probe
 from accordant.modelcheck.scope import Scope
 from accordant.native.build import NoCompiler, compiler
+from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.verdict import DeepBound, Inferred
+from msgspec.structs import replace
 
 from tests.command.running import ROOT, run
 from tests.command.test_unearned import written
@@ -58,7 +62,7 @@ safety moved_after_touch: forall c: Client: c.moved implies c.touched != {}
 
 
 def claim_of(text, *options):
-    told = run("verify", written(text), "--json", "--jobs=1", *options)
+    told = run("verify", written(text), "--json", "--jobs=1", "--no-cache", *options)
     (report,) = json.loads(told.out)
     (claim,) = report["eventualities"] + report["possibilities"]
     return told.code, claim
@@ -67,9 +71,9 @@ def claim_of(text, *options):
 @pytest.mark.parametrize("claim", [EVENTUALLY, POSSIBLE])
 def test_a_claim_is_also_checked_where_a_missing_handler_runs(claim):
     code, verdict = claim_of(CODE + claim)
-    assert (code, verdict["cautions"]) == (0, [])
+    assert (code, verdict.get("cautions")) == (0, None)
     assert "1 Node, 5 Round" in [one["sizes"] for one in verdict["instances"] if one["decides"]]
-    assert claim_of(STOPS + claim)[1]["status"] == "refuted"
+    assert claim_of(STOPS + claim)[0] == (1 if claim == EVENTUALLY else 3)
 
 
 def test_it_is_unknown_if_that_instance_is_too_large_and_the_advice_works():
@@ -87,7 +91,8 @@ def test_with_explicit_sizes_it_passes_with_a_warning():
 
 
 def test_a_handler_that_cannot_run_keeps_nothing_from_passing():
-    shadowed = CODE + "    on request Advance: stopped := true\n"
+    first = "    on request Rotate when round >= zero: pass\n"  # it takes every such request
+    shadowed = STOPS.replace("    on request Rotate", f"{first}    on request Rotate")
     assert claim_of(shadowed + EVENTUALLY)[1]["status"] == "holds"
 
 
@@ -103,7 +108,7 @@ def test_without_the_probe_only_explicit_sizes_pass(monkeypatch):
     assert code == 0
     assert verdict["cautions"][0].startswith("it was not searched from deep states")
     monkeypatch.undo()
-    assert claim_of(CODE + EVENTUALLY, "--size", "Round=5")[1]["cautions"] == []
+    assert "cautions" not in claim_of(CODE + EVENTUALLY, "--size", "Round=5")[1]
 
 
 def test_explore_folds_the_instances_in_which_a_handler_never_ran():
@@ -137,6 +142,26 @@ def test_a_sort_that_has_reached_nothing_new_waits_for_the_one_that_is_needed():
     assert growth.is_futile(scope(3, 1))
     assert not growth.is_futile(scope(1, 2))
     assert not growth.is_futile(scope(3, 2))
+
+
+@pytest.mark.parametrize("keeps_proofs", [True, False])
+def test_a_proof_that_ran_out_of_time_may_hide_a_bug(keeps_proofs):
+    report = verify(model_of(PAIRS.replace("!= {}", "= {}")), VerifyOptions(search=False))
+    late = replace(report, inferred=Inferred(cut_short=True), keeps_proofs=keeps_proofs)
+    advice = failure_of(late, "spec.accord").advice
+    assert advice.startswith("The design may be wrong: there was no search for deep bugs.")
+    assert ("cached" in advice) is keeps_proofs
+    deep = replace(late, deep=DeepBound(("3 Client",), 1_200_000, 87))
+    looked = "has only taken 1,200,000 steps in executions of up to 87 steps, with 3 Client."
+    assert looked in failure_of(deep, "spec.accord").advice
+
+
+def test_after_no_cache_the_advice_does_not_count_on_the_cache():
+    told = run("verify", "raft", "--no-cache", "--timeout", "3")
+    said = " ".join(told.out.split())
+    assert told.code == 3
+    assert "The design may be wrong" in said
+    assert "cache" not in said
 
 
 @pytest.mark.ci_cases("verify-rollback*-0", "explore-two_parties*-0")

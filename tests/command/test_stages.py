@@ -110,9 +110,9 @@ def test_a_selection_that_is_cut_short_shows_no_state(tmp_path, monkeypatch, att
         made.append(goal)
         return prove(selection, goal, due, needed, end)
 
-    def noting(selection, roots, deadline, progress):
+    def noting(selection, roots, deadline, *rest):
         deadlines.append(deadline)
-        return select(selection, roots, deadline, progress)
+        return select(selection, roots, deadline, *rest)
 
     deadlines = []
     monkeypatch.setattr(on_demand.OnDemand, "_prove", until_late)

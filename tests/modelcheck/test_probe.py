@@ -1,4 +1,4 @@
-"""The search from deep states finds livelocks in large instances, and refutes nothing that holds."""
+"""The search from deep states finds deep livelocks, and refutes no true claim."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ message Pong
 role Server single never crashes:
     on Ping: reply Pong
 role Client never crashes:
-    stage: Stage
+    stage: Stage = Idle
     timer retry after 100 to 100
     on request Ask when stage = Idle:
         stage := Asked
@@ -52,18 +52,11 @@ eventually answered: forall c: Client: c.stage = Asked leads to c.stage = Done
 """
 STABLE = RELAY.replace("answered:", "answered when stable:")
 LASTING = RELAY.replace("leads to", "leads to always")
+ONCE = RELAY.replace("Server\n        arm retry", "Server")
 CASES = {
     "a resend": (RELAY, False),
-    "a lost message, after the premise has passed": (
-        RELAY.replace("Server\n        arm retry", "Server"),
-        True,
-    ),
-    "a reliable message is not lost": (
-        RELAY.replace("Server\n        arm retry", "Server").replace(
-            "\n", "\nnetwork reliable\n", 1
-        ),
-        False,
-    ),
+    "a lost message, after the premise has passed": (ONCE, True),
+    "a reliable message is not lost": (ONCE.replace("\n", "\nnetwork reliable\n", 1), False),
     "a stable network": (STABLE, False),
     "a stable network that ignores the answer": (STABLE.replace(":= Done", ":= Busy"), True),
     "a goal that lasts": (LASTING, False),
@@ -101,17 +94,17 @@ def test_it_follows_clocks(only_the_probe):
 @pytest.mark.parametrize("seed", range(3))
 def test_a_livelock_that_needs_three_servers_and_two_leaders_is_refuted(seed):
     result = accordant.verify(SNAPSHOTS, seed=seed, jobs=1, cache=False, timeout=3600)
-    (claim,) = result.document.eventualities
-    assert (result.exit_code, claim.status) == (1, "refuted")
-    assert claim.searched.startswith("from a deep state with 3 Server")
-    assert len(claim.execution.steps) < 50  # a probe alone has a hundred
+    (claim,) = result.data["eventualities"]
+    assert (result.status, claim["status"]) == ("refuted", "refuted")
+    assert claim["searched"].startswith("from a deep state with 3 Server")
+    assert len(result.counterexample.steps) < 50  # a probe alone has a hundred
 
 
 def test_its_repair_is_not_refuted_and_every_handler_runs():
     result = accordant.verify(REPAIRED, jobs=1, cache=False, timeout=3600, liveness_states=20_000)
-    (claim,) = result.document.eventualities
-    assert (claim.status, claim.cautions) == ("holds", [])
-    assert claim.deep.sizes == ["3 Server, 4 Term, 4 Index"]
+    (claim,) = result.data["eventualities"]
+    assert (claim["status"], claim.get("cautions")) == ("holds", None)
+    assert claim["deep"]["sizes"] == ["3 Server, 4 Term, 4 Index"]
 
 
 def test_a_graph_follows_only_real_steps():

@@ -110,7 +110,7 @@ def test_an_undecided_scenario_continues_beside_the_search(monkeypatch: pytest.M
     monkeypatch.setattr("accordant.modelcheck.shallow.first_look", lambda *given: {})
     monkeypatch.setattr(inference, "Beside", beside)
     one = compile_text(spec(ALL.format(1, "true"), "violation of stays"))
-    options = VerifyOptions(timeout=3600, skipped=frozenset({"small-instances"}))
+    options = VerifyOptions(timeout=3600, skipped=frozenset({"deep-search", "small-instances"}))
     report = verify_with_found(one, options, lambda *told: None, 200.0)
     assert events == [10, "search", 50]
     assert [result.status for result in report.properties] == ["refuted"]

@@ -9,7 +9,6 @@ import accordant
 import pytest
 from accordant.frontend import compile_file
 from accordant.modelcheck.enumeration import growing_scopes
-from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.explicit.exhaustive import (
     Ending,
     ExploreOptions,
@@ -18,7 +17,6 @@ from accordant.modelcheck.explicit.exhaustive import (
     Turn,
     Visited,
 )
-from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.replay import violations
 
 OVERSOLD = Path(__file__).parent / "lists/oversold.accord"
@@ -56,18 +54,20 @@ def test_unfinished_probes_are_repeated_for_longer_and_then_searched_in_order() 
     assert [(v.complete, v.states) for v in found.visited[:3]] == [(True, 9), (True, 5), (False, 9)]
 
 
-def test_unfinished_extra_instances_do_not_keep_the_search_from_being_done() -> None:
+def test_novelty_search_gets_as_much_work_as_the_probes_and_keeps_nothing_from_being_done() -> None:
     model = compile_file(TERMS).model
     sizes = {"Server": 2, "Command": 2}
-    planned, extra = [*growing_scopes(model, sizes)], 0
-    schedule = Schedule(model, ExploreOptions(sizes, 600.0))
+    schedule, taken = Schedule(model, ExploreOptions(sizes, 600.0)), []
     for turn in schedule.turns():
-        extra += turn.scope not in planned
+        taken.append(turn)
         done = turn.probe is None or turn.number == 0
         schedule.record(turn, replace(result(turn, "done" if done else "time"), work=1.0))
+    probed = sum(turn.probe is not None for turn in taken)
+    assert taken[1].deep is not None
+    assert probed <= sum(turn.deep or 0 for turn in taken) <= 2 * probed + taken[1].deep
     found = schedule.summary()
-    assert extra
-    assert (found.ending, [v.scope for v in found.visited]) == ("done", planned)
+    assert found.ending == "done"
+    assert [one.scope for one in found.visited] == [*growing_scopes(model, sizes)]
 
 
 def test_an_interrupt_ends_the_probes() -> None:
@@ -77,11 +77,19 @@ def test_an_interrupt_ends_the_probes() -> None:
     assert (len(schedule.seen), schedule.summary().ending) == (2, "interrupted")
 
 
-def test_no_probes_without_growth_or_when_resuming() -> None:
+@pytest.mark.parametrize("ending", ["done", "time"])
+def test_an_only_instance_is_searched_deeply_unless_it_is_soon_finished(ending) -> None:
     model = compile_file(OVERSOLD).model
-    fixed = ExploreOptions(dict(next(growing_scopes(model)).sizes))
-    for options in (fixed, ExploreOptions(resume=True)):
-        assert next(Schedule(model, options).turns()).probe is None
+    schedule, kinds = Schedule(model, ExploreOptions(dict(next(growing_scopes(model)).sizes))), []
+    for turn in filter(lambda turn: turn.reduced, schedule.turns()):
+        kinds.append("deep" if turn.deep else "probe" if turn.probe else "whole")
+        schedule.record(turn, result(turn, ending))
+    assert kinds == (["probe"] if ending == "done" else ["probe", "deep", "whole"])
+
+
+def test_no_probes_when_resuming() -> None:
+    schedule = Schedule(compile_file(OVERSOLD).model, ExploreOptions(resume=True))
+    assert next(schedule.turns()).probe is None
 
 
 @pytest.mark.slow
@@ -99,17 +107,15 @@ def test_given_sizes_are_explored_and_said_to_be_too_small() -> None:
     assert "needs at least 2 Command" in found.text
 
 
-@pytest.mark.slow
-def test_a_probe_finds_a_bug_below_the_levels_that_it_can_finish(monkeypatch) -> None:
+@pytest.mark.ci
+def test_a_deep_turn_keeps_to_the_given_sizes_and_shortens_what_it_finds() -> None:
     model = compile_file(TERMS).model
-    (scope,) = growing_scopes(model, {"Server": 2, "Command": 2, "Term": 3, "Index": 2})
-    turn = Turn(0, scope, 600.0, 300.0, induction=True)
-    monkeypatch.setattr(exhaustive, "look", lambda *arguments: result(turn, "time"))
-    monkeypatch.setattr(Sweep, "shortest", lambda self, found, seconds: (scope, found))
-    seen = turn.take(model, ExploreOptions())
-    assert (seen.ending, seen.inductive, seen.visited.complete) == ("broken", False, False)
+    sizes = {"Server": 2, "Command": 2, "Term": 3, "Index": 2}
+    (scope,) = growing_scopes(model, sizes)
+    seen = Turn(0, scope, 600.0, deep=300.0).take(model, ExploreOptions(sizes))
+    assert (seen.ending, seen.deep.sizes) == ("broken", (scope.describe(model),))
     assert "one_history" in violations(model, seen.found.trace)
-    assert seen.found.bound.endswith("no single step can be removed")
+    assert seen.found.bound.endswith("has fewer steps")
 
 
 def test_assumptions_that_allow_only_small_instances_are_not_vacuous(tmp_path) -> None:

@@ -177,7 +177,7 @@ def test_a_final_state_may_lack_an_entry_only_if_that_has_its_initial_value(amou
     state.code.totals.pop("e", None)
     recorded = _Recorded(service, FinalState(_variables(service, state.code), None, state.records))
     if amount:
-        with pytest.raises(Unexplained, match="totals.*e.* is unset in the final state"):
+        with pytest.raises(Unexplained, match=r"totals.*e.* is unset in the final state"):
             recorded.compare([])
     else:
         recorded.compare([])

@@ -64,7 +64,10 @@ def check_upgrade(
     with _with_cache(settings) as cached, interruptible(give_up=None), budget(settings.timeout):
         with suppress(OutOfTime):  # the proofs report it
             limited(None, partial(check_compatible, plan.old, plan.new, plan.mode or "stop"))
-        checked = Checked(plan, first(cached, pool))
+        new = first(cached, pool)
+        checked = Checked(
+            plan, new if cached is settings else structs.replace(new, keeps_proofs=False)
+        )
         status, sizes = checked.new.status, checked_sizes(plan.new.model, settings)
         if status == "nothing claimed" or not EXIT_CODES[status] or checked.new.open_claims:
             options = replace(options_of(cached, pool), instances=False, sizes=sizes)
