@@ -172,19 +172,20 @@ def deep_scopes(
 
     They have more ordered values than can be searched completely. First come three voters and two
     nodes of other roles, then four voters, then three of everything. One node can run many tasks,
-    so a spec with tasks begins with one of each other role. The `given` sizes come before all this.
+    so a spec with tasks begins with one of each other role, and with two and then three values.
+    The `given` sizes come before all this.
     """
     voters = voters_of(model) & LEAST.by_name(model).keys()
     most = {name: max(need.get(name, 1) for need in needs) for need in needs for name in need}
     most = {name: size for name, size in most.items() if name not in given}
     seen: set[Scope] = set()
     links = max(3, burst(model))
-    plans = [(3, 2), (4, 2), (3, 3)]
+    plans = [(3, 2, 2), (4, 2, 2), (3, 3, 3)]
     if model.tasks:
-        plans.insert(0, (3, 1))
-    for voting, others in plans:
+        plans = [(3, 1, 2), (3, 1, 3), *plans]
+    for voting, others, values in plans:
         fixed = {name: voting for name in voters if not is_single(model, name)} | {**given}
-        own = Sizes(others, max(2, others), 0, 3, link=links, call=max(1, others - 1))
+        own = Sizes(others, values, 0, 3, link=links, call=max(1, others - 1))
         own = own._replace(integer=given.get(INT.name, 0))
         sizes = (own._replace(ordered=n, ticks=n - 1, fresh=n - 1) for n in (6, 5, 4, 3))
         named = dict.fromkeys(_enlarged(_named(model, one, fixed), most) for one in sizes)

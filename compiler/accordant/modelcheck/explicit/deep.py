@@ -18,7 +18,7 @@ from random import Random
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, OutOfTime, allowance, meter
+from accordant.deadline import Deadline, OutOfTime, allowance, meter, spend
 from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Structure
 from accordant.finite.timed import has_ticks
@@ -46,6 +46,9 @@ _MOST = 0.5
 _HEAD_START = 2.5
 """The work in the first instance before a second is compiled; more if compiling costs more."""
 
+_REFUSED = 0.05
+"""The work of finding that an instance is too large."""
+
 _EXHAUSTED = 24
 """An instance is left after so many searches in a row that ran out of novel states."""
 
@@ -67,7 +70,10 @@ _Found = tuple[_Instance, Violation]
 
 
 class DeepSearch:
-    """The deep searches of one model. The n-th instance gets about 1/n of the first one's work."""
+    """The deep searches of one model. The n-th instance gets about 1/n of the first one's work.
+
+    One whose searches run out of novel states gets less and less.
+    """
 
     def __init__(
         self,
@@ -148,7 +154,10 @@ class DeepSearch:
             return None
         live = ((share, one) for share, one in self._instances.items() if not share.ended)
         ready = [share for share, one in live if _open(one, self._asked)]
-        due = [(share.work + self._head_start) * n for n, share in enumerate(ready, 1)]
+        due = [
+            (share.work + self._head_start) * (n + self._instances[share].engine.exhausted / 4)
+            for n, share in enumerate(ready, 1)
+        ]
         if not ready or min(due) > self._head_start * (len(ready) + 1):
             begun = meter().done
             try:
@@ -183,6 +192,7 @@ class DeepSearch:
                     self._waiting.append((begun, starts))
                     return _Instance(begun, start, engine, Counter())
             except TooLarge:
+                spend(_REFUSED)
                 self._plans[:0] = [(planned, smaller)] if smaller else []
         return None
 

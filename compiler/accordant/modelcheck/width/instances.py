@@ -3,7 +3,10 @@
 The smallest instance comes first. Each has a search for each slice and for a few initial states. An
 instance gets less work once it has no novel states left.
 
-Needed by tests/modelcheck/shallow/seats.accord.
+It takes the place of novelty search in a quick round, without a C compiler, and where a row has so
+many integers that no instance can be compiled.
+
+Needed by benchmarks/broken/late_call_frees_locker.accord.
 """
 
 from __future__ import annotations
