@@ -116,7 +116,7 @@ def _is_late(report: Report, chosen: ObligationResult | None) -> bool:
 
 def _may_be_wrong(report: Report, search: NotReached | None) -> str:
     """Say that an unfinished proof may hide a bug, and how deep the search for one has looked."""
-    bounds = filter(None, (report.deep, search and search.deep))
+    bounds = filter(None, (report.deep, None if search is None else search.deep))
     deep = common.deep(max(bounds, key=lambda bound: bound.steps, default=None))
     if deep is None:
         return "The design may be wrong: there was no search for deep bugs."

@@ -105,7 +105,7 @@ class Archive:
             )
             for _ in range(_PARTITIONS)
         ]
-        views = []
+        views: list[int] = []
         for view in range(_VIEWS):
             views += (*partitions[view % _PARTITIONS], rng.choice(variables), maybe(0.5, variables))
         # Of a variable with ordered keys they show all rows, or only two, such as a log's start.
