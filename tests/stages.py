@@ -144,6 +144,12 @@ def pytest_runtest_makereport():
     return report
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report():
+    """So does a whole file that would be skipped."""
+    return (yield from pytest_runtest_makereport())
+
+
 class Recorder:
     """Updates the rows of the tests that ran, and drops those of tests that were deleted."""
 

@@ -7,9 +7,12 @@ import shlex
 
 import pytest
 from accordant.describe.failure import failure_of
+from accordant.modelcheck.enumeration import growing_scopes
+from accordant.modelcheck.explicit.exhaustive import ExploreOptions, Schedule, Seen, Visited
 from accordant.modelcheck.explicit.growth import Growth
 from accordant.modelcheck.liveness import probe
 from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.search import Search
 from accordant.native.build import NoCompiler, compiler
 from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.verdict import DeepBound, Inferred
@@ -46,7 +49,7 @@ role Node single never crashes:
 EVENTUALLY = "eventually finishes: true leads to Node.done\n"
 POSSIBLE = "possible finishes: Node.done\n"
 STOPS = CODE + "        stopped := true\n"
-ROTATE = "Node.on_request_rotate"
+NEVER = "Node.on_request_rotate (line 18) never ran in an instance that decides it; that needs"
 
 PAIRS = """protocol Pairs
 opaque Key
@@ -77,9 +80,9 @@ def test_a_claim_is_also_checked_where_a_missing_handler_runs(claim):
 
 
 def test_it_is_unknown_if_that_instance_is_too_large_and_the_advice_works():
-    code, verdict = claim_of(CODE + EVENTUALLY, "--liveness-states=9")
+    code, verdict = claim_of(CODE + POSSIBLE, "--liveness-states=9")
     assert (code, verdict["status"]) == (3, "unknown")
-    assert verdict["reason"].startswith(f"{ROTATE} ran in no deciding instance, but with 5 Round")
+    assert verdict["reason"].startswith(f"{NEVER} `--size Round=5`")
     told = run(*shlex.split(verdict["next"])[1:])
     assert (told.code, "warning" in told.out) == (0, False)
 
@@ -87,7 +90,45 @@ def test_it_is_unknown_if_that_instance_is_too_large_and_the_advice_works():
 def test_with_explicit_sizes_it_passes_with_a_warning():
     told = run("verify", written(STOPS + EVENTUALLY), "--size", "Round=2")
     assert told.code == 0
-    assert f"warning: {ROTATE} ran in no deciding instance, but with 5 Round" in told.out
+    assert f"warning: {NEVER} `--size Round=5`" in told.out
+    assert "1 warning on these instances" in told.out.splitlines()[-1]
+
+
+def test_the_sizes_that_are_not_given_still_grow():
+    assert claim_of(STOPS + EVENTUALLY, "--size", "Node=1")[1]["status"] == "refuted"
+
+
+def test_no_note_calls_a_handler_unseen_that_a_model_check_has_run(monkeypatch):
+    monkeypatch.setattr(Search, "find_enabled", lambda *given: (frozenset(), "nothing"))
+    assert "on_request_rotate" in run("verify", written(CODE), "--no-cache").out
+    assert "on_request_rotate" not in run("verify", written(CODE + EVENTUALLY), "--no-cache").out
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "ordered Rank\nquorum Most of Peer: 2 * size > total\nrole Peer:\n    const rank: Rank\n",
+        "parameter f: f >= 1 and 3 * f < total Peer\nrole Peer:\n",
+    ],
+    ids=["many constants", "four nodes"],
+)
+def test_the_probe_finds_an_instance(line):
+    code = "    done: bool\n    timer tick\n    on start: arm tick\n    on recover: arm tick\n"
+    code += "    on timeout tick: done := true\n"
+    claim = "eventually ends: forall p: Peer: true leads to p.done\n"
+    code, verdict = claim_of(f"protocol Peers\n{line}{code}{claim}")
+    assert (code, verdict["deep"]["steps"] > 0) == (0, True)
+
+
+@pytest.mark.parametrize("name", ["compacts_late", "compacts_late_with_marks"])
+def test_a_handler_that_needs_more_operations_leaves_linearizability_unknown(name):
+    told = run("verify", ROOT / f"tests/command/specs/{name}.accord", "--json")
+    (claim,) = json.loads(told.out)[0]["linearizabilities"]
+    assert (told.code, claim["status"]) == (3, "unknown")
+    assert "that needs longer executions than are checked" in claim["reason"]
+    assert claim["next_caveat"]
+    again = run(*shlex.split(claim["next"])[1:])
+    assert (again.code, "warning: N.on_timeout_compact" in again.out) == (0, True)
 
 
 def test_a_handler_that_cannot_run_keeps_nothing_from_passing():
@@ -100,6 +141,7 @@ def test_without_the_probe_only_explicit_sizes_pass(monkeypatch):
     def refuse(*given):
         raise NoCompiler("there is no C compiler")
 
+    assert "cautions" not in claim_of(CODE + EVENTUALLY, "--size", "Round=5")[1]
     monkeypatch.setattr(probe, "Stalls", refuse)
     code, verdict = claim_of(CODE + EVENTUALLY)
     assert (code, verdict["status"]) == (3, "unknown")
@@ -107,16 +149,12 @@ def test_without_the_probe_only_explicit_sizes_pass(monkeypatch):
     code, verdict = claim_of(CODE + EVENTUALLY, "--size", "Round=5")
     assert code == 0
     assert verdict["cautions"][0].startswith("it was not searched from deep states")
-    monkeypatch.undo()
-    assert "cautions" not in claim_of(CODE + EVENTUALLY, "--size", "Round=5")[1]
 
 
 def test_explore_folds_the_instances_in_which_a_handler_never_ran():
     told = run("explore", written(PAIRS), "--size", "Client=1")
     assert told.code == 0
-    folded = (
-        "1 instance is too small to count: with 1 Client, 1 Key, Client.on_request_move never ran"
-    )
+    folded = "1 instance is too small to count: with 1 Client, 1 Key, Client.on_request_move"
     assert folded in told.out
     assert "nothing violated in 2 fully explored instances" in told.out
 
@@ -124,7 +162,7 @@ def test_explore_folds_the_instances_in_which_a_handler_never_ran():
 def test_explore_warns_of_sizes_at_which_a_handler_cannot_run():
     told = run("explore", written(PAIRS), "--size", "Client=1,Key=1")
     assert told.code == 0
-    warning = "warning: Client.on_request_move ran in no fully explored instance; run `accordant "
+    warning = "Client.on_request_move (line 9) ran in no fully explored instance; run `accordant "
     command = told.out.split(warning)[1].partition("`")[0]
     assert command.endswith("Key=2")
     assert "warning" not in run(*shlex.split(command)).out
@@ -142,6 +180,21 @@ def test_a_sort_that_has_reached_nothing_new_waits_for_the_one_that_is_needed():
     assert growth.is_futile(scope(3, 1))
     assert not growth.is_futile(scope(1, 2))
     assert not growth.is_futile(scope(3, 2))
+
+
+def test_an_instance_that_had_to_wait_is_explored_in_the_end():
+    model = model_of(PAIRS)
+    schedule = Schedule(model, ExploreOptions(seconds=600.0))
+    taken = []
+    for turn in filter(lambda turn: turn.reduced and not turn.deep, schedule.turns()):
+        taken.append(turn.scope)
+        ran = {"Client.on_request_touch"}
+        if turn.scope.size("Key") > 1:
+            ran.add("Client.on_request_move")
+        visited = Visited(turn.scope, 1, 1, 1, True, ran=frozenset(ran))
+        schedule.record(turn, Seen(visited, "done"))
+    assert sorted(taken, key=repr) == sorted(growing_scopes(model), key=repr)
+    assert dict(taken[-1].sizes) == {"Client": 6, "Key": 1}
 
 
 @pytest.mark.parametrize("keeps_proofs", [True, False])

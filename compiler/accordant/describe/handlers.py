@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from accordant.describe.calls import title
-from accordant.model.system import Model
+from accordant.model.system import Action, Model
 from accordant.modelcheck.handlers import handlers
 from accordant.report.text.instances import a_few
 
@@ -13,8 +13,12 @@ from accordant.report.text.instances import a_few
 def handler_titles(model: Model, names: Collection[str]) -> list[str]:
     """Return what to call some handlers. The later steps of tasks count only if all tasks start."""
     actions = [action for name, action in handlers(model).items() if name in names]
-    written = [action.name for action in actions if title(model, action) is None]
+    written = [_with_line(action) for action in actions if title(model, action) is None]
     return written or [*dict.fromkeys(title(model, action) or "" for action in actions)]
+
+
+def _with_line(action: Action) -> str:
+    return action.name if action.span is None else f"{action.name} (line {action.span.line})"
 
 
 def handler_list(model: Model, names: Collection[str]) -> str:

@@ -187,7 +187,7 @@ def deep_scopes(
         fixed = {name: voting for name in voters if not is_single(model, name)} | {**given}
         own = Sizes(others, values, 0, 3, link=links, call=max(1, others - 1))
         own = own._replace(integer=given.get(INT.name, 0))
-        sizes = (own._replace(ordered=n, ticks=n - 1, fresh=n - 1) for n in (6, 5, 4, 3))
+        sizes = (own._replace(ordered=n, ticks=n - 1, fresh=n - 1) for n in (6, 5, 4, 3, 2))
         named = dict.fromkeys(_enlarged(_named(model, one, fixed), most) for one in sizes)
         for scope in with_parameters(model, next(iter(named)), given=given):
             if scope not in seen:
@@ -352,21 +352,24 @@ def small_instances(model: Model, given: Mapping[str, int] = {}) -> Iterator[tup
                 yield basic, scope
 
 
-def probe_scopes(model: Model, given: Mapping[str, int], *, stable: bool) -> Iterator[Scope]:
+def probe_scopes(model: Model, given: Mapping[str, int], ranks: int) -> Iterator[Scope]:
     """Yield instances for the search from deep states, the most useful one first.
 
-    It has three voters, or three nodes if none votes and none runs tasks, unless the spec assumes
-    more. A `stable` network gets further ordered values anyway.
+    It has so many `ranks`, and three voters, or three nodes if none votes and none runs tasks.
+    It has more nodes if the spec assumes that.
     """
-    voters = voters_of(model) & LEAST.by_name(model).keys()
+    sized = LEAST.by_name(model).keys()
+    voters = voters_of(model) & sized
+    counted = [
+        name for name in voters | (counted_roles(model) & sized) if not is_single(model, name)
+    ]
     others = 2 if voters or model.tasks else 3
-    ranks = 3 if stable else 4
     plans = ((others, 2, ranks), (others, 1, ranks), (others - 1, 1, ranks), (others - 1, 1, 3))
     for nodes, values, ordered in dict.fromkeys(plans):
         sizes = _small(nodes, values, ordered)._replace(link=max(3, burst(model)))
-        for voting in (3, *_LARGER):
-            more = {name: voting for name in voters if not is_single(model, name)}
-            scopes = [scope for scope, basic in _ranged(model, sizes, {**more, **given}) if basic]
+        for number in (3, *_LARGER, 2, 1):
+            fixed = {**dict.fromkeys(counted, number), **given}
+            scopes = [scope for scope, basic in _ranged(model, sizes, fixed) if basic]
             if scopes:
                 yield max(scopes, key=lambda scope: len(faults(model, scope)))
                 break

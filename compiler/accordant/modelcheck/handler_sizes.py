@@ -13,7 +13,6 @@ from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Model
 from accordant.modelcheck.armed import with_armed_timers
 from accordant.modelcheck.enumeration import search_scopes
-from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.handlers import handler_name, handlers, marked
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import respects_priority
@@ -68,6 +67,8 @@ class HandlerSizes:
                 if respects_priority(model, found.trace):
                     names.remove(found.name)
                     yield found.name, walks.instances[found.name]
+        from accordant.modelcheck.explicit.deep import DeepSearch  # loads the generator of C
+
         deep = DeepSearch(model, seed=self._seed)
         budget = allowance(_DEEP)
         while names and (result := deep.violation(names, budget.work_left)) is not None:

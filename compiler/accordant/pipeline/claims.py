@@ -49,6 +49,7 @@ from accordant.verdict import (
     NotReached,
     ObligationResult,
     PossibilityResult,
+    Possible,
     PropertyResult,
     Proved,
     Reachable,
@@ -169,6 +170,7 @@ class _Verification:
                 structs.replace(one, verdict=cut_short(one.verdict, one.scenario.name, BY_QUICK))
                 for one in scenarios
             )
+        findings = _without_seen(findings, (*possibilities, *eventualities))
         for result in scenarios:
             self.on_verdict(result)
         proved_ones = {result.property.name for result in properties if result.status == "proved"}
@@ -412,6 +414,15 @@ class _Verification:
         found = self.induction.search.find_violation(property_.name, min(work, left))
         self.after_refutation -= meter().done - begun
         return found
+
+
+def _without_seen(
+    findings: Sequence[Finding], results: Sequence[PossibilityResult | EventualityResult]
+) -> tuple[Finding, ...]:
+    """Return the findings without those on unseen actions that a model check has run after all."""
+    verdicts = (result.verdict for result in results)
+    ran = {name for verdict in verdicts if isinstance(verdict, Possible) for name in verdict.ran}
+    return tuple(one for one in findings if one.kind != "unseen_action" or one.name not in ran)
 
 
 def _no_numbers(model: Model) -> Finding:

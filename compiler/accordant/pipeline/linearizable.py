@@ -142,7 +142,7 @@ def _result(
         return LinearizabilityResult(claim, replace(found, name=claim.name), marks)
     from accordant.modelcheck.handler_sizes import HandlerSizes
     from accordant.modelcheck.linearizability.check import decide
-    from accordant.pipeline.exercised import exercised, unexercised
+    from accordant.pipeline.exercised import exercised, failures, unexercised
 
     progress(0, 1, f"checking linearizability of {claim.name}")
     if marks is not None and marks.execution is None:
@@ -151,11 +151,13 @@ def _result(
     limits = (options.search_seconds * _SHARE, options.liveness_states, options.cache)
     violating = suspect if isinstance(suspect, Reachable) else None
     verdict = decide(model, claim, *limits, violating, dict(options.sizes))
-    if report.status == "refuted":
+    if "refuted" in failures(model, report.properties):
         verdict = unexercised(verdict)
     else:
-        again = None if options.sizes else partial(decide, model, claim, *limits, None)
-        verdict = exercised(model, verdict, HandlerSizes(model, options.seed), again)
+        again = partial(decide, model, claim, *limits, None)
+        verdict = exercised(
+            model, verdict, HandlerSizes(model, options.seed), again, dict(options.sizes)
+        )
     if options.quick:
         verdict = cut_short(verdict, claim.name, BY_QUICK)
     return LinearizabilityResult(claim, verdict, marks)

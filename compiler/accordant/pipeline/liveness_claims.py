@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TypeVar
 
 from msgspec import structs
 
@@ -13,7 +13,9 @@ from accordant.deadline import Deadline, allowance, budget
 from accordant.errors import UsageError
 from accordant.model.system import Eventuality
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.handler_sizes import HandlerSizes
 from accordant.modelcheck.replay import ReplayError
+from accordant.pipeline.exercised import exercised, failures, unexercised
 from accordant.pipeline.induction import Induction, unproved_in
 from accordant.pipeline.stopped_checks import (
     AFTER_FIRST_LOOK,
@@ -37,9 +39,6 @@ from accordant.verdict import (
     Result,
     Unknown,
 )
-
-if TYPE_CHECKING:
-    from accordant.modelcheck.handler_sizes import HandlerSizes
 
 _Checked = TypeVar("_Checked", PossibilityResult, EventualityResult)
 
@@ -80,10 +79,7 @@ class Liveness:
         self._progress = induction.progress
         self._properties = properties
         self._on_verdict = on_verdict
-        # Misplaced linearization points do not make the report fail.
-        marks = {claim.name for claim in self._model.linearizabilities}
-        counted = (result for result in properties if result.property.name not in marks)
-        self._failures = {result.status for result in counted} - {"proved"}
+        self._failures = failures(self._model, properties)
         self._most = self._limits()
 
     @cached_property
@@ -95,8 +91,6 @@ class Liveness:
 
     @cached_property
     def _handler_sizes(self) -> HandlerSizes:
-        from accordant.modelcheck.handler_sizes import HandlerSizes
-
         return HandlerSizes(self._model, self._options.seed)
 
     def _limits(self) -> tuple[float, float]:
@@ -120,7 +114,8 @@ class Liveness:
             if self._options.only and possibility.name not in self._options.only:
                 continue
             self._progress(0, 1, f"checking that {possibility.name} stays reachable")
-            result = self._checked(partial(decide, self._model, possibility), *self._most)
+            check = partial(decide, self._model, possibility)
+            result = self._checked(check, check)
             confirmed(self._model, result.verdict)
             confirmed(self._model, result.with_loss)
             self._on_verdict(result)
@@ -161,10 +156,9 @@ class Liveness:
                     unfinished = Unknown("its model check has not ended")
                     self._options.on_early(EventualityResult(eventuality, unfinished, proof))
                 self._progress(0, 1, f"checking liveness of {eventuality.name}")
+                check = partial(decide, self._model, eventuality, paused=self._options.paused)
                 probe = None if self._is_brief else Probe(self._options.seed)
-                paused = self._options.paused
-                check = partial(decide, self._model, eventuality, paused=paused, probe=probe)
-                checked = self._checked(check, *self._most)
+                checked = self._checked(partial(check, probe=probe), check)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self._model, result.verdict)
                 self._options.on_early(result)  # in case the time limit ends a later stage
@@ -174,26 +168,31 @@ class Liveness:
             self._on_verdict(result)
             yield result
 
-    def _checked(self, decide: Callable[..., _Checked], work: float, seconds: float) -> _Checked:
-        """Model check a claim. Larger sizes are not advised if a short trial leaves it open too."""
-        from accordant.pipeline.exercised import exercised, unexercised
+    def _checked(self, first: Callable[..., _Checked], later: Callable[..., _Checked]) -> _Checked:
+        """Model check a claim by the `first` function, and with other sizes by the `later` one.
+
+        Larger sizes are not advised if a short trial leaves it open too.
+        """
         from accordant.pipeline.sizes import instance_sizes
 
+        work, seconds = self._most
         end = Deadline(seconds).after_work(work)
 
-        def check(most: float, sizes: Mapping[str, int]) -> _Checked:
+        def check(
+            decide: Callable[..., _Checked], most: float, sizes: Mapping[str, int]
+        ) -> _Checked:
             with budget(end.seconds_left):
                 return decide(most, self._options.cache, self._options.liveness_states, sizes)
 
         def with_sizes(sizes: Mapping[str, int]) -> Possible | Reachable | Unknown:
-            return check(end.work_left, sizes).verdict
+            return check(later, end.work_left, sizes).verdict
 
-        result = check(work, dict(self._options.sizes))
+        given = dict(self._options.sizes)
+        result = check(first, work, given)
         if isinstance(verdict := result.verdict, Possible):
             if self._is_brief:
                 return structs.replace(result, verdict=unexercised(verdict))
-            again = None if self._options.sizes else with_sizes
-            counted = exercised(self._model, verdict, self._handler_sizes, again)
+            counted = exercised(self._model, verdict, self._handler_sizes, with_sizes, given)
             result = structs.replace(result, verdict=counted)
             if not (isinstance(counted, Unknown) and counted.out_of_time):
                 return result
@@ -209,7 +208,7 @@ class Liveness:
             case Unknown(reason=reason, options=("--size", larger), out_of_time=False):
                 with suppress(UsageError):  # they are beyond what the option allows
                     sizes = instance_sizes(larger, self._model, liveness=True)
-                    trial = check(min(_TRIAL, end.work_left), sizes).verdict
+                    trial = check(later, min(_TRIAL, end.work_left), sizes).verdict
                     if not isinstance(trial, Unknown) or trial.out_of_time:
                         return result
                 futile = Unknown(f"{reason}; `--size {larger}` does not decide it either")

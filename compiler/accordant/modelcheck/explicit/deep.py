@@ -15,6 +15,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
+from typing import TypeAlias
 
 from msgspec import structs
 
@@ -55,15 +56,22 @@ _EXHAUSTED = 24
 _DOUBTS = 3
 """After so many violations that only the end of an instance causes, a claim is dropped there."""
 
+_SLOW = 500
+"""If the first search of an instance takes fewer steps, a smaller instance takes its place."""
+
+_Plan: TypeAlias = tuple[Model, Sequence[Scope]]
+"""A model, and the instances of which the first one that is not too large is searched."""
+
 
 @dataclass(slots=True)
 class _Instance:
-    """An initial state, and the engine that searches from it."""
+    """An initial state, the engine that searches from it, and a plan in case that is too slow."""
 
     begun: Searched
     start: Structure
     engine: Novelty
     doubts: Counter[str]
+    smaller: _Plan | None
 
 
 _Found = tuple[_Instance, Violation]
@@ -91,7 +99,7 @@ class DeepSearch:
         self._claims: frozenset[str] = frozenset()
         self._needs = tuple(needs)
         self._head_start = _HEAD_START
-        self._plans: list[tuple[Model, Sequence[Scope]]] = []
+        self._plans: list[_Plan] = []
         self._waiting: list[tuple[Searched, Iterator[Structure]]] = []
 
     @property
@@ -130,7 +138,7 @@ class DeepSearch:
             instance.doubts[found.claim] += 1
         return None
 
-    def _planned(self) -> Iterator[tuple[Model, Sequence[Scope]]]:
+    def _planned(self) -> Iterator[_Plan]:
         plans = [*deep_scopes(self.model, self._needs, self._sizes)]
         if has_ticks(self.model) and plans:
             steps = (one for one in self.model.actions if not isinstance(one.trigger, Ticked))
@@ -146,6 +154,9 @@ class DeepSearch:
             number += 1
             steps = _STEPS * (1 if number % _LONG else _LONGER)
             found = instance.engine.search(_open(instance, self._asked), self._rng, steps, _MOST)
+            if found is None and instance.engine.steps < _SLOW and instance.smaller is not None:
+                self._plans.insert(0, instance.smaller)
+                return
             yield None if found is None else (instance, found)
 
     def _next(self, deadline: Deadline) -> Share[_Found] | None:
@@ -177,23 +188,24 @@ class DeepSearch:
         while self._plans or self._waiting:
             deadline.check()
             if self._plans:
-                planned, (scope, *smaller) = self._plans[0]
+                planned, (scope, *others) = self._plans[0]
+                smaller = (planned, others) if others else None
                 begun = searched(planned, scope, self._claims, deadline)
                 starts = self._shuffled(begun.starts if begun.without is None else ())
                 del self._plans[0]
             else:
                 begun, starts = self._waiting.pop(0)
-                smaller = []
+                smaller = None
             try:
                 if (start := next(starts, None)) is not None:
                     zones = begun.zones(start) if begun.zoned else None
                     model, first = (zones.model, zones.start) if zones else (begun.model, start)
                     engine = Novelty(model, first, self._claims, zones)
                     self._waiting.append((begun, starts))
-                    return _Instance(begun, start, engine, Counter())
+                    return _Instance(begun, start, engine, Counter(), smaller)
             except TooLarge:
                 spend(_REFUSED)
-                self._plans[:0] = [(planned, smaller)] if smaller else []
+                self._plans[:0] = [smaller] if smaller else []
         return None
 
     def _shuffled(self, given: Iterable[Structure]) -> Iterator[Structure]:

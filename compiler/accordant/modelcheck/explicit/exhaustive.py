@@ -285,8 +285,8 @@ class Schedule:
     Instances in which no claim can fail are left out, unless their sizes are given. Any one of the
     others may be too large to finish, so short probes come first, in the order of an `Agenda`, with
     the work of half of the time limit. Novelty search gets as much work as they have had. Then
-    the unfinished instances are searched to their end in order, except those that `Growth` finds
-    futile. The first and the last instance also get a short turn without reductions, and one with
+    the unfinished instances are searched to their end in order, those that `Growth` finds futile
+    last. The first and the last instance also get a short turn without reductions, and one with
     all kinds of values of the settings. These can only refute.
     """
 
@@ -327,13 +327,11 @@ class Schedule:
             if not only.finished:
                 yield from self._deep_turn(only.scope)
         last = None
-        for number, scope in enumerate(self._planned()):
+        for number, scope in self._in_order():
             if self._stopped:
                 return
-            if number in self.seen and self.seen[number].visited.complete:
-                last = scope
-            elif not self._growth.is_futile(scope):
-                last = scope
+            last = scope if last is None or scope.total >= last.total else last
+            if number not in self.seen or not self.seen[number].visited.complete:
                 yield Turn(number, scope, self._deadline.remaining)
         yield from () if last is None else self._unreduced(last)
         if not any(seen.visited.states for seen in self.seen.values()):
@@ -346,6 +344,16 @@ class Schedule:
                 if self._stopped:
                     return
                 yield Turn(number, scope, self._deadline.remaining)
+
+    def _in_order(self) -> Iterator[tuple[int, Scope]]:
+        """Yield all instances. The futile ones come last, since they may still have a bug."""
+        futile = []
+        for number, scope in enumerate(self._planned()):
+            if self._growth.is_futile(scope):
+                futile.append((number, scope))
+            else:
+                yield number, scope
+        yield from futile
 
     def _deep_turn(self, scope: Scope) -> Iterator[Turn]:
         """Yield a turn of novelty search. Each has twice the work of the last, and another seed."""

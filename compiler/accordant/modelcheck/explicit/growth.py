@@ -1,7 +1,7 @@
-"""Which instances of an exploration have run the spec's code, and which are not worth exploring.
+"""Which instances of an exploration have run the spec's code, and which can wait.
 
 An instance in which a reachable handler never runs says little. If a sort has grown without running
-a further handler, growing it again is put off until the other sorts let a missing handler run.
+a further handler, growing it again is put off until all other instances are finished.
 """
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ from copy import copy
 from dataclasses import dataclass, field
 from dataclasses import replace as changed
 from itertools import islice, pairwise
-from typing import TypeAlias
+from typing import Protocol, TypeAlias
 
 from msgspec.structs import replace
 
@@ -42,7 +42,6 @@ from accordant.modelcheck.liveness.left_out import FULL_LINK
 from accordant.modelcheck.liveness.new_values import search as new_values
 from accordant.modelcheck.liveness.new_values.renewals import Retirement
 from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution
-from accordant.modelcheck.liveness.probe import Probe
 from accordant.modelcheck.liveness.reductions import Reduction, concluded, leaves_out_executions
 from accordant.modelcheck.liveness.state_graph import VISIT
 from accordant.modelcheck.liveness.timed import (
@@ -64,7 +63,7 @@ from accordant.modelcheck.scope import (
 from accordant.modelcheck.untimed import retimed
 from accordant.native.build import TooLarge, compiler
 from accordant.native.renewal import Renewal
-from accordant.verdict import Endless, Explored, Possible, Reachable, Skipped, Unknown
+from accordant.verdict import DeepBound, Endless, Explored, Possible, Reachable, Skipped, Unknown
 
 _EVALUATED = 100
 """Without a C compiler, the limit of an optional instance is divided by this."""
@@ -105,6 +104,18 @@ def with_ticks(model: Model, verdict: Verdict) -> Verdict:
     return retimed(model, verdict) if isinstance(verdict, Reachable) else verdict
 
 
+class Prober(Protocol):
+    """The search from deep states; see `probe.Probe`."""
+
+    seed: int
+    has_ended: bool
+    bound: DeepBound | None
+    obstacle: str
+
+    def run(self, survey: Survey) -> Reachable | None:
+        """Return a counterexample, if there is one."""
+
+
 @dataclass
 class Survey:
     """The check of one property in all small instances; a subclass checks a single one.
@@ -132,7 +143,7 @@ class Survey:
     tested: set[Scope] = field(default_factory=set)
     open: set[Scope] = field(default_factory=set)
     paused: dict[str, Survey] = field(default_factory=dict)
-    probe: Probe | None = None
+    probe: Prober | None = None
     ran: dict[Scope, set[str]] = field(default_factory=dict)
     _large: bool = False
     _joins: bool = True

@@ -13,22 +13,35 @@ Needed by benchmarks/broken/snapshot_installed_for_ever.accord.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, suppress
 from dataclasses import replace as changed
 from random import Random
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, allowance, spend, working_on
 from accordant.finite.priority import HandlerPriority
 from accordant.finite.structure import Row, Structure
+from accordant.model.sorts import ListSort
 from accordant.model.system import Action, Eventuality, Model, Recovered, Started, Update
-from accordant.model.term import BOOL, Apply, Symbol, conjunction, disjunction, negation, symbols_of
+from accordant.model.term import (
+    BOOL,
+    INT,
+    Apply,
+    Symbol,
+    conjunction,
+    disjunction,
+    negation,
+    symbols_of,
+)
 from accordant.modelcheck.enumeration import probe_scopes
 from accordant.modelcheck.explicit.breadth_first import step_to
+from accordant.modelcheck.explicit.deep import joined
+from accordant.modelcheck.initial_states import starts
 from accordant.modelcheck.liveness.fairness import COPY, Labelled
+from accordant.modelcheck.liveness.instances import Survey, with_sets
 from accordant.modelcheck.liveness.reductions import leaves_out_executions
 from accordant.modelcheck.liveness.stable.phases import SUFFIX
 from accordant.modelcheck.replay import take
@@ -39,11 +52,12 @@ from accordant.native.recoding import Recoding
 from accordant.native.stalls import Candidate, Goal, Stalls
 from accordant.verdict import DeepBound, Reachable
 
-if TYPE_CHECKING:
-    from accordant.modelcheck.liveness.instances import Survey
-
 _WORK: Final = 3.0
 """The work of the searches and of their false candidates, without compiling."""
+
+_RANKS: Final = (4, 7)
+_STABLE_RANKS: Final = (3,)
+"""The values of each ordered type in the first instance, and in the second."""
 
 _SEARCHES: Final = 12
 _STEPS: Final = 100_000
@@ -58,7 +72,7 @@ _SHORTENING: Final = 3.0
 _GRAPH, _STEP = 0.005, 1e-4
 """The work of beginning a graph, and of taking a step in the evaluator."""
 
-_NO_INSTANCE: Final = "no instance of a useful size can be compiled"
+_NO_INSTANCE: Final = "the states of a useful instance are too large"
 
 
 class Probe:
@@ -77,30 +91,60 @@ class Probe:
         """Return a counterexample, if it has not ended before. Raises `OutOfTime`."""
         if self.has_ended:
             return None
-        found = None
+        searched: dict[Scope, DeepBound] = {}
         try:
-            search = next(_searches(survey.forked(), Random(self.seed)), None)
+            found = _counterexample(survey.forked(), Random(self.seed), searched)
         except NoCompiler as error:
+            found = None
             self.obstacle = f"{error}; `pip install ziglang` provides one"
-        else:
-            if search is None:
-                self.obstacle = _NO_INSTANCE
-            else:
-                found = search.counterexample()
-                self.bound = search.bound
+        self.bound = joined([bound for bound in searched.values() if bound.steps])
+        if self.bound is None:
+            self.obstacle = self.obstacle or _NO_INSTANCE
         self.has_ended = found is None  # another graph may have to find it again
         return found
 
 
-def _searches(survey: Survey, rng: Random) -> Iterator[_Search]:
-    """Yield a search for each instance that can be compiled, the largest first."""
+def _counterexample(
+    survey: Survey, rng: Random, searched: dict[Scope, DeepBound]
+) -> Reachable | None:
+    """Search one instance, and one with more ordered values if that has few states."""
     assert survey.claim is not None
-    for planned in probe_scopes(survey.model, survey.sizes, stable=survey.claim.stable):
-        scope = survey.adjusted(planned)
-        working_on(f"deep states with {scope.describe(survey.model)}")
-        if starts := survey.initial_states(scope):
+    # A stable network gets further ordered values anyway.
+    for ranks in _STABLE_RANKS if survey.claim.stable else _RANKS:
+        search = next(_searches(survey, survey.claim, ranks, rng, searched), None)
+        if search is None:
+            break
+        found = search.counterexample()
+        searched[search.scope] = search.bound
+        if found is not None or not search.is_exhausted:
+            return found
+    return None
+
+
+def _searches(
+    survey: Survey, claim: Eventuality, ranks: int, rng: Random, searched: Collection[Scope]
+) -> Iterator[_Search]:
+    """Yield a search for each new instance that can be compiled, the largest first."""
+    model = survey.model
+    ranged = {INT.name, *(declaration.sort.name for declaration in model.sorts_of(ListSort))}
+    # The small instances have shown how wide the ranges must be.
+    widths = sorted(pair for scope in survey.deciding for pair in scope.sizes if pair[0] in ranged)
+    planned = (
+        scope
+        for given in ({**dict(widths), **survey.sizes}, survey.sizes)
+        for scope in probe_scopes(model, given, ranks)
+    )
+    for scope in map(survey.adjusted, dict.fromkeys(planned)):
+        if scope in searched:
+            return
+        working_on(f"deep states with {scope.describe(model)}")
+        if (known := with_sets(model, scope)) is None:
+            continue
+        parameters = dict(scope.parameters)
+        initial = [*starts(model, known, parameters, deadline=survey.deadline, offsets=False)]
+        if initial:
             with suppress(TooLarge):
-                yield _Search(survey, survey.claim, scope, rng.choice(starts), rng)
+                yield _Search(survey, claim, scope, rng.choice(initial), rng)
 
 
 class _Search:
@@ -111,7 +155,7 @@ class _Search:
     ) -> None:
         """Raise `NoCompiler`."""
         self._survey = survey
-        self._scope = scope
+        self.scope = scope
         self._rng = rng
         self._instance = instance = survey.instance(scope, start)
         asked = instance.asked
@@ -128,15 +172,20 @@ class _Search:
     @property
     def bound(self) -> DeepBound:
         """How far it has looked."""
-        sizes = self._scope.describe(self._survey.model)
+        sizes = self.scope.describe(self._survey.model)
         return DeepBound((sizes,), self._engine.steps, self._engine.depth)
+
+    @property
+    def is_exhausted(self) -> bool:
+        """Whether the last searches have run out of novel states."""
+        return self._engine.exhausted >= _SEARCHES // 2
 
     def counterexample(self) -> Reachable | None:
         """Return a lasso that the survey has confirmed. Raises `OutOfTime`."""
         budget = allowance(_WORK)
         for _ in range(_SEARCHES):
             self._survey.deadline.check()
-            if budget.work_left <= 0:
+            if budget.work_left <= 0 or self.is_exhausted:
                 break
             work = min(budget.work_left, _WORK / 4)
             with closing(self._engine.candidates(self._rng, _STEPS, work)) as candidates:
@@ -157,10 +206,10 @@ class _Search:
         if self._instance.layout.zones is None:  # the evaluator has no zones
             self._stalling(*self._shortened(candidate, row), [row])
         self._instance.only_rows = [row]
-        found = self._survey.check(self._instance, self._scope, needed=True)
+        found = self._survey.check(self._instance, self.scope, needed=True)
         if not isinstance(found, Reachable):
             return None
-        sizes = self._scope.describe(self._survey.model)
+        sizes = self.scope.describe(self._survey.model)
         return replace(found, bound=f"from a deep state with {sizes}")
 
     def _stalling(self, states: Sequence[int], stem: int, rows: Sequence[Row]) -> Row | None:

@@ -69,10 +69,10 @@ def _instances(document: Exploration) -> Iterator[str]:
     small = [one for one in document.instances if one.never_ran and one not in counted]
     if small:
         largest = min(reversed(small), key=lambda one: len(one.never_ran))
-        verb = "are" if small[1:] else "is"
+        verb, even = ("are", "even ") if small[1:] else ("is", "")
         yield (
             f"{plural(len(small), 'instance')} {verb} too small to count: "
-            f"with {largest.description}, {a_few(largest.never_ran)} never ran"
+            f"{even}with {largest.description}, {a_few(largest.never_ran)} never ran"
         )
     yield from (_instance(one) for one in document.instances if one not in small)
     if document.deep is not None:

@@ -118,6 +118,9 @@ def limits(document: Verification, status: str) -> str:
     if open_ := sum(one.status == "unknown" for one in liveness):
         text += f"; {plural(open_, 'liveness check')} undecided"
     text += not_checked(document.on_demand)
+    cautions = sum(len(one.cautions) for one in (*liveness, *document.linearizabilities))
+    if cautions and status in _PASSING:
+        text += f"; {plural(cautions, 'warning')} on these instances"
     return text + "".join(f"; warning: {one.warning.text}" for one in liveness if one.warning)
 
 
