@@ -6,16 +6,19 @@ import json
 import shlex
 
 import pytest
+from accordant.deadline import budget
 from accordant.describe.failure import failure_of
 from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, Schedule, Seen, Visited
 from accordant.modelcheck.explicit.growth import Growth
+from accordant.modelcheck.handler_sizes import HandlerSizes
 from accordant.modelcheck.liveness import probe
 from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.search import Search
 from accordant.native.build import NoCompiler, compiler
 from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.verdict import DeepBound, Inferred
+from accordant.pipeline.exercised import exercised
+from accordant.verdict import DeepBound, Inferred, Possible
 from msgspec.structs import replace
 
 from tests.command.running import ROOT, run
@@ -92,6 +95,15 @@ def test_with_explicit_sizes_it_passes_with_a_warning():
     assert told.code == 0
     assert f"warning: {NEVER} `--size Round=5`" in told.out
     assert "1 warning on these instances" in told.out.splitlines()[-1]
+
+
+def test_a_search_for_handlers_that_runs_out_of_time_passes_nothing():
+    model = model_of(STOPS + EVENTUALLY)
+    held = Possible((), ran=("Node.on_start", "Node.on_timeout_tick", "Node.on_request_advance"))
+    with budget(0):
+        verdict = exercised(model, held, HandlerSizes(model), lambda sizes: held, {})
+    assert verdict.out_of_time
+    assert verdict.reason.startswith("out of time in the search for the handlers")
 
 
 def test_the_sizes_that_are_not_given_still_grow():

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
-from accordant.deadline import allowance
+from accordant.deadline import allowance, time_left
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Model
 from accordant.modelcheck.armed import with_armed_timers
@@ -27,12 +27,16 @@ _DEEP = 2.5
 
 
 class HandlerSizes:
-    """The searches of one model. No handler is searched for twice."""
+    """The searches of one model. No handler is searched for twice.
+
+    `was_stopped`: whether the time limit has ended a search before it had found all its handlers.
+    """
 
     def __init__(self, model: Model, seed: int = 0) -> None:
         self._model = model
         self._seed = seed
         self._handlers = handlers(model)
+        self.was_stopped = False
         self._searched: set[str] = set()
         self._found: dict[str, Scope] = {}
 
@@ -53,6 +57,8 @@ class HandlerSizes:
         for name, scope in self._search(sorted(self._handlers[one].name for one in new)):
             action = next(one for one in self._handlers.values() if one.name == name)
             self.note([handler_name(action)], scope)
+        if time_left() <= 0 and not new <= self._found.keys():
+            self.was_stopped = True
         return self.known(ran)
 
     def _search(self, names: list[str]) -> Iterator[tuple[str, Scope]]:

@@ -60,6 +60,8 @@ def exercised(
         cautions.append(f"{names} never ran in an instance that decides it; that needs {need}")
     if verdict.unprobed:
         cautions.append(f"it was not searched from deep states: {verdict.unprobed}")
+    if sizes.was_stopped:
+        cautions.append(f"{LATE} in the search for the handlers that have not run")
     verdict = replace(verdict, cautions=tuple(cautions))
     if given or not cautions:
         return verdict
@@ -67,7 +69,7 @@ def exercised(
     if isinstance(again, Unknown):
         reason = f"{reason}; there it is unknown: {again.reason}"
         return Unknown(reason, again.options or options, again.out_of_time, verdict)
-    if verdict.unprobed == LATE:
+    if verdict.unprobed == LATE or sizes.was_stopped:
         return Unknown(f"{reason}{RAISE_LIMITS}", MORE_TIME, out_of_time=True, held=verdict)
     if not missing:
         return Unknown(f"{reason}; with `--size` it passes without that search", held=verdict)
