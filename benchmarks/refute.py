@@ -89,16 +89,19 @@ class Run(NamedTuple):
 
 def run(*arguments: str) -> Run:
     """Run a command of Accordant with an empty cache."""
+    has_report = arguments[0] != "check"
     with tempfile.TemporaryDirectory() as cache:
         begun, used = time.perf_counter(), sum(os.times()[2:4])
         done = subprocess.run(
-            [sys.executable, "-m", "accordant", *arguments, "--json"],
+            [sys.executable, "-m", "accordant", *arguments, *(["--json"] if has_report else [])],
             env={**os.environ, "ACCORDANT_CACHE": cache},
             capture_output=True,
             text=True,
-            check=False,
+            check=not has_report,
         )
         wall, cpu = time.perf_counter() - begun, sum(os.times()[2:4]) - used
+    if not has_report:
+        return Run("checked", wall, cpu)
     report = json.loads(done.stdout or '{"status": "no report"}')
     return Run((report[0] if isinstance(report, list) else report)["status"], wall, cpu)
 
