@@ -221,12 +221,13 @@ def test_a_proof_that_ran_out_of_time_may_hide_a_bug(keeps_proofs):
     assert looked in failure_of(deep, "spec.accord").advice
 
 
-def test_after_no_cache_the_advice_does_not_count_on_the_cache():
-    told = run("verify", "raft", "--no-cache", "--timeout", "3")
-    said = " ".join(told.out.split())
-    assert told.code == 3
-    assert "The design may be wrong" in said
-    assert "cache" not in said
+@pytest.mark.parametrize("upgrade", [(), ("--from", "spec.accord")], ids=["alone", "upgrade"])
+def test_the_advice_knows_whether_proofs_are_kept(upgrade, monkeypatch):
+    seen = []
+    monkeypatch.setattr("accordant.describe.verify.failure_of", lambda one, _: seen.append(one))
+    for options in ((), ("--no-cache",)):
+        assert run("verify", written(PAIRS), "--jobs=1", *upgrade, *options).code == 0
+        assert seen[-1].keeps_proofs is not bool(options)
 
 
 @pytest.mark.ci_cases("verify-rollback*-0", "explore-two_parties*-0")

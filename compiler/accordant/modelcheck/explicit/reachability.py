@@ -5,7 +5,7 @@ breadth-first pass finishes a small instance, and finds the shallow bugs of a la
 further pass begins again with more work, so that only one instance holds memory. An `Agenda`
 chooses the instances.
 
-Needed by specs/flawed/paxos_half_quorum.accord without its proof.
+Needed by benchmarks/broken/slot_lost_by_gossip.accord.
 """
 
 from __future__ import annotations
