@@ -319,6 +319,7 @@ class Possible(Struct, frozen=True):
     type. `bounded`: for each of them, the name in a scope of a size that enlarges it. `ran`: the
     handlers that ran in the deciding instances. `probed`: how far the search from deep states has
     looked; if it could not run, `unprobed` says why. `cautions`: why this pass says little.
+    `largest`: the option that selects the largest deciding instance.
     """
 
     instances: tuple[Explored, ...]
@@ -329,6 +330,7 @@ class Possible(Struct, frozen=True):
     probed: DeepBound | None = None
     unprobed: str = ""
     cautions: tuple[str, ...] = ()
+    largest: tuple[str, ...] = ()
 
 
 class PossibilityResult(Struct, frozen=True):

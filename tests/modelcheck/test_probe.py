@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from random import Random
 
 import accordant
@@ -22,7 +23,7 @@ from accordant.native.recoding import Recoding
 from accordant.native.source import write_novelty
 from accordant.verdict import Reachable, Unknown
 
-from tests.command.running import ROOT
+from tests.command.running import ROOT, run
 from tests.compiling import compile_spec, model_of
 
 pytestmark = [pytest.mark.ci, pytest.mark.skipif(compiler() is None, reason="needs a C compiler")]
@@ -100,11 +101,19 @@ def test_a_livelock_that_needs_three_servers_and_two_leaders_is_refuted(seed):
     assert len(result.counterexample.steps) < 50  # a probe alone has a hundred
 
 
-def test_its_repair_is_not_refuted_and_every_handler_runs():
-    result = accordant.verify(REPAIRED, jobs=1, cache=False, timeout=3600, liveness_states=20_000)
+def test_its_repair_is_not_refuted(only_the_probe):
+    assert isinstance(probed(compile_spec(REPAIRED).model), Unknown)
+
+
+@pytest.mark.slow
+def test_its_repair_passes_only_in_an_instance_that_the_user_has_chosen():
+    result = accordant.verify(REPAIRED, jobs=1, cache=False, timeout=3600)
     (claim,) = result.data["eventualities"]
-    assert (claim["status"], claim.get("cautions")) == ("holds", None)
+    assert claim["status"] == "unknown"
+    assert "(line 109) and Server.on_appended_2 (line 111) never ran" in claim["reason"]
     assert claim["deep"]["sizes"] == ["3 Server, 4 Term, 4 Index"]
+    told = run(*shlex.split(claim["next"])[1:])
+    assert (told.code, "warning: Server.on_append" in told.out) == (0, True)
 
 
 def test_a_graph_follows_only_real_steps():

@@ -68,7 +68,10 @@ def exercised(
     reason = "; ".join(cautions)
     if isinstance(again, Unknown):
         reason = f"{reason}; there it is unknown: {again.reason}"
-        return Unknown(reason, again.options or options, again.out_of_time, verdict)
+        # If neither time nor states were lacking, a still larger instance will hardly be finished.
+        is_limited = again.out_of_time or "--liveness-states" in again.options
+        smaller = () if is_limited else verdict.largest
+        return Unknown(reason, again.options or options, again.out_of_time, verdict, smaller)
     if verdict.unprobed == LATE or sizes.was_stopped:
         return Unknown(f"{reason}{RAISE_LIMITS}", MORE_TIME, out_of_time=True, held=verdict)
     if not missing:

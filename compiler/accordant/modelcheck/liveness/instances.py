@@ -314,6 +314,9 @@ class Survey:
         instances = (replace(one, decides=s in deciding) for s, one in self.explored.items())
         ran = sorted(set[str]().union(*(self.ran[scope] for scope in deciding)))
         passed = Possible(tuple(instances), tuple(self.skipped.values()), ran=tuple(ran))
+        if deciding:
+            largest = max(deciding, key=lambda scope: scope.total)
+            passed = replace(passed, largest=self._size_option(largest))
         if self.claim is None:
             return concluded(passed, left_out.settings(self.model, self.asked, deciding))
         self._stage = "in the search with ever new values"
