@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from contextlib import AsyncExitStack
-from functools import cache
+from functools import cache, partial
 from random import Random
 
 import accordant
@@ -149,11 +149,16 @@ def test_the_records_of_concurrent_calls_repeat_their_results(keys, calls):
 
     state, repeated = asyncio.run(main()), Counter()
     rows = {}  # unlike the code's own maps, these keep an entry that has its initial value
-    for name, encoded, now, _, fresh in state.records:
+
+    def pick_as_recorded(picked, choices):
+        return choices[[*map(service.brief.encode, choices)].index(next(picked))]
+
+    for name, encoded, now, picked, fresh in state.records:
         shapes = service.operations[name].parameters.values()
         arguments = tuple(map(service.codec.decode, shapes, encoded))
         code = service.code(rows.values())
-        ran = service.run(code, name, arguments, now=now, fresh=iter(fresh).__next__)
+        pick = partial(pick_as_recorded, iter(picked))
+        ran = service.run(code, name, arguments, now=now, pick=pick, fresh=iter(fresh).__next__)
         repeated[name, arguments, ran.result] += 1
         keep(rows, ran.writes)
     assert repeated == +results

@@ -107,7 +107,9 @@ def failure_of(report: Report, path: str) -> Failure | None:
 
 
 def _is_late(report: Report, chosen: ObligationResult | None) -> bool:
-    """Whether the time limit has ended the work on a proof."""
+    """Whether the time limit has ended the work on a proof that lacks more than a quorum fact."""
+    if report.inferred.facts or (chosen is not None and lacks_fact(chosen)):
+        return False
     if report.inferred.cut_short or report.inferred.reason == TIME_RAN_OUT:
         return True
     is_stopped = any(finding.kind == "out_of_time" for finding in report.findings)
