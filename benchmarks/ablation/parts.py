@@ -75,7 +75,6 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "few-faults": Stubbed("modelcheck.width.instances.WidthSearch.add", _none),
     "novelty": Stubbed("modelcheck.explicit.deep.DeepSearch.violation", _none),
     "bmc": Stubbed("modelcheck.bmc.symbolic_search.SymbolicSearch.violation", _none),
-    "breadth-first": Stubbed("modelcheck.explicit.reachability.Sweep.first_violation", _none),
     "native-scenarios": Stubbed("modelcheck.scenarios.search.seek", _no_compiler),
     "linearizability": Stubbed("modelcheck.linearizability.check.decide", _unknown),
     "lassos": Stubbed("modelcheck.liveness.eventually._LeadsTo.verdict", _unknown),

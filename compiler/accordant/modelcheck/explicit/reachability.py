@@ -5,7 +5,8 @@ breadth-first pass finishes a small instance, and finds the shallow bugs of a la
 further pass begins again with more work, so that only one instance holds memory. An `Agenda`
 chooses the instances.
 
-Needed by benchmarks/broken/slot_lost_by_gossip.accord.
+Novelty search finds most of these bugs too. But only this search shows that an execution is a
+shortest one, and that an instance has no violation.
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@ instance gets less work once it has no novel states left.
 It takes the place of novelty search in a quick round, without a C compiler, and where a row has so
 many integers that no instance can be compiled.
 
-Needed by benchmarks/broken/late_call_frees_locker.accord.
+Needed by tests/modelcheck/shallow/seats.accord, in a quick round.
 """
 
 from __future__ import annotations
