@@ -60,7 +60,8 @@ _OPAQUE = -1
 _TICK, _SYMMETRIC_TICK, _LIST_TICK, _ZONE_WORD = 5e-8, 1.2e-7, 3e-7, 8e-9
 """The work of a tick (see `Program`), and what each word of a zone adds."""
 
-_COMPILATION, _UNOPTIMIZED_COMPILATION = 1e-5, 3e-6
+_COMPILATION = 1e-5
+_UNOPTIMIZED_COMPILATION = 3e-6
 """The work of compiling one character, with and without optimization."""
 
 NO_INLINING = "#define INLINE static inline\n"

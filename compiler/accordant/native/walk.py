@@ -15,7 +15,8 @@ from accordant.native.layout import Layout
 _READS, _RECEIVES = 1, 2
 """Flags of a symbol: an action's steps depend on it; it holds the action's messages."""
 
-_FAULT, _NEVER = 2, 3
+_FAULT = 2
+_NEVER = 3
 """The rarity of a fault, and of a step that novelty.h leaves out."""
 
 

@@ -60,10 +60,12 @@ _EXTRA = 1 << 32
 _BEFORE_DEEP = 1.0
 """The work that probes have before novelty search begins. Most small specs are finished by then."""
 
-_ALONE, _ALONE_SECONDS = 4.0, 20.0
+_ALONE = 4.0
+_ALONE_SECONDS = 20.0
 """The work of the probe of an only instance, and the time limit below which it has none."""
 
-_FEW_ACTIONS, _SHORTEST = 30, 1.0
+_FEW_ACTIONS = 30
+_SHORTEST = 1.0
 """With so few actions, breadth-first search gets so much work to shorten a deep execution."""
 
 _UNREDUCED, _BEAM = 1.5, 1 << 11

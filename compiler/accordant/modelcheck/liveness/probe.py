@@ -69,7 +69,8 @@ _FURTHER: Final = 300
 _SHORTENING: Final = 3.0
 """The work of removing steps from a counterexample."""
 
-_GRAPH, _STEP = 0.005, 1e-4
+_GRAPH: Final = 0.005
+_STEP: Final = 1e-4
 """The work of beginning a graph, and of taking a step in the evaluator."""
 
 _NO_INSTANCE: Final = "the states of a useful instance are too large"

@@ -69,7 +69,8 @@ def _instances(document: Exploration) -> Iterator[str]:
     small = [one for one in document.instances if one.never_ran and one not in counted]
     if small:
         largest = min(reversed(small), key=lambda one: len(one.never_ran))
-        verb, even = ("are", "even ") if small[1:] else ("is", "")
+        verb = "are" if small[1:] else "is"
+        even = "even " if small[1:] else ""
         yield (
             f"{plural(len(small), 'instance')} {verb} too small to count: "
             f"{even}with {largest.description}, {a_few(largest.never_ran)} never ran"
@@ -104,7 +105,8 @@ def conclusion(document: Exploration) -> str:
     if partial := sum(bool(one.missing) for one in _counted(document)):
         text += f", {partial} with values left out"
     if not complete(document):
-        useful = " that runs all handlers" * any(one.never_ran for one in document.instances)
+        has_small = any(one.never_ran for one in document.instances)
+        useful = " that runs all handlers" if has_small else ""
         text = f"nothing violated so far, but no instance{useful} was fully explored"
     ending = ENDINGS[document.ending] + "; continue with --resume" * document.resumable
     text += f"; not a proof for all sizes{ending and f' ({ending})'}"

@@ -136,7 +136,8 @@ class StableNetwork(Survey):
 
     def adjusted(self, scope: Scope) -> Scope:
         """See `Survey`. There are so many ordered values for every owner."""
-        scope, positions = super().adjusted(scope), self.model.positions
+        scope = super().adjusted(scope)
+        positions = self.model.positions
         if positions is not None and positions.name not in self.sizes:
             sent = max((len(new_positions(self.model, a)) for a in rising(self.model)), default=0)
             scope = scope.resized(positions.name, max(sent, scope.size(positions.name)))
