@@ -278,7 +278,9 @@ class PropertyResult(Struct, frozen=True):
     environment, if the proof uses it. `fails`: an obligation of its own is not proved. `found`: how
     many invariants that nobody wrote the proof of the spec has. `depends_on`: the names of the
     facts, properties and assertions that its own proofs use, in the order of the spec. `others`:
-    executions that break it in other ways, if they were asked for.
+    executions that break it in other ways, if they were asked for. A `safety` property that
+    `is_vacuous` is true in every state. For each premise of one that provably never holds, `unmet`
+    has the names that it reads.
     """
 
     property: Property
@@ -289,6 +291,8 @@ class PropertyResult(Struct, frozen=True):
     found: int = 0
     depends_on: tuple[str, ...] = ()
     others: tuple[Reachable, ...] = ()
+    is_vacuous: bool = False
+    unmet: tuple[str, ...] = ()
 
 
 class Explored(Struct, frozen=True):
@@ -465,6 +469,17 @@ Result: TypeAlias = Union[
 """The verdict on something that a spec claims."""
 
 
+class EditResult(Struct, frozen=True):
+    """The `outcome` of an edit in `coverage`, and the claim or lemma that decides it.
+
+    An edit is `void` if it does not compile, or changes no step. `document/coverage.py` explains
+    the other outcomes.
+    """
+
+    outcome: Literal["unclaimed", "lemma only", "caught", "undecided", "not tried", "void"]
+    by: str | None = None
+
+
 Status: TypeAlias = Literal[
     "proved",
     "refuted",
@@ -477,7 +492,8 @@ Status: TypeAlias = Literal[
     "unreachable handler",
 ]
 """`refuted`: an execution or the sizes of a quorum show that a claim or an assumption is false.
-`vacuous`: the spec has no initial state, so any property holds of it. `unreachable handler`: the
+`vacuous`: the spec has no initial state, so any property holds of it; or a `safety` property is
+true in every state, so it holds of any code. `unreachable handler`: the
 proof succeeds, and shows that a handler that is not marked `unreachable` never runs.
 `not inductive`: a step leads from a state in which all properties hold to one in which they do
 not, but it is not known whether that state can be reached. `kept`: the actions that were named keep
@@ -668,6 +684,10 @@ class Report(Struct, frozen=True):
             # A search for lemmas that was cut short might have excluded the state.
             is_late = self.inferred.cut_short or self.inferred.reason == TIME_RAN_OUT
             return "unknown" if is_late else "not inductive"
+        # A property that is still open comes first, since inference may yet prove it.
+        is_decided = all(result.status == "proved" for result in self.properties)
+        if is_decided and any(result.is_vacuous for result in self.properties):
+            return "vacuous"
         if (
             "unknown" in statuses
             or any(result.is_open for result in self.eventualities)

@@ -13,6 +13,7 @@ from accordant.api.result_cache import ResultCache
 from accordant.api.results import (
     AdapterResult,
     BuildResult,
+    CoverageResult,
     ExploreResult,
     HistoryResult,
     InferResult,
@@ -28,6 +29,7 @@ from accordant.options.settings import (
     AdapterSettings,
     BuildSettings,
     CheckProofSettings,
+    CoverageSettings,
     ExploreSettings,
     HistorySettings,
     InferSettings,
@@ -153,6 +155,28 @@ def infer(
     from accordant.pipeline.infer import infer as pipeline
 
     return cast(InferResult, run(pipeline, spec, settings, progress))
+
+
+def coverage(
+    spec: PathLike,
+    *,
+    strict: bool = False,
+    timeout: float | None = None,
+    jobs: int | None = None,
+    cache: bool | PathLike = True,
+    progress: Callback | None = None,
+) -> CoverageResult:
+    """List the small edits of a spec's code after which every claim is still proved.
+
+    With `strict`, the result passes only if a comment `# unclaimed: REASON` accepts each finding.
+
+    Raises `UsageError` if the spec is not proved, or if such a comment has no reason. Raises
+    `SpecError` for errors in the spec.
+    """
+    settings = CoverageSettings.of(locals())
+    from accordant.pipeline.coverage import coverage as pipeline
+
+    return cast(CoverageResult, run(pipeline, _spec(spec), settings, progress))
 
 
 def explore(

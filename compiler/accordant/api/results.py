@@ -288,6 +288,38 @@ class InferResult(Result):
 
 
 @dataclass(frozen=True)
+class Edit:
+    """A change of a spec's code, which `text` describes.
+
+    Its `outcome` is `unclaimed` if every claim is still proved after it. It is `lemma only` if it
+    breaks a lemma, but a short search has found no violated claim.
+    """
+
+    line: int
+    text: str
+    outcome: str
+    edited: str = field(repr=False)
+    """The text of the whole spec with this change."""
+
+
+class CoverageResult(Result):
+    """The result of `coverage`. What a comment accepts is only in its `data`."""
+
+    command = "coverage"
+    status: Literal["findings", "weak findings", "no findings", "unknown"]
+    strict: bool
+    edits: tuple[Edit, ...]
+    """The edits that no claim is known to notice."""
+    outputs: tuple[str, ...]
+    """The outputs that no claim mentions."""
+
+    @property
+    def exit_code(self) -> int:
+        """The exit code of the same command on the command line."""
+        return int(self.strict and self.status == "findings") or EXIT_CODES[self.status]
+
+
+@dataclass(frozen=True)
 class Instance:
     """A finite instance that `explore` has searched."""
 
@@ -414,7 +446,7 @@ def result_of(document: common.Document, extras: Extras) -> Result:
 
 def _attributes(d: common.Document, own: dict[str, Any]) -> tuple[type[Result], dict[str, Any]]:
     """Return the class of a document's result, and its attributes; `own` are no data."""
-    from accordant.document import histories, modules, proofs, runs
+    from accordant.document import coverage, histories, modules, proofs, runs
 
     match d:
         case proofs.Verification():
@@ -427,6 +459,10 @@ def _attributes(d: common.Document, own: dict[str, Any]) -> tuple[type[Result], 
             own["definitions"] = {one.name: one.text for one in d.definitions}
             own["proofs"] = {one.name: one.text for one in d.proofs if one.text}
             return InferResult, dict(own, reason=d.reason or "")
+        case coverage.Coverage():
+            own["edits"] = tuple(Edit(*one) for one in own["edits"])
+            own["outputs"] = tuple(one.name for one in d.open_outputs)
+            return CoverageResult, dict(own, strict=d.strict)
         case runs.Exploration():
             own["instances"] = tuple(
                 Instance(

@@ -87,6 +87,13 @@ def infer(options: Namespace) -> int:
     return shown.exit_code
 
 
+def coverage(options: Namespace) -> int:
+    """Run `accordant coverage`."""
+    from accordant.pipeline.coverage import coverage
+
+    return _run(options, "coverage", coverage, options.file, settings.CoverageSettings)
+
+
 def explore(options: Namespace) -> int:
     """Run `accordant explore`."""
     from accordant.pipeline.explore import explore

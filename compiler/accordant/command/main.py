@@ -37,7 +37,7 @@ INTERNAL = 70
 MOST_ERRORS = 20
 """How many errors of a file are shown."""
 
-_COMPILING = frozenset({"check", "show", "verify", "infer", "explore", "build"})
+_COMPILING = frozenset({"check", "show", "verify", "infer", "coverage", "explore", "build"})
 """Commands that run no code of the user's, and so leave no object that must be finalized."""
 
 

@@ -28,7 +28,7 @@ from accordant.errors import UsageError
 from accordant.options import settings
 
 _GROUPS = {
-    "start here": "init verify simulate build node",
+    "start here": "init verify coverage simulate build node",
     "learn": "guide explain library example",
     "write specs": "check fmt step show export",
     "model check and prove": "explore infer check-proof validate",
@@ -136,6 +136,19 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         kinds=[settings.VerifySettings],
         html=True,
     ).add_argument("files", nargs="+", type=library.spec, metavar="SPEC")
+    add(
+        "coverage",
+        help="list the edits of a proved spec that none of its claims would notice",
+        description=(
+            "Change the code of a proved spec in one place at a time, and list the edits after "
+            "which every claim is still proved. Each shows a claim that may be missing. Exit code "
+            "0: the list is printed; 1: with --strict, no comment `# unclaimed: REASON` accepts "
+            "some such edit, or an output that no claim mentions; 2: invalid input, or the spec is "
+            "not proved; 3: out of time, or with --strict an edit is undecided."
+        ),
+        kinds=[settings.CoverageSettings],
+        html=True,
+    ).add_argument("file", type=library.spec, metavar="SPEC")
     add(
         "check-proof",
         help="recheck a proof certificate with the independent proof checker",

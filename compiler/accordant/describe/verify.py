@@ -369,7 +369,7 @@ def _property(model: Model, result: PropertyResult) -> doc.Property:
     return doc.Property(
         kind=result.property.kind,
         name=result.property.name,
-        status=result.status,
+        status="vacuous" if result.is_vacuous else result.status,
         place=place(result.property.span),
         depends_on=list(result.depends_on),
         leans_on=list(result.depends_on),
@@ -386,6 +386,7 @@ def _property(model: Model, result: PropertyResult) -> doc.Property:
         checked=_searched(found),
         notes=list(_needs(model, found)) if isinstance(found, Reachable) and model.calls else [],
         witness=_witness(model, found),
+        warnings=[f"its premise about {subject} never holds" for subject in result.unmet],
     )
 
 

@@ -102,12 +102,13 @@ class Property(Record, frozen=True):
     Its proof `depends_on` other claims and `depends_on_assumptions`; `leans_on` and `rests_on` are
     the same. `fails`: an obligation of its own is not proved. `lemmas` counts the inferred
     invariants. `searched` says which executions were searched, and `checked` lists the instances.
-    `notes` say which outcome of a call the execution needs.
+    `notes` say which outcome of a call the execution needs. A `vacuous` one is true in every state.
+    `warnings` name the premises of a proved one that never hold.
     """
 
     kind: Literal["safety", "invariant", "assertion"]
     name: str
-    status: Literal["proved", "refuted", "unknown"]
+    status: Literal["proved", "vacuous", "refuted", "unknown"]
     place: Place | None
     depends_on: list[str]
     leans_on: list[str]
@@ -122,6 +123,7 @@ class Property(Record, frozen=True):
     checked: Searched | None
     notes: list[str] = []
     witness: Witness | None = None
+    warnings: list[str] = []
 
 
 class Loss(Record, frozen=True):
@@ -556,7 +558,7 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     interrupted lists the claims that are `not_decided`, and may have a `provisional` step, with
     those of further claims in `other_provisional`. A quick run lists the work that was `not_tried`,
     if that could change the report. A report that is `cached` repeats that of an earlier run, with
-    its `seconds`.
+    its `seconds`. After a proof, `unclaimed_outputs` are those that no claim mentions.
     """
 
     selected: list[str]
@@ -594,6 +596,13 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     not_tried: list[str] = []
     cached: bool = False
     other_provisional: list[ProvisionalStep] = []
+    unclaimed_outputs: list[str] = []
+
+    @property
+    def has_no_execution(self) -> bool:
+        """Whether the assumptions contradict each other, or allow no initial state."""
+        errors = (one for one in self.findings if one.severity == "error")
+        return any(one.kind in ("inconsistent", "no_initial_state") for one in errors)
 
     @property
     def liveness(self) -> list[ModelChecked]:

@@ -5,13 +5,14 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from accordant.document import histories, modules, proofs, runs
+from accordant.document import coverage, histories, modules, proofs, runs
 from accordant.document.common import SCHEMA_VERSION, Error, Record
 
 Printed: TypeAlias = (
     proofs.Verification
     | proofs.Inference
     | proofs.ProofCheck
+    | coverage.Coverage
     | modules.Build
     | modules.Validation
     | runs.Exploration

@@ -14,5 +14,6 @@ EXIT_CODES: Final[Mapping[str, int]] = {
     **dict.fromkeys(("safe after a full stop", "safe to roll"), 0),
     **dict.fromkeys(("kept", "as expected", "proved", "holds", "confirmed", "linearizable"), 0),
     **dict.fromkeys(("no violation", "conforms", "validated", "written", "current"), 0),
+    **dict.fromkeys(("findings", "weak findings", "no findings"), 0),
 }
 """The exit code of each status, the worst first."""

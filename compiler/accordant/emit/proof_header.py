@@ -45,6 +45,19 @@ def proof_text(
     return ".\n".join(lines)
 
 
+def claims_text(protocol: checked.Protocol) -> str:
+    """Return a line that names the claims, after a line end; empty if there is none.
+
+    Invariants are lemmas, and are named only if there is no `safety` property.
+    """
+    stated = [one for one in protocol.properties if one.kind != "invariant"]
+    if not any(one.kind == "safety" for one in stated):
+        stated = [one for one in protocol.properties if one.name.isidentifier()]
+    claimed = (*stated, *protocol.linearizables, *protocol.scenarios)
+    names = ", ".join(f"`{one.name}`" for one in claimed)
+    return names and "\n" + textwrap.fill(f"Claims: {names}.", WIDTH, break_long_words=False)
+
+
 def assumed_text(assumptions: Sequence[str]) -> str:
     """Return the paragraph that lists what the verdicts assume; empty if there is nothing."""
     items = [

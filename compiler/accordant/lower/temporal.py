@@ -61,7 +61,9 @@ def with_histories(storage: Storage, model: Model) -> Model:
             held = Symbol(f"held {property_.name}", (), BOOL, mutable=True, kind="step")
             steps = {a.name: _step(storage, held, property_.formula, a) for a in model.actions}
             model = _extended(model, Update(held, (), TRUE), steps)
-            properties[number] = replace(property_, formula=Apply(held, ()))
+            properties[number] = replace(
+                property_, formula=Apply(held, ()), of_steps=property_.formula
+            )
     return replace(model, properties=tuple(properties))
 
 

@@ -100,7 +100,7 @@ def _verdict(document: Verification, name: str) -> _Verdict:
         return _Verdict("refuted", (*short_lines(claim.execution, document.file, [claim.witness]),))
     if claim.status == "proved":
         doubts = [one.message for one in document.findings if one.severity == "error"]
-        return _Verdict("unknown" if document.status == "vacuous" else "proved", tuple(doubts))
+        return _Verdict("unknown" if document.has_no_execution else "proved", tuple(doubts))
     return _unproved(document, claim)
 
 

@@ -6,19 +6,23 @@ from collections.abc import Iterable, Iterator
 
 from accordant.document import proofs, runs
 from accordant.document.common import Document
+from accordant.document.coverage import Coverage
 from accordant.report.text.failure import claim_name
 from accordant.report.text.plurals import plural
 
 
 def reach(document: Document) -> str:
     """Return a few sentences, for a reader who might take any pass for a proof."""
-    if document.status == "vacuous":
+    is_about_claims = isinstance(document, proofs.Verification) and not document.has_no_execution
+    if document.status == "vacuous" and not is_about_claims:
         return "The spec's assumptions allow no execution, so nothing is established."
     match document:
         case proofs.Verification():
             sentences = _of_verification(document)
         case proofs.Inference():
             sentences = _of_inference(document)
+        case Coverage():
+            sentences = _of_coverage(document)
         case runs.Exploration():
             sentences = _of_exploration(document)
         case runs.Simulation():
@@ -50,6 +54,7 @@ def _of_verification(document: proofs.Verification) -> Iterator[str]:
     yield from _listed("Only these were selected", document.selected)
     yield from _listed("Assumed to hold before the step, and not proved", document.given)
     yield from _listed("Refuted by a counterexample", named("refuted"))
+    yield from _listed("True of any code, so these establish nothing", named("vacuous"))
     yield from _listed("Scenarios that cannot happen", named("does not happen"))
     yield from _listed("Neither proved nor refuted", named("unknown"))
     if (failure := document.failure) is not None:
@@ -67,6 +72,9 @@ def _of_verification(document: proofs.Verification) -> Iterator[str]:
         if isinstance(one, proofs.ModelChecked) and one.status == "holds":
             title = f"{one.title} is not proved, and holds only as far as these instances show"
             yield from _listed(title, (i.sizes or "the only one" for i in one.instances), "; ")
+    unmet = (one.name for one in document.properties if one.warnings)
+    yield from _listed("These have a premise that never holds", unmet)
+    yield from _listed("No claim mentions these outputs", document.unclaimed_outputs)
     yield from _listed("Scenarios that can happen", named("happens"))
     if document.upgrade is not None:
         modes = document.upgrade.modes.items()
@@ -95,6 +103,16 @@ def _of_inference(document: proofs.Inference) -> Iterator[str]:
     unproved = (one.name for one in document.proofs if one.status != "proved")
     yield from _listed("Liveness claims without a proof", unproved)
     yield "The file is unchanged. `verify` lists the assumptions, and checks the other claims."
+
+
+def _of_coverage(document: Coverage) -> Iterator[str]:
+    if document.open_edits("unclaimed") or document.open_outputs:
+        yield "The claims are proved, but they would also be proved of other code."
+    if document.open_edits("lemma only"):
+        yield "An edit that breaks only a lemma may still violate a claim in a longer execution."
+    if open_ := document.open_edits("undecided", "not tried"):
+        yield f"Nothing is known about {plural(len(open_), 'edit')}."
+    yield "Only small edits were tried. That the claims notice them does not make them complete."
 
 
 def _of_exploration(document: runs.Exploration) -> Iterator[str]:

@@ -41,6 +41,7 @@ _INSTRUCTIONS: Final = (
     "Write a spec as an .accord file in {folder}, then `check`, `explore` and `verify` it, with "
     "`compact` set to true. After each edit, `verify` with `quick` set to true answers soonest. "
     "If a proof stays open, use `infer` and `try_lemmas`. "
+    "After a proof, `coverage` shows which claims are missing. "
     "When you report a result, include its `reach`: only the status "
     "`proved` is a proof. Reports advise options of the command line: give `--timeout 480` as the "
     "argument `timeout`, and so on. Those without an argument, such as `--resume`, need the "

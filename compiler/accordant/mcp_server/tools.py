@@ -89,6 +89,16 @@ class Verify(DetailedJob, frozen=True):
     ] = False
 
 
+class Coverage(DetailedJob, frozen=True):
+    """List the small edits of a proved spec's code after which every claim is still proved.
+
+    Call it after `verify` says `proved`. If an edit would be a bug, add a claim that it breaks.
+    Accept a line with `# unclaimed: REASON` only if it does not matter to any requirement. Results
+    are cached, so call it again if time runs out. Pass `compact: true`, unless you need the edits
+    as data.
+    """
+
+
 class Explore(DetailedJob, frozen=True):
     """Look for a violation of safety in every reachable state of small instances.
 
@@ -149,6 +159,7 @@ TOOLS: Final[dict[str, type[Tool]]] = {
     "check": Check,
     "explore": Explore,
     "verify": Verify,
+    "coverage": Coverage,
     "infer": Infer,
     "try_lemmas": TryLemmas,
     "simulate": Simulate,

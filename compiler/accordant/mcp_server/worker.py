@@ -118,6 +118,8 @@ def _answer(job: tools.Job, jobs: int | None, progress: Callback) -> Answer:
                 jobs=jobs,
                 progress=progress,
             )
+        case tools.Coverage():
+            result = functions.coverage(spec, timeout=job.timeout, jobs=jobs, progress=progress)
         case tools.Infer():
             result = functions.infer(spec, time=job.timeout, jobs=jobs, progress=progress)
             report = result.warnings + result.text

@@ -225,6 +225,18 @@ class InferSettings(Settings):
 
 
 @dataclass(frozen=True, kw_only=True)
+class CoverageSettings(Settings):
+    """The options of `coverage`."""
+
+    strict: bool = option(
+        FLAG, "fail unless a comment `# unclaimed: REASON` accepts each finding", False
+    )
+    timeout: float | None = option(SECONDS, f"{TIME_LIMIT} (default: none)")
+    jobs: int | None = _jobs()
+    cache: bool | Path = _cache()
+
+
+@dataclass(frozen=True, kw_only=True)
 class ExploreSettings(Settings):
     """The options of `explore`."""
 

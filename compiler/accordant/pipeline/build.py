@@ -401,6 +401,10 @@ def _refusal(one: Compiled, report: Report) -> Diagnostic:
     if report.status == "unknown" and late:
         message += f": {late[0]}"
         advice = f"raise it with --timeout, or run `accordant verify {one.source.path}` for details"
+    if report.status == "vacuous" and report.vacuity is None:
+        name = next(result.property.name for result in report.properties if result.is_vacuous)
+        message += f": `{name}` is true of any code"
+        advice = "correct that claim or delete it, or build the spec with --unproved"
     return Diagnostic(Code.UNPROVED, message, one.protocol.span, advice)
 
 

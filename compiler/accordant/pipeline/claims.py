@@ -34,6 +34,7 @@ from accordant.pipeline.stopped_checks import (
 )
 from accordant.pipeline.time_limit import report_in_time
 from accordant.prove.assumed import assumptions
+from accordant.prove.claim_checks import ClaimChecks
 from accordant.prove.facts import contradictory
 from accordant.prove.options import Progress as Progress
 from accordant.prove.options import VerifyOptions as VerifyOptions
@@ -333,6 +334,9 @@ class _Verification:
             self._look(asked)
         violated = {execution.name for execution in self.options.executions}
         is_unsafe = any(claim.kind == "safety" and claim.name in violated for claim in claims)
+        stated = (claim.name for claim in claims if claim.kind != "assertion")
+        proved = frozenset(name for name in stated if failing.isdisjoint(reached[name]))
+        checks = ClaimChecks(self.induction.work, proved, self.options.cache)
         for property_ in claims:
             name = property_.name
             used = reached[name]
@@ -342,7 +346,9 @@ class _Verification:
                     raise ReplayError(f"an execution violates {name}, which is proved")
                 if met:
                     places = assumptions(self.model, used)
-                    result = PropertyResult(property_, "proved", None, places)
+                    result = self._checked(
+                        PropertyResult(property_, "proved", None, places), checks
+                    )
             else:
                 execution = None
                 if name in asked or name in violated:
@@ -361,6 +367,16 @@ class _Verification:
             found.append(result)
             self.on_verdict(result)
         return tuple(found)
+
+    def _checked(self, result: PropertyResult, checks: ClaimChecks) -> PropertyResult:
+        """Return a proof with what makes its claim say nothing. A lemma is free to say nothing."""
+        claim = result.property
+        is_marks = any(claim.name == one.name for one in self.model.linearizabilities)
+        if claim.kind != "safety" or is_marks or not self.options.vacuity:
+            return result
+        with timed("vacuity"):
+            found = checks.of(claim)
+        return structs.replace(result, is_vacuous=found.is_tautology, unmet=found.unmet)
 
     @cached_property
     def _led_to(self) -> dict[str, Reachable]:

@@ -69,7 +69,7 @@ def prove(
     if not found.obligations:
         return found
     deadline = tools.limit()
-    if not all(_occurs(model, claim, case, deadline) for case in _cases(claim)):
+    if not is_ever_due(model, claim, deadline):
         late = " in time" if deadline.remaining <= 0 else ""
         return LivenessProof(reason=f"no execution was found{late} in which the goal is still due")
     return replace(found, abstracted=abstract is not None)
@@ -205,6 +205,11 @@ def _counterexample(
     finder = CounterexampleFinder(Context(alone, alone.properties, tuple(facts)))
     found = finder.find(obligation, min(_COUNTEREXAMPLE_WORK, deadline.work_left))
     return None if found is None else Refuted(found)
+
+
+def is_ever_due(model: Model, claim: Eventuality, deadline: Deadline) -> bool:
+    """Whether executions are found which show that a claim is not vacuous."""
+    return all(_occurs(model, claim, case, deadline) for case in _cases(claim))
 
 
 def _cases(claim: Eventuality) -> tuple[Term, ...]:

@@ -38,6 +38,7 @@ from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import timed
 from accordant.upgrade import Incompatible, check_compatible, compose
 from accordant.upgrade.deployment import limits, migrates_services, shared_services
+from accordant.upgrade.review import changes
 from accordant.verdict import Reachable, Report
 
 if TYPE_CHECKING:
@@ -196,7 +197,8 @@ def upgrade_document(checked: Checked, declared: bool = False) -> Verification:
 
     composed = [found.composed for found in checked.attempts.values()]
     best = [found.composed for found in checked.attempts.values() if found.proved] or composed
-    notes = [note for one in best for note in (*one.notes, *limits(one))]
+    notes = [*changes(plan.old[-1], plan.new)]
+    notes += (note for one in best for note in (*one.notes, *limits(one)))
     notes += (bound for found in checked.attempts.values() for bound in found.bounds)
     notes += (note for one in best for note in checked.history.get(one.steps[-1].mode, ()))
     assumed = (

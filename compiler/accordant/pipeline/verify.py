@@ -21,6 +21,7 @@ from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within, demanding
 from accordant.interrupts import on_interrupt
 from accordant.model.claims import names_of, outline_claims, selected
+from accordant.mutation.outputs import unaccepted_outputs
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
 from accordant.pipeline.saved_executions import save_executions
@@ -113,6 +114,8 @@ def _verify(
             document = replace(document, not_tried=not_tried)
         call.warn(Warnings.of([w for w in warnings if not declared or w not in one.warnings]))
     document = stream.in_order(document)
+    if report.status == "proved" and not settings.only:
+        document = replace(document, unclaimed_outputs=unaccepted_outputs(one.protocol))
 
     # Check the verdicts independently.
     if settings.rechecks:

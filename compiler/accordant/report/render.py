@@ -7,9 +7,11 @@ from dataclasses import replace
 
 from accordant.document import modules, proofs, runs
 from accordant.document.common import Document
+from accordant.document.coverage import Coverage
 from accordant.document.histories import AdapterCheck, HistoryCheck
 from accordant.report.adapters import adapter_lines, adapter_outcome
 from accordant.report.ci.outcome import Outcome
+from accordant.report.coverage import coverage_lines, coverage_outcomes, coverage_part
 from accordant.report.histories import history_lines, history_outcome, history_part
 from accordant.report.html.document import Execution, Part, Spec, Tone
 from accordant.report.text import (
@@ -38,6 +40,8 @@ def text(document: Document, details: bool = False, width: int = WIDTH) -> str:
             return infer.inference_text(document)
         case proofs.ProofCheck():
             lines = independent_checks.proof_lines(document)
+        case Coverage():
+            lines = coverage_lines(document, width)
         case modules.Build():
             lines = build.build_lines(document)
         case modules.Validation():
@@ -77,6 +81,8 @@ def outcomes(document: Document) -> list[Outcome]:
             found = verify.of_inference(document)
         case proofs.ProofCheck():
             found = independent_checks.of_proof_check(document)
+        case Coverage():
+            found = coverage_outcomes(document)
         case modules.Build():
             found = validation.of_build(document)
         case modules.Validation():
@@ -114,6 +120,8 @@ def part(document: Document, tone: Tone, spec: Spec | None, steps: Execution | N
     match document:
         case proofs.Verification():
             return verify.verify_part(document, text(document, not is_refuted(document)), spec)
+        case Coverage():
+            return coverage_part(document, spec)
         case runs.Exploration():
             return replace(of_runs.explore_part(document, text(document)), spec=spec)
         case runs.Simulation():

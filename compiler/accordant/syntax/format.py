@@ -56,13 +56,13 @@ def formatted(source: Source, diagnostics: Diagnostics) -> str | None:
 
 def laid_out(source: Source, tokens: Sequence[Token]) -> str:
     """Return a spec without mistakes in the one layout; `tokens` are those of `read`."""
-    comments = dict(_comments(source.text, tokens))
+    comments = dict(comments_in(source.text, tokens))
     lines = _code_lines(tokens, comments)
     _place_comments(lines, comments)
     return _joined(lines)
 
 
-def _comments(text: str, tokens: Sequence[Token]) -> Iterator[tuple[int, tuple[int, str]]]:
+def comments_in(text: str, tokens: Sequence[Token]) -> Iterator[tuple[int, tuple[int, str]]]:
     """Yield the line of each comment, with its column and text."""
     covered = [(t.start_pos or 0, t.end_pos or 0) for t in tokens if t.type not in _LAYOUT]
     position = 0

@@ -13,5 +13,6 @@ jobs:
           python-version: "3.12"
       - run: pip install -r requirements.txt "cvc5>=1.3"
       - run: accordant verify --recheck $name.accord
+      - run: accordant coverage --strict $name.accord
       - run: accordant build --dry-run $name.accord
       - run: pytest

@@ -41,7 +41,7 @@ from accordant.report.text.instances import (
 from accordant.report.text.obligations import violation
 from accordant.report.text.outlines import outline_of
 from accordant.report.text.plurals import plural
-from accordant.report.text.verify import assumption_lines
+from accordant.report.text.verify import TAUTOLOGY, assumption_lines
 
 _RESULTS: Final[Mapping[str, Result]] = {
     "proved": "passed",
@@ -99,7 +99,11 @@ def of_verification(document: Verification) -> Iterator[Outcome]:
     yield from of_diagnostics(document.diagnostics)
     yield from (_fact(path, one) for one in document.facts)
     own = (one for one in document.properties if one.name not in document.inferred)
-    yield from (_property(document, one) for one in own)
+    for claim in own:
+        yield _property(document, claim)
+        for warning in claim.warnings:
+            message = f"{claim.name} is proved, but {warning}"
+            yield Outcome(path, "unmet_premise", claim.name, "warning", message, claim.place)
     yield from (_linearizable(document, one) for one in document.linearizabilities)
     yield from _actions(document)
     for one in document.possibilities:
@@ -179,12 +183,14 @@ def _property(document: Verification, one: Property) -> Outcome:
         outcome = _refuted(document, outcome, one, one.execution)
         others = "".join(f"\n\nAnother counterexample:\n\n{other.text}" for other in one.others)
         return replace(outcome, details=outcome.details + others)
-    if one.status != "proved":
+    if one.status not in ("proved", "vacuous"):
         return _open_property(document, one, outcome)
     for finding in document.findings:
         if finding.severity == "error" and finding.kind in ("inconsistent", "no_initial_state"):
             message = f"{one.name} holds only vacuously: {finding.message}"
             return replace(outcome, result="failed", message=message)
+    if one.status == "vacuous":
+        return replace(outcome, result="failed", message=f"{one.name} is {TAUTOLOGY}")
     if lines := ", ".join(map(str, sorted({a.place.line for a in one.rests_on}))):
         return replace(outcome, message=f"proved, under the spec's assumptions (line {lines})")
     return outcome

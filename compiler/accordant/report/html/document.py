@@ -59,14 +59,15 @@ class Region:
 
     A claim is leaned on by those whose proofs use it, a handler by those that it must keep, a
     variable or message by those that speak of it.
-    `broken` are those that it does not.
+    `broken` are those that it does not. A line that no claim needs has `remarks` instead.
     """
 
-    kind: Literal["claim", "handler", "declaration", "assumption"]
+    kind: Literal["claim", "handler", "declaration", "assumption", "unclaimed", "accepted"]
     name: str
     lines: Lines
     leaning: tuple[str, ...] = ()
     broken: tuple[str, ...] = ()
+    remarks: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

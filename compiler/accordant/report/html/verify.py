@@ -147,6 +147,7 @@ def _claims(data: Verification, executions: _Executions) -> Iterator[Claim]:
             remarks=(
                 *(f"if line {a.place.line} holds: {a.text}" for a in one.rests_on),
                 *_given(None if one.execution else one.searched),
+                *(f"warning: {warning}" for warning in one.warnings),
             ),
             lines=_own_lines(data, one.place),
             leans_on=tuple(one.leans_on) if one.status == "proved" else (),

@@ -121,6 +121,8 @@ def limits(document: Verification, status: str) -> str:
     cautions = sum(len(one.cautions) for one in (*liveness, *document.linearizabilities))
     if cautions and status in _PASSING:
         text += f"; {plural(cautions, 'warning')} on these instances"
+    if unmet := [one.name for one in document.properties if one.warnings]:
+        text += f"; warning: a premise of {listed(unmet)} never holds"
     return text + "".join(f"; warning: {one.warning.text}" for one in liveness if one.warning)
 
 

@@ -62,6 +62,8 @@ COUNTED: Final[Mapping[str, str]] = {
 }
 """What reports call the obligations of each outcome."""
 
+TAUTOLOGY: Final = "true in every state, and so of any code"
+
 _VERDICTS: Final = {
     "not inductive": "not proved (not inductive)",
     "nothing claimed": "nothing claimed, so nothing is proved",
@@ -177,7 +179,7 @@ def is_refuted(document: Verification) -> bool:
 
 
 def _has_unproved(document: Verification) -> bool:
-    proved = {one.name for one in document.properties if one.status == "proved"}
+    proved = {one.name for one in document.properties if one.status in ("proved", "vacuous")}
     return any(claim.name not in proved for claim in document.claims)
 
 
@@ -238,7 +240,8 @@ def _entry(document: Verification, one: _Verdict, details: bool) -> tuple[str, s
             return "quorums", "proved" * (one.status == "proved"), _fact(one, document.quorums)
         case Property():
             words, plain = _property(one), one.status != "refuted" and not one.fails
-            return _SECTIONS[one.kind], words * plain, [f"{one.name:<42} {words}"]
+            warnings = (f"  warning: {warning}" for warning in one.warnings)
+            return _SECTIONS[one.kind], words * plain, [f"{one.name:<42} {words}", *warnings]
         case ModelChecked():
             section = "possible" if one in document.possibilities else "eventually"
             section = "linearizable" if isinstance(one, Linearizability) else section
@@ -258,6 +261,8 @@ def _fact(one: Fact, quorums: list[str]) -> Iterator[str]:
 
 
 def _property(one: Property) -> str:
+    if one.status == "vacuous":
+        return f"vacuous: {TAUTOLOGY}"
     words = one.status + under(one.rests_on) + with_lemmas(one.lemmas)
     if one.status == "unknown":
         words = "not proved" if one.fails else "not proved: depends on an unproved claim"
@@ -352,6 +357,10 @@ def _rest(document: Verification, details: bool, width: int) -> Iterator[str]:
         yield from (f"  {one.severity}: {one.message}" for one in document.findings)
     else:
         yield from _findings(document, width)
+    if outputs := document.unclaimed_outputs:
+        noun = "outputs" if outputs[1:] else "output"
+        advice = "`accordant coverage` shows what else is open"
+        yield f"  no claim mentions the {noun} {listed(outputs)}; {advice}"
     yield from (executions := [*_executions(document, details, width)])
     failed = [(one, one.counterexample) for one in document.obligations if one.counterexample]
     refuted = {one.name for one in document.verdicts() if one.status == "refuted"}
@@ -556,6 +565,10 @@ def _verdict(document: Verification, status: str) -> str:
         verdict += under(document.rests_on)
     if status == "nothing claimed" and document.on_demand:
         verdict = "nothing claimed except on demand, so nothing is proved"
+    if status == "vacuous" and not document.has_no_execution:
+        names = [one.name for one in document.properties if one.status == "vacuous"]
+        verb = "are" if names[1:] else "is"
+        return f"{verdict}: {listed(names)} {verb} true of any code, and cannot fail in {name}"
     if status == "vacuous":
         return f"{verdict}: {name} has no execution, so every property holds trivially"
     if status == "unreachable handler":

@@ -19,6 +19,8 @@ const LEANING = {
   handler: "Affects and preserves",
   declaration: "Mentioned by",
   assumption: "Used by the proof of",
+  unclaimed: "",
+  accepted: "",
 };
 
 const TOKENS = /(#.*$)|("(?:\\.|[^"\\])*")|\b([a-z_]+)\b/g;
@@ -167,6 +169,11 @@ class SpecView {
   mark(region) {
     const [first, last] = region.lines;
     if (region.kind === "claim") this.claims.set(region.name, region);
+    if (region.remarks.length) {
+      const row = this.rows.get(first);
+      row?.classList.add("leaned", region.kind === "unclaimed" ? "bad" : "plain");
+      row?.after(make("div", { class: "note" }, ...region.remarks.map((text) => make("div", {}, text))));
+    }
     const count = region.leaning.length + region.broken.length;
     if (!count) return;
     const tone = region.broken.length ? "bad" : "plain";

@@ -18,11 +18,12 @@
 
 /**
  * @typedef {object} Region
- * @property {"claim" | "handler" | "declaration" | "assumption"} kind
+ * @property {"claim" | "handler" | "declaration" | "assumption" | "unclaimed" | "accepted"} kind
  * @property {string} name
  * @property {Lines} lines
  * @property {string[]} leaning
  * @property {string[]} broken
+ * @property {string[]} remarks
  */
 
 /**

@@ -1,0 +1,1 @@
+"""Small edits of a spec's code, and the comments that accept them; read `edits.py` first."""

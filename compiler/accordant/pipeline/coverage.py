@@ -1,0 +1,157 @@
+"""`coverage`: prove a spec, and then judge each small edit of its code; see `mutants.py`."""
+
+from __future__ import annotations
+
+import tempfile
+import time
+from collections.abc import Generator, Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
+from functools import partial
+from pathlib import Path
+
+from accordant_common.workers.local import Processes
+from accordant_common.workers.pool import Job, Lost, Piece
+
+from accordant.cache import Cache, default_directory, key_of
+from accordant.deadline import OutOfTime, budget, limited, time_left
+from accordant.describe import common
+from accordant.describe.coverage import coverage_of
+from accordant.diagnostics import Diagnostics
+from accordant.document.coverage import Coverage
+from accordant.document.status import EXIT_CODES
+from accordant.errors import InternalError, UsageError
+from accordant.frontend import Compiled, compile_within
+from accordant.inference.declaration import Declaration
+from accordant.mutation.edits import Edit, units
+from accordant.mutation.marks import marks_of, without_comments
+from accordant.mutation.outputs import unclaimed_outputs
+from accordant.options.settings import CoverageSettings, VerifySettings
+from accordant.pipeline.calls import Call, Extras, Warnings, processes
+from accordant.pipeline.declarations import claim_names
+from accordant.pipeline.induction import unproved_in
+from accordant.pipeline.mutants import Proof, begin
+from accordant.pipeline.proof import prove
+from accordant.syntax import parse
+from accordant.verdict import EditResult, Report
+
+_FEW = 6
+"""So many edits are not worth starting processes for."""
+
+
+def coverage(path: Path, settings: CoverageSettings, call: Call) -> Coverage:
+    """List the edits of a proved spec after which every claim is still proved."""
+    start = time.monotonic()
+    with budget(settings.timeout), _directory(settings) as directory:
+        one = compile_within(path, None)
+        warnings = Warnings.of(one.warnings)
+        call.begin(one.model.name, warnings)
+        written = parse(one.source, Diagnostics())
+        assert written is not None
+        marks = marks_of(one.source)
+        for mark in (mark for mark in marks if not mark.reason):
+            raise UsageError(f"{mark.span}: this mark needs a reason; write `# unclaimed: REASON`")
+        outputs = unclaimed_outputs(one.protocol)
+        ignored = frozenset(output.name for output in outputs)
+        parts = units(written, one.protocol, ignored)
+        edits = [*dict.fromkeys(edit for unit in parts for edit in unit.edits)]
+        proof = _proof(one, _passed(one, settings, directory, call), ignored, directory)
+        results = _results(proof, edits, processes(settings.jobs), call)
+    seconds = time.monotonic() - start
+    lemmas = claim_names(proof.lemmas)
+    document = coverage_of(one, parts, results, outputs, marks, lemmas, settings.strict, seconds)
+    findings = (
+        (edit.span.line, edit.words, result.outcome, edit.applied().text)
+        for edit in edits
+        if (result := results.get(edit)) and result.outcome in ("unclaimed", "lemma only")
+        if not any(mark.accepts(edit.span) for mark in marks)
+    )
+    call.report(document, Extras(one.source, warnings, objects={"edits": [*findings]}))
+    return document
+
+
+@contextmanager
+def _directory(settings: CoverageSettings) -> Iterator[Path]:
+    """Yield the cache. Mutants reuse the spec's own proofs, even if nothing is to be kept."""
+    if settings.cache is False:
+        with tempfile.TemporaryDirectory() as directory:
+            yield Path(directory)
+    else:
+        yield default_directory() if settings.cache is True else settings.cache
+
+
+def _passed(one: Compiled, settings: CoverageSettings, cache: Path, call: Call) -> Report:
+    """Return the report of `verify`, without upgrades. Raises `UsageError` unless it passes."""
+    seconds = VerifySettings.timeout if settings.timeout is None else time_left()
+    chosen = VerifySettings(timeout=seconds, jobs=settings.jobs, cache=cache)
+    report = prove(one, chosen, None, call)
+    path = one.source.path
+    if report.status == "nothing claimed":
+        raise UsageError(f"{path} has no claims, so any edit would pass; add a `safety` property")
+    if any(finding.kind == "out_of_time" for finding in report.findings):
+        raise OutOfTime(f"time ran out before {path} was proved; raise --timeout")
+    if EXIT_CODES[report.status]:
+        raise UsageError(
+            f"{path} is not proved ({report.status}), and coverage starts from a proof; "
+            f"run `{common.command('verify', path)}` to see why"
+        )
+    return report
+
+
+def _proof(one: Compiled, report: Report, ignored: frozenset[str], cache: Path) -> Proof:
+    checked = {r.claim.name for r in report.linearizabilities if r.status != "proved"}
+    unproved = checked | unproved_in(report.obligations)
+    return Proof(
+        source=one.source,
+        imports=one.protocol.imports,
+        lemmas=tuple(Declaration(*lemma) for lemma in report.inferred.lemmas),
+        proved=tuple(one.name for one in report.model.properties if one.name not in unproved),
+        corollaries=frozenset(r.obligation.name for r in report.obligations if r.corollary),
+        additions={r.eventuality.name: r.proof.additions for r in report.eventualities if r.proof},
+        is_abstracted=report.abstracted,
+        unclaimed_outputs=ignored,
+        cache=cache,
+    )
+
+
+def _results(proof: Proof, edits: Sequence[Edit], jobs: int, call: Call) -> dict[Edit, EditResult]:
+    """Return the result of each edit that the time limit allows. A new mark repeats no work."""
+    cache = Cache(proof.cache)
+    texts = [without_comments(proof.source), *(source.text for source in proof.imports)]
+    spec = key_of("coverage", texts, [lemma.text for lemma in proof.lemmas])
+    keys = {edit: key_of(spec, edit.place, edit.replacement) for edit in edits}
+    results = {edit: known for edit in edits if (known := cache.get(keys[edit], EditResult))}
+    left = [edit for edit in edits if edit not in results]
+    call.advance(len(results), len(edits), "trying edits")
+    with closing(_judged(proof, left, jobs)) as judged:
+        for edit, result in judged:
+            if time_left() <= 0:  # the limit may have ended a search early
+                break
+            results[edit] = result
+            cache.put(keys[edit], result)
+            call.advance(len(results), len(edits), "trying edits")
+    return results
+
+
+def _judged(
+    proof: Proof, edits: Sequence[Edit], jobs: int
+) -> Generator[tuple[Edit, EditResult], None, None]:
+    """Yield edits with their results in any order, until the time limit."""
+    if not edits:
+        return
+    if jobs == 1 or len(edits) <= _FEW:
+        with suppress(OutOfTime):
+            judge = limited(None, partial(begin, proof))
+            for edit in edits:
+                yield edit, limited(None, partial(judge, edit))
+        return
+    pool = Processes(min(jobs, len(edits)))
+    pieces = (Piece(edit) for edit in edits if time_left() > 0)
+    deadline = time.monotonic() + time_left()
+    with closing(pool.share(Job(begin, proof), pieces, deadline=deadline)) as answers:
+        for piece, result in answers:
+            if not isinstance(result, Lost):
+                yield piece.content, result
+            elif time_left() > 0:
+                edit = piece.content
+                reason = result.reason or "its process ended"
+                raise InternalError(f"{edit.span}: cannot judge the edit ({edit.words}): {reason}")

@@ -1,0 +1,353 @@
+"""What becomes of a spec's claims after one edit. Such an edited spec is a *mutant*.
+
+A mutant is compiled from its text, with the lemmas of the finished proof. If nothing in its model
+differs but some actions, only the obligations of these are proved: any other obligation is the
+same formula, with the same hypotheses, as in the finished proof.
+
+Only `unclaimed` is certain, since it needs a proof of all obligations. A claim whose obligation
+fails might still be proved with other lemmas, so `caught` is a guess that can hide a finding.
+
+All limits count work, and each mutant has solvers of its own. So an outcome depends neither on the
+machine's load, nor on the process that gets the mutant.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property, partial
+from itertools import chain
+from math import inf
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from accordant.cache import Cache, Seal, key_of
+from accordant.deadline import allowance
+from accordant.diagnostics import Source, SpecError
+from accordant.emit.identity import spec_hash
+from accordant.finite.integers import has_computed_values
+from accordant.frontend import Compiled, abstracted, compile_source
+from accordant.inference.declaration import Declaration
+from accordant.model.added_steps import Additions
+from accordant.model.claims import assertions_of
+from accordant.model.liveness.additions import extended
+from accordant.model.liveness_rule import reduced
+from accordant.model.system import Axiom, Model
+from accordant.modelcheck import LIVENESS_STATES
+from accordant.modelcheck.evaluated import EvaluatedSearch
+from accordant.modelcheck.linearizability import check as linearizability
+from accordant.modelcheck.scenarios.search import decide
+from accordant.mutation.edits import Edit
+from accordant.pipeline.declarations import claim_names, with_those_that_compile
+from accordant.pipeline.induction import Induction
+from accordant.pipeline.liveness_claims import Liveness
+from accordant.pipeline.liveness_proof import is_ever_due
+from accordant.pipeline.time_limit import name_of
+from accordant.prove.assumed import work_of
+from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.prove.facts import prove_facts, usable
+from accordant.prove.goals import Goal
+from accordant.prove.obligations import Obligations
+from accordant.prove.options import VerifyOptions
+from accordant.prove.solve import NOT_ASKED, Failed, solve
+from accordant.verdict import (
+    EditResult,
+    EventualityResult,
+    Impossible,
+    LinearizabilityResult,
+    PossibilityResult,
+    Proved,
+    Unknown,
+)
+
+_FAILING_STEP: Final = 1.0
+"""The work of looking for a step that breaks an obligation which the first attempts leave open."""
+
+_LONG_ATTEMPTS: Final = 5.0
+"""The work of the solver's further attempts at one obligation."""
+
+_SEARCH: Final = 2.0
+"""The work of the search for a violated claim, if the proof of a lemma fails."""
+
+_INSTANCES: Final = 20.0
+"""The work for a scenario, and for each search in the check of a liveness claim."""
+
+
+@dataclass(frozen=True, slots=True)
+class Proof:
+    """A spec and what its proof consists of, as a worker process needs it.
+
+    `proved` names its properties, with the `lemmas`. The `corollaries` among them follow from the
+    others in one state, whatever the code does. `additions` are those of each proved `eventually`.
+    `cache` is a directory with the proofs of the spec's own obligations.
+    """
+
+    source: Source
+    imports: tuple[Source, ...]
+    lemmas: tuple[Declaration, ...]
+    proved: tuple[str, ...]
+    corollaries: frozenset[str]
+    additions: Mapping[str, Additions]
+    is_abstracted: bool
+    unclaimed_outputs: frozenset[str]
+    cache: Path
+
+
+def begin(proof: Proof) -> Callable[[Edit], EditResult]:
+    """Return what judges the mutants of one spec."""
+    original = _Version(proof, proof.source, None)
+
+    def judge(edit: Edit) -> EditResult:
+        try:
+            edited = _Version(proof, edit.applied(), original)
+        except SpecError:
+            return EditResult("void")
+        is_in_claims = edit.may_be_in_claims and edited.code == original.code
+        if is_in_claims or edited.steps == original.steps:
+            return EditResult("void")
+        return _Mutant(proof, original, edited).result()
+
+    return judge
+
+
+class _Version:
+    """The `original` or an edited spec, whose `model` has the lemmas. Raises `SpecError`."""
+
+    def __init__(self, proof: Proof, source: Source, original: _Version | None) -> None:
+        self._proof = proof
+        self._plain = compile_source(source, proof.imports)
+        model = self._plain.model.with_marks
+        if original is not None and _has_same_states(model, original.model):
+            # Compiling the lemmas again would give the same terms.
+            own = {claim.name for claim in model.properties}
+            lemmas = (claim for claim in original.model.properties if claim.name not in own)
+            properties = (*model.properties, *lemmas)
+            model = replace(model, properties=properties, facts=original.model.facts)
+        else:
+            model = self._with_lemmas.model.with_marks
+        kept = (claim for claim in model.properties if claim.name in proof.proved)
+        ordered = sorted(kept, key=lambda claim: proof.proved.index(claim.name))
+        self.model: Model = replace(model, properties=tuple(ordered))
+
+    @cached_property
+    def _with_lemmas(self) -> Compiled:
+        """The spec with the lemmas, except those about a variable that the edit has removed."""
+        spec, _ = with_those_that_compile(self._plain, [*self._proof.lemmas])
+        return spec
+
+    @cached_property
+    def abstract(self) -> Model:
+        """The model with opaque payloads, if the spec was proved so."""
+        if not self._proof.is_abstracted:
+            return self.model
+        return abstracted(self._with_lemmas.protocol, self.model) or self.model
+
+    @cached_property
+    def code(self) -> str:
+        """A digest of the code without its claims and ghosts."""
+        return spec_hash(self._plain.protocol)
+
+    @cached_property
+    def steps(self) -> object:
+        """All that the steps do, except for making outputs that no claim mentions."""
+        ignored = {("output", name) for name in self._proof.unclaimed_outputs}
+        return [
+            (one, one.arming, [e for e in one.effects if (e.kind, e.name) not in ignored])
+            for one in self.model.actions
+        ]
+
+
+def _has_same_states(one: Model, other: Model) -> bool:
+    return one.symbols == other.symbols and one.sorts == other.sorts
+
+
+def _frame(model: Model) -> str:
+    """Return a digest of all that obligations depend on, other than their actions."""
+    plain = model.without_instances
+    return key_of(replace(plain, actions=(), roles=(), tasks=(), linearizabilities=()))
+
+
+class _Mutant:
+    """The checks of one mutant, the cheapest first. Each yields what does not pass."""
+
+    def __init__(self, proof: Proof, original: _Version, edited: _Version) -> None:
+        self._proof = proof
+        self._original = original
+        self._edited = edited
+        self._model = edited.model
+        self._cache = _ReadOnly(proof.cache)
+        self._claims = _claims(edited.model, proof.lemmas)
+
+    def result(self) -> EditResult:
+        """Return the outcome. A lemma that fails is assumed in the checks that follow."""
+        found = EditResult("unclaimed")
+        for result in chain(self._safety(), self._scenarios(), self._liveness(), self._instances()):
+            if result.outcome == "caught":
+                return result
+            if found.outcome != "undecided":
+                found = result
+        return found
+
+    def _facts(self, model: Model) -> tuple[Axiom, ...]:
+        return tuple(usable(model, prove_facts(model, self._cache)))
+
+    def _safety(self) -> Iterator[EditResult]:
+        failure = self._lightly(self._model, self._original.model)
+        if failure is not None and failure.outcome == "undecided":
+            model, work = self._changed(self._edited.abstract, self._original.abstract)
+            claims = [goal for goal in work.goals if goal.obligation.name in self._claims]
+            failure = self._first_failure(model, work, claims)
+            failure = failure or self._first_failure(model, work, work.goals[len(claims) :])
+        if failure is None:
+            return
+        is_lemma = failure.outcome == "caught" and failure.by not in self._claims
+        yield EditResult("lemma only", failure.by) if is_lemma else failure
+        if (violated := self._violated()) is not None:
+            yield EditResult("caught", violated)
+
+    def _changed(self, model: Model, original: Model) -> tuple[Model, Obligations]:
+        """Return a model, and its obligations that the original lacks: those of claims first."""
+        has_same_frame = _frame(model) == _frame(original)
+        if has_same_frame:
+            known = set(original.actions)
+            model = replace(model, actions=tuple(a for a in model.actions if a not in known))
+        work = work_of(model, self._facts(model), counted=True)
+        goals = sorted(work.goals, key=lambda goal: goal.obligation.name not in self._claims)
+        if has_same_frame:
+            steps = (goal for goal in goals if goal.obligation.action is not None)
+            goals = [goal for goal in steps if goal.obligation.name not in self._proof.corollaries]
+        return model, dataclasses.replace(work, goals=tuple(goals))
+
+    def _lightly(self, model: Model, original: Model) -> EditResult | None:
+        """Return the first failure in the light encoding, which decides most edits of a service."""
+        _, work = self._changed(model, original)
+        every = {one.name for one in work.properties}
+        for goal in work.goals:
+            status = work.light.prove(goal, every, allowance(inf)).status
+            if status == "unknown":
+                return EditResult("undecided", goal.obligation.name)
+            if status != "unsat":
+                return EditResult("caught", goal.obligation.name)
+        return None
+
+    def _first_failure(
+        self, model: Model, work: Obligations, goals: Sequence[Goal]
+    ) -> EditResult | None:
+        """Prove some goals; return the verdict on the first one that is not proved."""
+        finder = CounterexampleFinder(Context(model, model.properties, self._facts(model)))
+        attempt = partial(solve, timeout=inf, cache=self._cache)
+        while goals:
+            some = dataclasses.replace(work, goals=tuple(goals))
+            answers = attempt(some, effort="capped", first_failure=True, suspects=True)
+            goals = [answer.goal for answer in answers if answer.outcome is NOT_ASKED]
+            for answer in answers:
+                if isinstance(answer.outcome, Proved) or answer.outcome is NOT_ASKED:
+                    continue
+                name = answer.obligation.name
+                if isinstance(answer.outcome, Failed) or _has_failing_step(finder, answer.goal):
+                    return EditResult("caught", name)
+                alone = dataclasses.replace(work, goals=(answer.goal,))
+                (answer,) = attempt(alone, effort="short", most=_LONG_ATTEMPTS, light=False)
+                if not isinstance(answer.outcome, Proved):
+                    is_false = isinstance(answer.outcome, Failed)
+                    return EditResult("caught" if is_false else "undecided", name)
+        return None
+
+    def _violated(self) -> str | None:
+        """Return a claim that a short search shows to be violated."""
+        claims = tuple(claim for claim in self._model.properties if claim.name in self._claims)
+        search = EvaluatedSearch(replace(self._model.without_instances, properties=claims))
+        return next((found.name for found in search.violations(self._claims, _SEARCH)), None)
+
+    def _scenarios(self) -> Iterator[EditResult]:
+        """A scenario that expects a violation is no part of a spec that passes."""
+        for scenario in self._model.scenarios:
+            match decide(self._model, scenario, _INSTANCES).verdict:
+                case Impossible():
+                    yield EditResult("caught", scenario.name)
+                case Unknown():
+                    yield EditResult("undecided", scenario.name)
+
+    def _liveness(self) -> Iterator[EditResult]:
+        """Check the written proofs, and then that their claims have not become vacuous."""
+        if not self._proof.additions:
+            return
+        model = self._edited.abstract
+        for claim in (claim for claim in model.eventualities if claim.proof):
+            added = self._proof.additions[claim.name]
+            if self._model.symbols != self._original.model.symbols:
+                added = replace(added, lemmas=())  # they are terms over the original's symbols
+            try:
+                problem = reduced(model, extended(model, claim, added.steps, added.lemmas).claim)
+            except (LookupError, SpecError):  # an added step speaks of an answer that is gone
+                yield EditResult("undecided", claim.name)
+                continue
+            steps = {one.name for one in problem.properties[len(model.properties) :]}
+            work = work_of(problem, self._facts(model), only=steps)
+            if (failure := self._first_failure(problem, work, work.goals)) is not None:
+                yield EditResult(failure.outcome, claim.name)
+        for claim in (claim for claim in self._model.eventualities if claim.proof):
+            if not is_ever_due(self._model, claim, allowance(_SEARCH)):
+                is_fair_limit = is_ever_due(self._original.model, claim, allowance(_SEARCH))
+                yield EditResult("caught" if is_fair_limit else "undecided", claim.name)
+
+    def _instances(self) -> Iterator[EditResult]:
+        """Model check the claims that have no proof, as `verify` does."""
+        model = self._model
+        claims = tuple(claim for claim in model.eventualities if not claim.proof)
+        results: Iterable[PossibilityResult | EventualityResult] = ()
+        if claims or model.possibilities:
+            options = VerifyOptions(timeout=inf, search_seconds=_INSTANCES)
+            unproved = replace(model, eventualities=claims)
+            induction = Induction(unproved, options, lambda done, total, text: None, {})
+            liveness = Liveness(induction, (), lambda result: None)
+            results = chain(liveness.possibilities(), liveness.eventualities((), is_whole=True))
+        objects = (
+            LinearizabilityResult(
+                one, linearizability.decide(model, one, _INSTANCES, LIVENESS_STATES)
+            )
+            for one in model.linearizabilities
+            if one.name not in self._proof.proved
+        )
+        for result in chain(results, objects):
+            if result.status == "refuted":
+                yield EditResult("caught", name_of(result))
+            elif result.status == "unknown":
+                yield EditResult("undecided", name_of(result))
+
+
+def _claims(model: Model, lemmas: Sequence[Declaration]) -> list[str]:
+    """Return the names of the properties and assertions that are not lemmas.
+
+    If a spec has no `safety` property, its written invariants are what it claims.
+    """
+    outlines = {outline.span for outline in model.outlines}
+    stated = [one for one in (*model.properties, *assertions_of(model)) if one.span not in outlines]
+    stated = [one for one in stated if one.name not in claim_names(lemmas)]
+    if any(one.kind == "safety" for one in stated):
+        stated = [one for one in stated if one.kind != "invariant"]
+    return [*dict.fromkeys(one.name for one in stated)]
+
+
+def _has_failing_step(finder: CounterexampleFinder, goal: Goal) -> bool:
+    model = finder.context.model
+    obligation = goal.obligation
+    is_stated = obligation.name in {one.name for one in (*model.properties, *assertions_of(model))}
+    # The evaluator needs guards on integers, which a step of a liveness proof may lack.
+    is_probe = any(action.is_probe for action in model.actions)
+    if not is_stated or (is_probe and has_computed_values(model)):
+        return False
+    return finder.shallow().has_counterexample(obligation, _FAILING_STEP)
+
+
+class _ReadOnly(Cache):
+    """A cache to which mutants add nothing, so that none depends on those before it."""
+
+    def store(self, digest: str, core: Iterable[str], seal: Seal | None = None) -> None:
+        """Do nothing."""
+
+    def put(self, key: str, result: object) -> None:
+        """Do nothing."""
