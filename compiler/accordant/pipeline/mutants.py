@@ -25,7 +25,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.cache import Cache, Seal, key_of
-from accordant.deadline import allowance
+from accordant.deadline import allowance, meter
 from accordant.diagnostics import Source, SpecError
 from accordant.emit.identity import spec_hash
 from accordant.finite.integers import has_computed_values
@@ -56,24 +56,26 @@ from accordant.prove.solve import NOT_ASKED, Failed, solve
 from accordant.verdict import (
     EditResult,
     EventualityResult,
-    Impossible,
     LinearizabilityResult,
     PossibilityResult,
     Proved,
-    Unknown,
 )
 
 _FAILING_STEP: Final = 1.0
 """The work of looking for a step that breaks an obligation which the first attempts leave open."""
 
-_LONG_ATTEMPTS: Final = 5.0
+_LONG_ATTEMPTS: Final = 2.0
 """The work of the solver's further attempts at one obligation."""
 
 _SEARCH: Final = 2.0
 """The work of the search for a violated claim, if the proof of a lemma fails."""
 
+_SCENARIO: Final = 0.3
+_SLOWER: Final = 4
+"""A mutant breaks a scenario that does not happen with this work and so many times the spec's."""
+
 _INSTANCES: Final = 20.0
-"""The work for a scenario, and for each search in the check of a liveness claim."""
+"""The work for each search in the model check of a claim that has no proof."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,6 +148,16 @@ class _Version:
         return abstracted(self._with_lemmas.protocol, self.model) or self.model
 
     @cached_property
+    def scenario_work(self) -> dict[str, float]:
+        """The work that it takes to find each scenario."""
+        found = {}
+        for scenario in self.model.scenarios:
+            before = meter().done
+            decide(self.model, scenario, inf)
+            found[scenario.name] = meter().done - before
+        return found
+
+    @cached_property
     def code(self) -> str:
         """A digest of the code without its claims and ghosts."""
         return spec_hash(self._plain.protocol)
@@ -180,33 +192,36 @@ class _Mutant:
         self._model = edited.model
         self._cache = _ReadOnly(proof.cache)
         self._claims = _claims(edited.model, proof.lemmas)
+        self._open: EditResult | None = None
+        """The first failure that has not caught the edit. No finding is certain after it."""
 
     def result(self) -> EditResult:
         """Return the outcome. A lemma that fails is assumed in the checks that follow."""
-        found = EditResult("unclaimed")
-        for result in chain(self._safety(), self._scenarios(), self._liveness(), self._instances()):
+        self._open = self._safety()
+        if self._open is not None and self._open.outcome == "caught":
+            return self._open
+        checks = [self._scenarios(), self._liveness(), self._instances()]
+        if self._open is not None:
+            checks.insert(2, self._violations())
+        for result in chain(*checks):
             if result.outcome == "caught":
                 return result
-            if found.outcome != "undecided":
-                found = result
-        return found
+            self._open = self._open or result
+        return self._open or EditResult("unclaimed")
 
     def _facts(self, model: Model) -> tuple[Axiom, ...]:
         return tuple(usable(model, prove_facts(model, self._cache)))
 
-    def _safety(self) -> Iterator[EditResult]:
+    def _safety(self) -> EditResult | None:
         failure = self._lightly(self._model, self._original.model)
         if failure is not None and failure.outcome == "undecided":
             model, work = self._changed(self._edited.abstract, self._original.abstract)
             claims = [goal for goal in work.goals if goal.obligation.name in self._claims]
             failure = self._first_failure(model, work, claims)
             failure = failure or self._first_failure(model, work, work.goals[len(claims) :])
-        if failure is None:
-            return
-        is_lemma = failure.outcome == "caught" and failure.by not in self._claims
-        yield EditResult("lemma only", failure.by) if is_lemma else failure
-        if (violated := self._violated()) is not None:
-            yield EditResult("caught", violated)
+        if failure is not None and failure.outcome == "caught" and failure.by not in self._claims:
+            return EditResult("lemma only", failure.by)
+        return failure
 
     def _changed(self, model: Model, original: Model) -> tuple[Model, Obligations]:
         """Return a model, and its obligations that the original lacks: those of claims first."""
@@ -249,6 +264,8 @@ class _Mutant:
                 name = answer.obligation.name
                 if isinstance(answer.outcome, Failed) or _has_failing_step(finder, answer.goal):
                     return EditResult("caught", name)
+                if self._open is not None:
+                    return EditResult("undecided", name)
                 alone = dataclasses.replace(work, goals=(answer.goal,))
                 (answer,) = attempt(alone, effort="short", most=_LONG_ATTEMPTS, light=False)
                 if not isinstance(answer.outcome, Proved):
@@ -256,20 +273,19 @@ class _Mutant:
                     return EditResult("caught" if is_false else "undecided", name)
         return None
 
-    def _violated(self) -> str | None:
-        """Return a claim that a short search shows to be violated."""
+    def _violations(self) -> Iterator[EditResult]:
+        """Search briefly for an execution that violates a claim."""
         claims = tuple(claim for claim in self._model.properties if claim.name in self._claims)
         search = EvaluatedSearch(replace(self._model.without_instances, properties=claims))
-        return next((found.name for found in search.violations(self._claims, _SEARCH)), None)
+        for found in search.violations(self._claims, _SEARCH):
+            yield EditResult("caught", found.name)
 
     def _scenarios(self) -> Iterator[EditResult]:
-        """A scenario that expects a violation is no part of a spec that passes."""
+        """Showing that a scenario is impossible takes far longer than finding it ever did."""
         for scenario in self._model.scenarios:
-            match decide(self._model, scenario, _INSTANCES).verdict:
-                case Impossible():
-                    yield EditResult("caught", scenario.name)
-                case Unknown():
-                    yield EditResult("undecided", scenario.name)
+            work = _SCENARIO + _SLOWER * self._original.scenario_work[scenario.name]
+            if decide(self._model, scenario, work).status != "happens":
+                yield EditResult("caught", scenario.name)
 
     def _liveness(self) -> Iterator[EditResult]:
         """Check the written proofs, and then that their claims have not become vacuous."""
