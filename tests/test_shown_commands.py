@@ -45,6 +45,7 @@ SYNOPSIS = re.compile(r"\b[A-Z][A-Z_]+\b|[…|\[]")
 ARGUMENTS = {
     "python -m benchmarks.certificates": "specs/causal_broadcast.accord",
     "python -m benchmarks.certificates --liveness": "specs/money_transfer.accord",
+    "python -m benchmarks.coverage": "compiler/accordant/library/starters/lock.accord",
     "python -m benchmarks.soundness": "pattern_inside_some",
     "python -m benchmarks.rewrites": "consensus --set all --rewrites unused_int",
     "python -m benchmarks.rewrites --payloads": "causal_broadcast --rewrites int",

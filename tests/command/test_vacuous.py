@@ -70,7 +70,7 @@ def test_a_vacuity_check_that_runs_out_of_time_is_no_pass(monkeypatch):
 
     monkeypatch.setattr(Search, "has_initial_state", slow)
     code, report = verified(
-        "protocol Idle\nrole Node never crashes\nsafety trivial: true\n", "--no-cache"
+        "protocol Idle\nrole Node never crashes\ninvariant trivial: true\n", "--no-cache"
     )
     assert (code, report["status"]) == (3, "unknown")
 
@@ -84,7 +84,7 @@ def test_an_unreachable_handler_refutes_nothing(only):
 
 
 def test_a_property_that_was_not_selected_excludes_no_handler():
-    code, report = verified(DEAD + "safety trivial: true\n", "--only", "trivial")
+    code, report = verified(DEAD + "invariant trivial: true\n", "--only", "trivial")
     assert (code, report["findings"]) == (0, [])
 
 

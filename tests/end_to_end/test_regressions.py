@@ -263,7 +263,7 @@ def test_a_difference_of_sets_takes_its_type_from_the_set_that_it_is_added_to() 
 protocol P
 role R:
     logs: set list int
-safety s: forall r: R: r.logs + ({[] for n in R} - r.logs) != {}
+invariant s: forall r: R: r.logs + ({[] for n in R} - r.logs) != {}
 """
     assert report_on(text).status == "proved"
 

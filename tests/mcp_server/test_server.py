@@ -71,7 +71,7 @@ def stuck() -> str:
 def test_the_manual_lists_the_tools_and_their_arguments() -> None:
     page = read("docs/tools.md#the-mcp-server")
     tools = session(lambda client: client.list_tools()).tools
-    assert len(tools) == 8
+    assert len(tools) == 9
     for tool in tools:
         names = [f"`{name}`" for name in tool.input_schema["properties"] if name not in COMMON]
         (row,) = (line for line in page.splitlines() if line.startswith(f"| `{tool.name}` |"))

@@ -349,7 +349,7 @@ def test_assumptions_that_contradict_each_other_prove_nothing(
     text = f"""protocol Nobody
 parameter f: f > 2 and f < 2
 {quorum}role Node
-safety nothing: true
+invariant nothing: true
 """
     report = report_on(text, only=only)
     assert report.status == "vacuous"

@@ -41,6 +41,7 @@ def test_the_job_queue_recovers_if_its_leases_are_short(tmp_path):
         edited(
             (ROOT / "specs/job_queue.accord").read_text("utf-8"),
             ("100 to 3600000 default 5000", "100 to 1000 default 500"),
+            ("1000 to 31536000000 default 86400000", "1 to 2 default 1"),  # so that jobs are purged
             ('upgrades from "previous/job_queue_1.accord" by stop', ""),
             ('upgrades from "previous/job_queue_2.accord" by rolling', ""),
         )

@@ -28,10 +28,10 @@ from accordant.errors import UsageError
 from accordant.options import settings
 
 _GROUPS = {
-    "start here": "init verify coverage simulate build node",
+    "start here": "init verify simulate build node",
     "learn": "guide explain library example",
     "write specs": "check fmt step show export",
-    "model check and prove": "explore infer check-proof validate",
+    "model check and prove": "coverage explore infer check-proof validate",
     "operate": "cluster members state indexes certs",
     "test real systems": "torture check-trace check-history check-adapter",
 }

@@ -293,13 +293,14 @@ class _Editor:
                     yield from self._values(value.arguments)
 
     def _changes(self, value: tree.Expression) -> Iterator[Edit]:
-        for type_ in self.types.get(_place(value.span), ()):
+        types = self.types.get(_place(value.span), [])
+        for type_ in types:
             match type_:
                 case EnumType():
                     yield from _members(value, type_, "")
                 case OptionType(content=EnumType() as enum):
                     yield from _members(value, enum, "some ")
-                case _ if type_ == BOOL:
+                case _ if type_ == BOOL and INT not in types:  # else it is a test of a range
                     yield from _booleans(value)
                 case _ if type_ == INT and self.times.isdisjoint(mentions(value)):
                     yield _one_more(value)

@@ -38,7 +38,7 @@ def failing(model):
     assert validate(model) == []
     report = verify(model, VerifyOptions(search=False, instances=False))
     refuted = [r.obligation for r in report.obligations if isinstance(r.verdict, Refuted)]
-    assert refuted or report.status == "proved"
+    assert refuted or all(result.status == "proved" for result in report.properties)
     return {(o.name.split()[0], o.action and o.action.handler) for o in refuted}
 
 

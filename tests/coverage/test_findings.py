@@ -1,0 +1,149 @@
+"""Each finding is certain, and every kind of claim can catch an edit."""
+
+import accordant
+import pytest
+from accordant.pipeline import mutants
+
+from tests.compiling import ROOT
+
+from .specs import CONSERVED, FLAG, HERE, TILL, covered, found, outcomes, written
+
+
+def assert_certain(result):
+    """`verify` knows nothing of the original, and proves every obligation of the edited text."""
+    edits = [edit for edit in result.edits if edit.outcome == "unclaimed"]
+    assert edits
+    for edit in edits:
+        assert accordant.verify(written(edit.edited, "edited.accord"), jobs=1).ok, edit
+
+
+@pytest.mark.quick
+def test_a_claim_closes_the_holes_that_are_listed():
+    weak = covered(TILL)
+    assert weak.outputs == ("Sold",)
+    assert {"delete `stock -= amount`", "delete `durable` from `sold`"} <= found(weak)
+    assert outcomes(weak)["treat `amount <= stock` as true"] == "caught"
+    assert found(covered(TILL + CONSERVED)) == {
+        "delete `durable` from `stage`",
+        "treat `amount > 0` as true",
+        "delete `stage := Shut`",
+        "change `Shut` to `Open`",
+    }
+
+
+@pytest.mark.ci
+def test_verify_proves_each_edit_that_is_listed():
+    assert_certain(covered(TILL))
+
+
+@pytest.mark.ci
+def test_the_shop_is_proved_without_debiting_its_stock():
+    result = covered((HERE / "stock_is_never_debited.accord").read_text("utf-8"))
+    assert "delete `stock -= quantity`" in found(result)
+    assert outcomes(result)["treat `quantity > stock` as false"] == "caught"
+    (edit,) = (edit for edit in result.edits if edit.text == "delete `stock -= quantity`")
+    assert accordant.verify(written(edit.edited, "edited.accord"), jobs=1).status == "proved"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "path",
+    [HERE / "stock_is_never_debited.accord", ROOT / "specs/two_phase_commit.accord"],
+    ids=str,
+)
+def test_verify_proves_each_edit_of_a_larger_spec(path):
+    assert_certain(covered(path.read_text("utf-8")))
+
+
+CLAIMS = {
+    "scenario": "scenario s:\n    with p: Pole\n    p: request Raise\n    expect p.seen\n",
+    "assert": "role Other:\n    on start: assert forall p: Pole: p.up implies p.seen\n",
+    "possible": "possible s: exists p: Pole: p.seen\n",
+    "eventually": (
+        "role Clerk never crashes:\n    done: bool\n    timer t after 5\n"
+        "    on start: arm t\n    on timeout t: done := true\n"
+        "eventually s: forall c: Clerk: true leads to c.done\n"
+    ),
+}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("kind", CLAIMS)
+def test_each_kind_of_claim_can_catch_an_edit(kind):
+    variable = "done" if kind == "eventually" else "seen"
+    assert outcomes(covered(FLAG + CLAIMS[kind]))[f"delete `{variable} := true`"] == "caught"
+
+
+def test_without_those_claims_the_edit_is_listed():
+    assert "delete `seen := true`" in found(covered(FLAG))
+
+
+TIMER = """\
+protocol Timer
+role Node never crashes:
+    waiting: bool
+    done: bool
+    timer t after 10
+    on start:
+        waiting := true
+        arm t
+    on timeout t: done := true
+eventually ends:
+    forall n: Node: n.waiting leads to n.done
+    proof:
+        meanwhile n.waiting
+        inductive n.waiting and not n.done implies armed(n.t)
+        never armed(n.t)
+"""
+
+
+@pytest.mark.ci
+def test_a_liveness_proof_catches_an_edit_that_breaks_it_or_makes_it_vacuous():
+    result = covered(TIMER)
+    assert outcomes(result)["delete `done := true`"] == "caught"
+    assert outcomes(result)["delete `waiting := true`"] == "caught"
+
+
+@pytest.mark.ci
+def test_a_line_that_only_a_lemma_needs_is_a_weak_finding():
+    lemma = "invariant both: forall p: Pole: p.up iff p.seen\n"
+    result = covered(FLAG + lemma, strict=True)
+    assert "delete `seen := true`" in found(result, "lemma only")
+    assert (result.status, result.exit_code) == ("weak findings", 0)
+    assert "delete `seen := true` (both)" in result.text
+
+
+def test_an_edit_that_first_breaks_a_lemma_is_caught_by_the_search():
+    text = FLAG.replace(
+        "        seen := true\n", "        seen := true\n    on request Show when up:\n"
+    )
+    text = text.replace("when up:\n", "when up: shown := true\n")
+    text = text.replace("request Raise\n", "request Raise\nrequest Show\n", 1)
+    text = text.replace("    durable seen", "    durable shown: bool\n    durable seen")
+    text += "safety s: forall p: Pole: p.shown implies p.seen\n"
+    text += "invariant both: forall p: Pole: p.up implies p.seen\n"
+    (edit,) = (e for e in covered(text).data["edits"] if e["text"] == "delete `seen := true`")
+    assert (edit["outcome"], edit["by"]) == ("caught", "s")
+
+
+def test_invariants_are_the_claims_of_a_spec_without_safety():
+    text = FLAG[: FLAG.index("safety")] + "invariant both: forall p: Pole: p.up iff p.seen\n"
+    assert covered(text).status == "no findings"
+
+
+def test_a_function_that_only_claims_call_is_not_edited():
+    function = "function fine(a: bool, b: bool): bool = (a or not b) and (b or not a)\n"
+    result = covered(f"{FLAG}{function}safety s: forall p: Pole: fine(p.up, p.seen)\n")
+    assert {edit["unit"] for edit in result.data["edits"]} == {"Pole", "Pole, on request Raise"}
+
+
+@pytest.mark.ci
+def test_an_edit_that_is_not_decided_is_no_finding_and_no_pass(monkeypatch):
+    unknown = mutants.EditResult("undecided", "never_lowered")
+    monkeypatch.setattr(mutants._Mutant, "_safety", lambda self: unknown)
+    monkeypatch.setattr(mutants, "_SEARCH", 0.01)
+    lenient = covered(FLAG)
+    assert (lenient.edits, lenient.exit_code) == ((), 0)
+    assert "edits undecided" in lenient.text.splitlines()[-1]
+    strict = covered(FLAG, strict=True)
+    assert (strict.status, strict.exit_code) == ("unknown", 3)
