@@ -151,7 +151,7 @@ CHANGES = {
     "no liveness": (("possible full", "# possible full"), "only the old version claims `full`"),
     "an assumption": (
         (" count += 1", "\n        assume count >= 0\n        count += 1"),
-        "only the new version assumes this (spec.accord:9): assume count >= 0",
+        "only the new version assumes this (spec.accord:9): count >= 0",
     ),
     "a local name": (("n: Node: small(n) and n.mode", "m: Node:  small(m) and m.mode"), None),
     "a type": (("Fast, Slow", "Fast, Slow, Idle"), None),
