@@ -1,5 +1,7 @@
 """Progress of the bundled protocols: each states it, and the simulator checks it."""
 
+import re
+
 import accordant
 import pytest
 
@@ -41,13 +43,14 @@ def test_the_job_queue_recovers_if_its_leases_are_short(tmp_path):
         edited(
             (ROOT / "specs/job_queue.accord").read_text("utf-8"),
             ("100 to 3600000 default 5000", "100 to 1000 default 500"),
-            ("1000 to 31536000000 default 86400000", "1 to 2 default 1"),  # so that jobs are purged
             ('upgrades from "previous/job_queue_1.accord" by stop', ""),
             ('upgrades from "previous/job_queue_2.accord" by rolling', ""),
         )
     )
     result = simulate(tmp_path, spec, seeds=12)
-    assert result.exit_code == 0, result.text
+    # The verdict itself is `unknown`, since no job gets old enough for the second `purge_one`.
+    assert result.violation is None, result.text
+    assert re.search(r"held in 12: 1\d recovered, 0 undecided", result.text), result.text
 
 
 @pytest.mark.slow

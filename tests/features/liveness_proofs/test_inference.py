@@ -60,7 +60,8 @@ def test_a_proof_is_found_on_ordered_links(tmp_path, order):
 )
 def test_the_conclusion_gets_its_witnesses(tmp_path, text, name):
     spec = bare(tmp_path, re.sub(r"\n+(?=        )", "\n", text))
-    assert name in accordant.infer(spec, jobs=1, time=900).proofs
+    result = accordant.infer(spec, jobs=1, time=900)
+    assert (result.invariants, [*result.proofs]) == ({}, [name])
 
 
 @pytest.mark.ci

@@ -73,9 +73,20 @@ def _inference(state: _State) -> None:
         )
         options = dataclasses.replace(options, patience=state.budget.patience)
         found = find_in_parallel(one.model, options, jobs - 1, partial(state.progress, 0, 1))
-        _check(state, compiling(one, found))
+        _check(state, _without_needless_facts(state, compiling(one, found)))
         if state.found.complete or not state.found.simplified or state.end.remaining <= 0:
             return
+
+
+def _without_needless_facts(state: _State, found: Found) -> Found:
+    """Return nothing for a spec that is proved as it is. An unsat core may still name a fact."""
+    if not (found.complete and found.invariants):
+        return found
+    stated = len(state.one.model.properties)
+    has_lemmas = len(extended(state.one, found.invariants).model.properties) > stated
+    if has_lemmas or _objection(verify(state.one.model, state.options)) is not None:
+        return found
+    return dataclasses.replace(found, invariants=())
 
 
 _STAGES: Final[Mapping[Stage, Callable[[_State], None]]] = {
