@@ -173,10 +173,10 @@ def _first_order() -> Iterator[Attempt]:
 
 
 def _integers() -> Iterator[Attempt]:
-    """Yield the rows for a theory with arithmetic, such as that of a bank, or with maps.
-
-    None is brief: attempts with few lemmas about sums mostly fail, and use up a quick round.
-    """
+    """Yield the rows for a theory with arithmetic, such as that of a bank, or with maps."""
+    # Brief attempts with few lemmas about sums mostly fail, and use up a quick round.
+    # Needed by `RING_WITH_ORIGINS` in tests/inference/messages/test_protocols.py:
+    yield Attempt(BRIEF, "all", "both ways", SMALL, total=True, when="no sums")
     # Needed by benchmarks/papers/stoppable_paxos.accord:
     yield Attempt(FIRST, "near universal", "forward", MEDIUM, when="only maps")
     # Needed by specs/job_queue.accord:

@@ -75,6 +75,8 @@ RINGS = {
     ),
 }
 
+RING_WITH_ORIGINS = edited((HERE / f"{RING}.accord").read_text(), *RINGS["the origin as a node"])
+
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", RINGS)
