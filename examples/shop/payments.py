@@ -5,7 +5,9 @@ An adapter for a real provider sends one HTTP request, with the order as its ide
 
 from __future__ import annotations
 
+import os
 import sqlite3
+import threading
 from contextlib import closing
 from typing import Any
 
@@ -13,6 +15,13 @@ from examples.shop.checkout import Charged, Order, Outcome
 
 LIMIT = 100_000
 """The stand-in refuses to charge more cents than this."""
+
+# Under `gunicorn --preload` the master makes payments too, and forks a worker whenever one dies.
+# A child of a process that is using a SQLite file would wait for ever for its parent's lock.
+_in_use = threading.Lock()
+os.register_at_fork(
+    before=_in_use.acquire, after_in_parent=_in_use.release, after_in_child=_in_use.release
+)
 
 
 class Payments:
@@ -34,5 +43,8 @@ class Payments:
         return [Charged(key) for key in self._execute("SELECT key FROM charges WHERE paid")]
 
     def _execute(self, statement: str, *values: object) -> list[Any]:
-        with closing(sqlite3.connect(self._file, timeout=30, isolation_level=None)) as database:
+        with (
+            _in_use,
+            closing(sqlite3.connect(self._file, timeout=30, isolation_level=None)) as database,
+        ):
             return [row[0] for row in database.execute(statement, values)]
