@@ -59,6 +59,7 @@ from accordant.verdict import (
     LinearizabilityResult,
     PossibilityResult,
     Proved,
+    Unknown,
 )
 
 _FAILING_STEP: Final = 1.0
@@ -329,10 +330,10 @@ class _Mutant:
             if one.name not in self._proof.proved
         )
         for result in chain(results, objects):
-            if result.status == "refuted":
-                yield EditResult("caught", name_of(result))
-            elif result.status == "unknown":
+            if isinstance(result.verdict, Unknown) and result.verdict.out_of_time:
                 yield EditResult("undecided", name_of(result))
+            elif result.status != "holds":  # also if it could no longer have failed
+                yield EditResult("caught", name_of(result))
 
 
 def _claims(model: Model, lemmas: Sequence[Declaration]) -> list[str]:
