@@ -5,8 +5,11 @@ from pathlib import Path
 
 import accordant
 import pytest
+from accordant.upgrade.review import changes
 
 from tests.command.running import run
+from tests.compiling import compile_text
+from tests.upgrade.verified import edited
 
 from .specs import FLAG, HERE, TILL, written
 
@@ -170,3 +173,60 @@ def test_an_upgrade_names_what_may_weaken_the_proof(change):
 def test_an_old_version_may_have_a_vacuous_claim():
     old = written(f"{FLAG}safety empty: true\n", "old.accord")
     assert verified(FLAG, previous=old).status == "safe to roll"
+
+
+REVIEWED = """\
+protocol P
+const CAP = 100
+record Row(a: int)
+request Set(v: int)
+request Put(v: int)
+message A fifo
+message B fifo
+role Node:
+    n: int
+    row: Row = Row(0)
+    on request Set(v):
+        assume v < CAP
+        assert n < 100
+        broadcast A to Node
+    on request Put(v):
+        if v < CAP: broadcast B to Node
+    on A: pass
+    on B: pass
+invariant small: forall x: Node: x.row.a <= 3
+scenario sets:
+    with x: Node
+    x: request Set(1)
+    expect x.n = 0
+"""
+
+REVIEWS = {
+    "a constant in an assumption": ([("CAP = 100", "CAP = 1")], "assumes this"),
+    "the same assumption elsewhere": ([("if v < CAP:", "assume v < CAP\n       ")], "assumes this"),
+    "a stronger link": ([("B fifo", "B fifo, reliable")], "assumes this"),
+    "the only invariant": ([("<= 3", "<= 30")], "`small` has changed"),
+    "an assert": ([("n < 100", "n < 1000")], "claims this"),
+    "a scenario": ([("x.n = 0", "true")], "`sets` has changed"),
+    "a new field": ([("(a: int)", "(z: int, a: int)"), ("Row(0)", "Row(0, 0)")], None),
+    "a weaker link": ([("B fifo", "B")], None),
+    "spaces": ([("assume v < CAP", "assume v<CAP")], None),
+}
+
+
+@pytest.mark.parametrize("change", REVIEWS)
+def test_versions_are_compared_by_what_they_say(change):
+    edits, words = REVIEWS[change]
+    notes = [*changes(compile_text(REVIEWED), compile_text(edited(REVIEWED, *edits)))]
+    assert [words in note for note in notes] == ([True] if words else [])
+
+
+def test_a_history_includes_the_present_whatever_the_code():
+    claim = "history h(r: R): r.x > 0\nsafety empty: forall r: R: r.x > 0 implies h(r)\n"
+    assert verified(STATE + claim).claim("empty").status == "vacuous"
+
+
+def test_infer_does_not_call_a_vacuous_spec_proved():
+    result = accordant.infer(written(f"{FLAG}safety empty: true\n"), jobs=1)
+    assert not result.ok
+    assert "empty is true of any code" in result.text

@@ -25,6 +25,8 @@ role R:
     color: Color = Red
     row: option Row
     seen: set int
+    last: option int
+    tint: option Color
     on Note(n): pass
     on start: broadcast Note(wait) to R
 """
@@ -68,7 +70,15 @@ CASES = {
     "require b and n > 0": ["treat `b` as true", "treat `n > 0` as true"],
     "require not (b or flag)": ["treat `b` as false", "treat `flag` as false"],
     "require b or flag": ["treat `b or flag` as true"],
-    "require row is some r and r.count > 0": ["treat `r.count > 0` as true"],
+    "require 0 < n < x <= 9": [
+        "treat `0 < n` as true",
+        "treat `n < x` as true",
+        "treat `x <= 9` as true",
+    ],
+    "require tint is some Red": ["treat `tint is some Red` as true"],
+    "last := some n": ["delete `last := some n`", "change `n` to `n + 1`"],
+    "seen += {n}": ["delete `seen += {n}`", "change `n` to `n + 1`"],
+    "x := (n +  # why\n    2)": ["delete `x := (n + 2)`", "change `n + 2` to `n + 2 + 1`"],
     "if b: output Ignored(n)": ["treat `b` as true"],
     "if b or flag: return\noutput Ignored(n)": ["treat `b` as false", "treat `flag` as false"],
     "if b: output Ignored(n)\nelse: output Ignored(0)": ["treat `b` as true", "treat `b` as false"],
@@ -81,12 +91,15 @@ def test_the_edits_of_a_statement(body):
     edits = edits_of(body)
     assert [edit.words for edit in edits] == CASES[body]
     for edit in edits:
+        padded = edit.in_same_lines().applied()
+        assert len(padded.lines) == len(edit.span.source.lines)
+        assert compile_text(padded.text).model.name == "P"
         assert compile_text(edit.applied().text).model.name == "P"
 
 
 def test_a_test_that_is_skipped_still_gives_its_option_a_value():
     edits = edits_of("if row is some r: x := r.count\nelse: flag := true")
-    (skipped,) = (edit for edit in edits if edit.kind == "condition")
+    (skipped,) = (edit for edit in edits if edit.words.endswith("as false"))
     assert skipped.words == "treat `row is some r` as false"
     assert compile_text(skipped.applied().text).model.name == "P"
 
@@ -118,6 +131,9 @@ role R:
         if x > 0:  # a remark # unclaimed: a condition
             output Done
         output Other
+        # x := 3  # unclaimed: commented out
+        # unclaimed: the end of a block
+    on recover: x := 4
 '''
 
 
@@ -128,6 +144,7 @@ def test_what_each_mark_accepts():
         "a handler": [8, 9, 10, 11],
         "the next line": [15, 16],
         "a condition": [17],
+        "the end of a block": [],
     }
 
 

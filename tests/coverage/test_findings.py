@@ -147,3 +147,84 @@ def test_an_edit_that_is_not_decided_is_no_finding_and_no_pass(monkeypatch):
     assert "edits undecided" in lenient.text.splitlines()[-1]
     strict = covered(FLAG, strict=True)
     assert (strict.status, strict.exit_code) == ("unknown", 3)
+
+
+# Each of these has an edit after which `verify` fails, though no obligation of a claim does.
+OUTLINE = """\
+protocol P
+request Go
+request Dec
+service S:
+    z: int
+    operation nop(): z := 0
+role Node:
+    n: int
+    on request Dec when (n >
+                         1): n -= 1
+    async on request Go:
+        n := 1
+        invariant n > 0
+        invariant S.z = 0
+        await S.nop()
+safety c: S.z = 0
+"""
+ENABLING = """\
+protocol P
+request Go
+request Fin
+role Node:
+    b: bool
+    c: bool
+    on request Go: b := true
+    on request Fin when b: c := true
+safety s: forall n: Node: n.c implies requested Go at n
+"""
+SHARED = """\
+protocol P
+request Set(v: int)
+function valid(v: int): bool = v >= 0 and v <= 9
+role Node:
+    n: int
+    on request Set(v) when valid(v): n := v
+safety ok: forall a: Node: valid(a.n)
+safety low: forall a: Node: a.n >= 0 implies valid(a.n)
+"""
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("text", "edit"),
+    [
+        (OUTLINE, "treat `n > 1` as true"),
+        (ENABLING, "delete `b := true`"),
+        (SHARED, "treat `v <= 9` as true"),
+    ],
+    ids=["an outline after two lines", "an unreachable handler", "a vacuous claim"],
+)
+def test_an_edit_that_verify_would_notice_is_not_unclaimed(text, edit):
+    assert outcomes(covered(text))[edit] in ("caught", "lemma only")
+
+
+@pytest.mark.ci
+def test_an_early_refusal_before_an_answer_is_edited():
+    text = """\
+protocol P
+request Read(admin: bool)
+output Got(v: int)
+service Vault:
+    secret: int
+    operation read(admin: bool): option int:
+        if not admin: return none
+        return some secret
+role Node:
+    async on request Read(admin):
+        let r = await Vault.read(admin)  # unclaimed: only passed on
+        if r is some s: output Got(s)
+safety right: forall s: int: output Got(s) implies s = Vault.secret
+"""
+    assert "treat `not admin` as false" in found(covered(text))
+
+
+def test_a_spec_without_code_to_edit_does_not_pass():
+    result = covered("protocol P\nrole R:\n    x: int\nsafety s: forall r: R: r.x = 0\n")
+    assert (result.status, result.exit_code) == ("nothing checked", 4)

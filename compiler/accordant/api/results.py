@@ -306,7 +306,7 @@ class CoverageResult(Result):
     """The result of `coverage`. What a comment accepts is only in its `data`."""
 
     command = "coverage"
-    status: Literal["findings", "weak findings", "no findings", "unknown"]
+    status: Literal["findings", "weak findings", "no findings", "nothing checked", "unknown"]
     strict: bool
     edits: tuple[Edit, ...]
     """The edits that no claim is known to notice."""

@@ -79,4 +79,6 @@ def _status(document: doc.Coverage) -> str:
         return "unknown"
     if document.has_findings:
         return "findings"
+    if not document.edits:
+        return "nothing checked"
     return "weak findings" if document.open_edits("lemma only") else "no findings"

@@ -9,9 +9,9 @@ An edit need not compile. A test may be the reason why an option has a value, fo
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from enum import Enum, auto
 from typing import Final, Literal, TypeAlias, get_args
 
 from accordant.diagnostics import Source, Span
@@ -29,7 +29,11 @@ _OTHER_MEMBERS: Final = 2
 
 _EXPRESSIONS: Final = get_args(checked.Expression)
 
-_ATOMS: Final = (
+_COMPUTED: Final = (tree.AwaitExpression, tree.BinaryExpression, tree.IntLiteral)
+"""A `let` of anything else only names a value, whose uses are edited."""
+
+_OPERANDS: Final = (
+    tree.BinaryExpression,
     tree.NameExpression,
     tree.IntLiteral,
     tree.FieldExpression,
@@ -62,6 +66,15 @@ class Edit:
     def original(self) -> str:
         """The text that is replaced, as it is written."""
         return _written(self.span)
+
+    def in_same_lines(self) -> Edit:
+        """Return the same edit in a form that moves no line. Outlines are named by their lines."""
+        ends = "\n" * (self.original.count("\n") - self.replacement.count("\n"))
+        if not ends:
+            return self
+        is_statement = self.kind in ("assignment", "durable")
+        padded = self.replacement + ends if is_statement else f"({self.replacement}{ends})"
+        return replace(self, replacement=padded)
 
     def applied(self) -> Source:
         """Return the spec with this edit."""
@@ -134,14 +147,6 @@ def _event(event: tree.Event) -> str:
     return f"on {event.kind} {event.name.text}"
 
 
-class _Work(Enum):
-    """How much a branch does."""
-
-    NOTHING = auto()
-    ANSWER = auto()
-    EFFECTS = auto()
-
-
 @dataclass(frozen=True, slots=True)
 class _Editor:
     """Finds the edits in one role. Values that mention one of the `times` stay as they are."""
@@ -194,7 +199,7 @@ class _Editor:
         match statement:
             case tree.Assign() | tree.Clear() | tree.Become():
                 span = statement.span
-                yield Edit("assignment", span, "pass", f"delete `{span.text}`")
+                yield Edit("assignment", span, "pass", f"delete `{_words(span)}`")
         match statement:
             case tree.Require(condition=condition) | tree.Clear(condition=condition):
                 yield from _forced(condition, to=True)
@@ -204,7 +209,7 @@ class _Editor:
                 yield from self._value(value)
             case tree.Return(value=result) if result is not None:
                 yield from self._value(result)
-            case tree.Let(value=tree.AwaitExpression() | tree.BinaryExpression() as value):
+            case tree.Let(value=value) if isinstance(value, _COMPUTED):
                 yield from self._value(value)
             case tree.Send(message=sent) | tree.Reply(message=sent) | tree.Broadcast(message=sent):
                 yield from self._values(sent.arguments)
@@ -224,24 +229,20 @@ class _Editor:
             if _exits(branch.body) and not _exits(other):
                 other += after
             for taken, to in ((branch.body, True), (other, False)):
-                work = self._work(taken)
-                if work is _Work.EFFECTS:
+                if not self._gives_up(taken):
                     yield from _forced(branch.condition, to=to)
-                elif work is _Work.ANSWER:
-                    yield from _parts_forced(branch.condition, to=to)
             yield from self._filters(branch.condition)
             yield from self.block(branch.body, after)
         yield from self.block(otherwise, after)
 
-    def _work(self, body: Block) -> _Work:
+    def _gives_up(self, body: Block) -> bool:
+        """Whether a branch does nothing, or only refuses."""
         match [statement for statement in body if not self._is_ghost(statement)]:
             case [] | [tree.Jump(), *_]:
-                return _Work.NOTHING
+                return True
             case [tree.Return(value=None | tree.NoneLiteral() | tree.BoolLiteral(value=False)), *_]:
-                return _Work.NOTHING
-            case [tree.Return(), *_]:
-                return _Work.ANSWER
-        return _Work.EFFECTS
+                return True
+        return False
 
     def _filters(self, node: object) -> Iterator[Edit]:
         """Yield the edits of the conditions inside an expression or a simple statement."""
@@ -282,15 +283,19 @@ class _Editor:
             case tree.AwaitExpression(call=tree.CallExpression() as call):
                 if call.function.text != "sleep":
                     yield from self._values(call.arguments)
-            case tree.TupleExpression(parts=parts) | tree.ListExpression(elements=parts):
+            case tree.TupleExpression(parts=parts):
                 yield from self._values(parts)
-            case tree.BinaryExpression(operator="+", right=tree.ListExpression() as appended):
-                yield from self._value(appended)
+            case tree.ListExpression(elements=elements) | tree.SetExpression(elements=elements):
+                yield from self._values(elements)
             case _:
                 changes = [*self._changes(value)]
                 yield from changes
                 if not changes and isinstance(value, tree.CallExpression):
                     yield from self._values(value.arguments)
+                elif not changes and isinstance(value, tree.BinaryExpression):
+                    sides = (value.left, value.right)  # as in `log + [entry]`
+                    literals = tree.ListExpression | tree.SetExpression
+                    yield from self._values([side for side in sides if isinstance(side, literals)])
 
     def _changes(self, value: tree.Expression) -> Iterator[Edit]:
         types = self.types.get(_place(value.span), [])
@@ -314,14 +319,16 @@ def _forced(condition: tree.Expression, *, to: bool) -> Iterator[Edit]:
         span = condition.span
         if not to:  # the test stays, since the branch may need it to compile
             replacement = f"(false and ({_written(span)}))"
-            yield Edit("condition", span, replacement, f"treat `{span.text}` as false")
-        elif not _binds(condition):
-            yield Edit("condition", span, "true", f"treat `{span.text}` as true")
+            yield Edit("condition", span, replacement, f"treat `{_words(span)}` as false")
+        else:
+            yield Edit("condition", span, "true", f"treat `{_words(span)}` as true")
 
 
 def _parts_forced(condition: tree.Expression, *, to: bool) -> Iterator[Edit]:
     """Yield the edits that drop one operand of `and` to make it true, or one of `or` for false."""
     match condition:
+        case tree.BinaryExpression(operator="and") if _is_chain(condition):
+            yield from _links_dropped(condition) if to else ()
         case tree.BinaryExpression(operator="and") if to:
             yield from _forced(condition.left, to=to)
             yield from _forced(condition.right, to=to)
@@ -340,11 +347,20 @@ def _parts_forced(condition: tree.Expression, *, to: bool) -> Iterator[Edit]:
                     yield from edits or _forced(side, to=to)
 
 
-def _binds(condition: tree.Expression) -> bool:
-    """Whether a test such as `x is some y` gives a name to a value."""
-    tests = (part for part in preorder(condition) if isinstance(part, tree.IsExpression))
-    parts = (part for test in tests for part in preorder(test.pattern))
-    return any(isinstance(part, tree.NamePattern) and part.name.text != "_" for part in parts)
+def _is_chain(condition: tree.BinaryExpression) -> bool:
+    """Whether an `and` is written as `a < b < c`, so that its operands share their text."""
+    left = condition.left.span
+    return (left.end_line, left.end_column) > _place(condition.right.span)[:2]
+
+
+def _links_dropped(chain: tree.BinaryExpression) -> Iterator[Edit]:
+    """Yield the edits that drop one comparison of a chain."""
+    links: list[tree.Expression] = [chain]
+    while isinstance(first := links[0], tree.BinaryExpression) and first.operator == "and":
+        links[:1] = (first.left, first.right)
+    for link in links:
+        others = " and ".join(_written(other.span) for other in links if other is not link)
+        yield Edit("condition", chain.span, f"({others})", f"treat `{_words(link.span)}` as true")
 
 
 def _exits(body: Block) -> bool:
@@ -352,13 +368,11 @@ def _exits(body: Block) -> bool:
 
 
 def _one_more(value: tree.Expression) -> Edit:
-    text = _written(value.span)
     if isinstance(value, tree.IntLiteral):
         return _changed("amount", value, str(value.value + 1))
-    is_arithmetic = isinstance(value, tree.BinaryExpression)
-    if isinstance(value, _ATOMS) or is_arithmetic:
-        return _changed("amount", value, f"{text} + 1")
-    return _changed("amount", value, f"({text}) + 1")
+    form = "{} + 1" if isinstance(value, _OPERANDS) else "({}) + 1"
+    edit = _changed("amount", value, form.format(_words(value.span)))
+    return replace(edit, replacement=f"({form.format(_written(value.span))})")
 
 
 def _booleans(value: tree.Expression) -> Iterator[Edit]:
@@ -380,7 +394,7 @@ def _members(value: tree.Expression, enum: EnumType, prefix: str) -> Iterator[Ed
 
 
 def _changed(kind: Kind, value: tree.Expression, replacement: str) -> Edit:
-    words = f"change `{value.span.text}` to `{' '.join(replacement.split())}`"
+    words = f"change `{_words(value.span)}` to `{replacement}`"
     return Edit(kind, value.span, replacement, words)
 
 
@@ -412,3 +426,8 @@ def _offsets(span: Span) -> tuple[int, int]:
 def _written(span: Span) -> str:
     start, end = _offsets(span)
     return span.source.text[start:end]
+
+
+def _words(span: Span) -> str:
+    """Return the code at a place on one line, without comments."""
+    return " ".join(re.sub("#.*", "", _written(span)).split())

@@ -40,7 +40,7 @@ class Mark:
 
 
 def marks_of(source: Source) -> list[Mark]:
-    """Return the marks of a spec. One on a line of its own is about the next line of code."""
+    """Return the marks of a spec. One on a line of its own is about the next line of its block."""
     if "unclaimed" not in source.text.lower():
         return []
     written = parse(source, Diagnostics())
@@ -48,12 +48,16 @@ def marks_of(source: Source) -> list[Mark]:
     code = _code_lines(source)
     found = []
     for line, (column, text) in _comments(source).items():
-        if (match := _MARK.search(text)) is None:
+        is_alone = not code[line - 1].strip()
+        # Code that is commented out may end in a mark.
+        if (match := _MARK.match(text) if is_alone else _MARK.search(text)) is None:
             continue
         span = Span(source, line, column + match.start() + 1, line, column + len(text) + 1)
         reason = (match["reason"] or "").strip()
         marked = next((n for n in range(line, len(code) + 1) if code[n - 1].strip()), line)
-        found.append(Mark(span, reason, _reach(written, marked)))
+        indentation = len(code[marked - 1]) - len(code[marked - 1].lstrip())
+        ends_block = is_alone and indentation < column
+        found.append(Mark(span, reason, range(0) if ends_block else _reach(written, marked)))
     return found
 
 

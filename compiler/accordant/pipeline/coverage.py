@@ -104,7 +104,7 @@ def _proof(one: Compiled, report: Report, ignored: frozenset[str], cache: Path) 
         source=one.source,
         imports=one.protocol.imports,
         lemmas=tuple(Declaration(*lemma) for lemma in report.inferred.lemmas),
-        proved=tuple(one.name for one in report.model.properties if one.name not in unproved),
+        proved=frozenset(one.name for one in report.model.properties) - unproved,
         corollaries=frozenset(r.obligation.name for r in report.obligations if r.corollary),
         additions={r.eventuality.name: r.proof.additions for r in report.eventualities if r.proof},
         is_abstracted=report.abstracted,

@@ -35,7 +35,8 @@ from accordant.model.added_steps import Additions
 from accordant.model.claims import assertions_of
 from accordant.model.liveness.additions import extended
 from accordant.model.liveness_rule import reduced
-from accordant.model.system import Axiom, Model
+from accordant.model.system import Action, Axiom, Model, Requested
+from accordant.model.term import symbols_of
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.linearizability import check as linearizability
@@ -45,6 +46,7 @@ from accordant.pipeline.declarations import claim_names, with_those_that_compile
 from accordant.pipeline.induction import Induction
 from accordant.pipeline.liveness_claims import Liveness
 from accordant.pipeline.liveness_proof import is_ever_due
+from accordant.pipeline.stages.of_spec import verify_with_derived
 from accordant.pipeline.time_limit import name_of
 from accordant.prove.assumed import work_of
 from accordant.prove.counterexample import Context, CounterexampleFinder
@@ -71,6 +73,9 @@ _LONG_ATTEMPTS: Final = 2.0
 _SEARCH: Final = 2.0
 """The work of the search for a violated claim, if the proof of a lemma fails."""
 
+_WALKS: Final = 0.2
+"""The work of the random executions that show most handlers to be reachable."""
+
 _SCENARIO: Final = 0.3
 _SLOWER: Final = 4
 """A mutant breaks a scenario that does not happen with this work and so many times the spec's."""
@@ -91,7 +96,7 @@ class Proof:
     source: Source
     imports: tuple[Source, ...]
     lemmas: tuple[Declaration, ...]
-    proved: tuple[str, ...]
+    proved: frozenset[str]
     corollaries: frozenset[str]
     additions: Mapping[str, Additions]
     is_abstracted: bool
@@ -105,7 +110,7 @@ def begin(proof: Proof) -> Callable[[Edit], EditResult]:
 
     def judge(edit: Edit) -> EditResult:
         try:
-            edited = _Version(proof, edit.applied(), original)
+            edited = _Version(proof, edit.in_same_lines().applied(), original)
         except SpecError:
             return EditResult("void")
         is_in_claims = edit.may_be_in_claims and edited.code == original.code
@@ -121,8 +126,8 @@ class _Version:
 
     def __init__(self, proof: Proof, source: Source, original: _Version | None) -> None:
         self._proof = proof
-        self._plain = compile_source(source, proof.imports)
-        model = self._plain.model.with_marks
+        self.plain = compile_source(source, proof.imports)
+        model = self.plain.model.with_marks
         if original is not None and _has_same_states(model, original.model):
             # Compiling the lemmas again would give the same terms.
             own = {claim.name for claim in model.properties}
@@ -131,14 +136,19 @@ class _Version:
             model = replace(model, properties=properties, facts=original.model.facts)
         else:
             model = self._with_lemmas.model.with_marks
-        kept = (claim for claim in model.properties if claim.name in proof.proved)
-        ordered = sorted(kept, key=lambda claim: proof.proved.index(claim.name))
+        self._unproved: set[str] = {one.name for one in model.properties} - proof.proved
+        left_out = (original or self)._unproved
+        kept = (claim for claim in model.properties if claim.name not in left_out)
+        # The order is the original's, since lemmas stand elsewhere if they are compiled again.
+        known = model if original is None else original.model
+        order = {claim.name: position for position, claim in enumerate(known.properties)}
+        ordered = sorted(kept, key=lambda claim: order.get(claim.name, len(order)))
         self.model: Model = replace(model, properties=tuple(ordered))
 
     @cached_property
     def _with_lemmas(self) -> Compiled:
         """The spec with the lemmas, except those about a variable that the edit has removed."""
-        spec, _ = with_those_that_compile(self._plain, [*self._proof.lemmas])
+        spec, _ = with_those_that_compile(self.plain, [*self._proof.lemmas])
         return spec
 
     @cached_property
@@ -159,9 +169,16 @@ class _Version:
         return found
 
     @cached_property
+    def unseen(self) -> frozenset[str]:
+        """The handlers that wait for a message or a variable, and that short walks do not take."""
+        model = self.plain.model
+        waiting = frozenset(one.name for one in model.actions if _waits(model, one))
+        return waiting and waiting - EvaluatedSearch(model).walks.actions(waiting, _WALKS)
+
+    @cached_property
     def code(self) -> str:
         """A digest of the code without its claims and ghosts."""
-        return spec_hash(self._plain.protocol)
+        return spec_hash(self.plain.protocol)
 
     @cached_property
     def steps(self) -> object:
@@ -171,6 +188,18 @@ class _Version:
             (one, one.arming, [e for e in one.effects if (e.kind, e.name) not in ignored])
             for one in self.model.actions
         ]
+
+
+def _waits(model: Model, action: Action) -> bool:
+    """Whether an action is a handler of the spec whose guard reads more than its task's state."""
+    events = {name for site in model.calls for name in site.requests}
+    if not action.handler.startswith("on_") or model.resumes(action) or action.raises:
+        return False
+    if isinstance(action.trigger, Requested) and action.trigger.request in events:
+        return False
+    of_tasks = {name for task in model.tasks for name in task.variables}
+    read = (symbol for term in action.unfolded(action.guard) for symbol in symbols_of(term))
+    return any(symbol.mutable and symbol.declared not in {"", *of_tasks} for symbol in read)
 
 
 def _has_same_states(one: Model, other: Model) -> bool:
@@ -202,7 +231,9 @@ class _Mutant:
         if self._open is not None and self._open.outcome == "caught":
             return self._open
         checks = [self._scenarios(), self._liveness(), self._instances()]
-        if self._open is not None:
+        if self._open is None:
+            checks.append(self._vacuity())
+        else:
             checks.insert(2, self._violations())
         for result in chain(*checks):
             if result.outcome == "caught":
@@ -310,6 +341,18 @@ class _Mutant:
             if not is_ever_due(self._model, claim, allowance(_SEARCH)):
                 is_fair_limit = is_ever_due(self._original.model, claim, allowance(_SEARCH))
                 yield EditResult("caught" if is_fair_limit else "undecided", claim.name)
+
+    def _vacuity(self) -> Iterator[EditResult]:
+        """Ask `verify` itself if a handler may have become unreachable, or a claim is another."""
+        has_same_claims = (
+            self._edited.plain.model.properties == self._original.plain.model.properties
+        )
+        if has_same_claims and self._edited.unseen <= self._original.unseen:
+            return
+        options = VerifyOptions(timeout=inf, search=False, instances=False, cache=self._cache)
+        report = verify_with_derived(self._edited.plain, dataclasses.replace(options, quick=True))
+        if report.status in ("unreachable handler", "vacuous"):
+            yield EditResult("caught", "the vacuity checks")
 
     def _instances(self) -> Iterator[EditResult]:
         """Model check the claims that have no proof, as `verify` does."""

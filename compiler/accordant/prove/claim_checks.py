@@ -5,6 +5,7 @@ Both report only what the solver has proved, so a check that is too hard goes un
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import replace
 from functools import cached_property
@@ -15,6 +16,7 @@ from msgspec import Struct
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import GRACE, Deadline, allowance, time_left
+from accordant.model.history import invariant_name
 from accordant.model.system import Action, Property, Update
 from accordant.model.term import (
     And,
@@ -42,6 +44,9 @@ _TAUTOLOGY_WORK: Final = 0.3
 
 _PREMISE_WORK: Final = 0.5
 """The work for all premises of one claim."""
+
+_FIELDS: Final = re.compile(r"\[[^]]*\]")
+"""The types of an event's fields, in the name of the relation for `before` or `repeated`."""
 
 _MOST_CLAUSES: Final = 32
 """Of a claim with more implications, only the first ones are looked at."""
@@ -94,8 +99,11 @@ class ClaimChecks:
         if claim.of_steps is not None:
             goal = _goal(None, (), claim.of_steps, ())
             return self._light.attempt(goal, set(), Deadline(None)) is not None
-        written = {one.name for one in self._work.source.model.properties}
-        # What the encoding adds, such as that an option has one value, is true in every state.
+        model = self._work.source.model
+        # What the compiler adds holds of any code: that an option has one value, or that a history
+        # includes the present.
+        added = {invariant_name(symbol.name) for symbol in model.symbols}
+        written = {one.name for one in model.properties} - added
         helpers = tuple(one for one in self._work.properties if one.name not in written)
         alone = replace(consequence(self._work, claim.name), properties=helpers, light=self._light)
         (answer,) = solve(
@@ -148,7 +156,9 @@ def _goal(
 
 def _subject(premise: Term) -> str:
     """Return the variables and events that a premise reads."""
-    names = {one.declared or one.name for one in symbols_of(premise) if one.mutable}
+    names = {
+        one.declared or _FIELDS.sub("", one.name) for one in symbols_of(premise) if one.mutable
+    }
     return ", ".join(f"`{name}`" for name in sorted(names))
 
 

@@ -155,6 +155,8 @@ def coverage_outcomes(document: Coverage) -> Iterator[Outcome]:
         )
     if document.open_edits("not tried"):
         yield Outcome(path, "out_of_time", document.protocol, "unknown", _summary(document))
+    elif document.status == "nothing checked":
+        yield Outcome(path, "unclaimed", document.protocol, "unknown", "there is no code to edit")
     elif document.status in ("weak findings", "no findings"):
         yield Outcome(path, "unclaimed", document.protocol, "passed", _summary(document))
 

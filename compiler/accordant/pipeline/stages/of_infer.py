@@ -126,4 +126,5 @@ def _objection(report: Report) -> str | None:
         f"{f.name} is not proved" for f in report.facts if not isinstance(f.verdict, FactProved)
     ]
     faults += [f.message for f in report.findings if f.severity == "error" or f.undecided]
+    faults += [f"{r.property.name} is true of any code" for r in report.properties if r.is_vacuous]
     return f"{faults[0]} (run `accordant verify` for details)" if faults else None

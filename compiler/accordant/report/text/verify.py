@@ -64,6 +64,10 @@ COUNTED: Final[Mapping[str, str]] = {
 
 TAUTOLOGY: Final = "true in every state, and so of any code"
 
+_NOT_A_CLAIM: Final = (
+    "correct it; or if it is a lemma, such as one about a function, call it an `invariant`"
+)
+
 _VERDICTS: Final = {
     "not inductive": "not proved (not inductive)",
     "nothing claimed": "nothing claimed, so nothing is proved",
@@ -241,7 +245,12 @@ def _entry(document: Verification, one: _Verdict, details: bool) -> tuple[str, s
         case Property():
             words, plain = _property(one), one.status != "refuted" and not one.fails
             warnings = (f"  warning: {warning}" for warning in one.warnings)
-            return _SECTIONS[one.kind], words * plain, [f"{one.name:<42} {words}", *warnings]
+            advice = [f"  {_NOT_A_CLAIM}"] if one.status == "vacuous" else []
+            return (
+                _SECTIONS[one.kind],
+                words * plain,
+                [f"{one.name:<42} {words}", *warnings, *advice],
+            )
         case ModelChecked():
             section = "possible" if one in document.possibilities else "eventually"
             section = "linearizable" if isinstance(one, Linearizability) else section
