@@ -31,6 +31,15 @@ def test_what_it_writes_is_proved_and_its_test_passes(work: Path, kind: str) -> 
     assert "1 passed" in done.stdout
 
 
+@pytest.mark.ci
+@pytest.mark.parametrize("kind", library.STARTERS)
+def test_a_starter_passes_the_coverage_check_of_its_workflow(work: Path, kind: str) -> None:
+    spec = library.ROOT_OF_STARTERS / f"{kind}.accord"
+    result = run("coverage", "--strict", "--jobs", "1", spec)
+    assert result.code == 0, result.out + result.err
+    assert spec.read_text("utf-8").count("# unclaimed:") <= 2, "add a claim, and not a mark"
+
+
 @pytest.mark.slow
 def test_the_outbox_test_fails_if_a_duplicate_is_shipped(work: Path) -> None:
     assert run("init", "--from", "outbox").code == 0
