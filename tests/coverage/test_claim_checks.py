@@ -24,6 +24,8 @@ def test_a_claim_that_is_true_of_any_code_fails_and_is_not_built():
     path = HERE / "empty_claim.accord"
     result = run("verify", path, "--sarif", "a.sarif")
     assert result.code == 1
+    assert run("verify", path, "--certificate", "c.json").code == 1
+    assert not Path("c.json").exists()
     assert "vacuous: one_leader is true of any code" in result.out.splitlines()[-1]
     (alert,) = json.loads(Path("a.sarif").read_text())["runs"][0]["results"]
     assert alert["level"] == "error"
@@ -115,6 +117,13 @@ def test_a_premise_that_can_hold_gets_none():
     )
     result = verified(text)
     assert (result.status, result.data["properties"][0].get("warnings")) == ("proved", None)
+
+
+@pytest.mark.parametrize("premise", ["", "n > 2 implies "])
+def test_that_an_event_is_never_repeated_is_no_premise(premise):
+    once = TILL.replace("role Till:", "role Till single:").replace("amount > 0", "amount > 2")
+    result = verified(f"{once}safety once: forall n: int: {premise}not repeated(output Sold(n))\n")
+    assert (result.status, "warning" in result.text) == ("proved", False)
 
 
 def test_a_proof_names_the_outputs_that_no_claim_mentions():

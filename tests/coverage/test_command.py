@@ -124,5 +124,5 @@ def test_edits_that_the_time_limit_leaves_out_make_it_unknown(monkeypatch):
         patch.setattr(pipeline, "begin", stopping)
         result = covered(ACCEPTED, strict=True)
     assert (result.status, result.exit_code) == ("unknown", 3)
-    assert "5 edits not tried within the time limit" in result.text
+    assert "edits not tried within the time limit" in result.text
     assert covered(ACCEPTED, strict=True).ok

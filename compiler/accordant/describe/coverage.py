@@ -42,7 +42,7 @@ def coverage_of(
 
     edits = []
     for unit in units:
-        for edit in sorted(dict.fromkeys(unit.edits), key=lambda edit: edit.span.line):
+        for edit in unit.edits:
             result = results.get(edit, EditResult("not tried"))
             if result.outcome != "void":
                 is_open = result.outcome not in ("caught", "not tried")

@@ -110,8 +110,13 @@ def units(
         elif isinstance(declaration, tree.FunctionDeclaration):
             edits = _Editor(types, fixed, ghosts, ignored).function(declaration)
             found.append(Unit(declaration.name.text, declaration.span, tuple(edits)))
+    found = [replace(unit, edits=_in_order(unit.edits)) for unit in found]
     own = (unit for unit in found if unit.span.source.path == protocol.source.path)
     return sorted(own, key=lambda unit: unit.span.line)
+
+
+def _in_order(edits: Sequence[Edit]) -> tuple[Edit, ...]:
+    return tuple(sorted(dict.fromkeys(edits), key=lambda edit: edit.span.line))
 
 
 def _of_role(role: tree.RoleDeclaration, editor: _Editor) -> Iterator[Unit]:

@@ -7,6 +7,7 @@ import time
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from functools import partial
+from itertools import zip_longest
 from pathlib import Path
 
 from accordant_common.workers.local import Processes
@@ -53,7 +54,9 @@ def coverage(path: Path, settings: CoverageSettings, call: Call) -> Coverage:
         outputs = unclaimed_outputs(one.protocol)
         ignored = frozenset(output.name for output in outputs)
         parts = units(written, one.protocol, ignored)
-        edits = [*dict.fromkeys(edit for unit in parts for edit in unit.edits)]
+        # The units take turns, so that a run that ends early has looked at all of them.
+        turns = zip_longest(*(unit.edits for unit in parts))
+        edits = [edit for turn in turns for edit in turn if edit is not None]
         proof = _proof(one, _passed(one, settings, directory, call), ignored, directory)
         results = _results(proof, edits, processes(settings.jobs), call)
     seconds = time.monotonic() - start
@@ -61,7 +64,7 @@ def coverage(path: Path, settings: CoverageSettings, call: Call) -> Coverage:
     document = coverage_of(one, parts, results, outputs, marks, lemmas, settings.strict, seconds)
     findings = (
         (edit.span.line, edit.words, result.outcome, edit.applied().text)
-        for edit in edits
+        for edit in (edit for unit in parts for edit in unit.edits)
         if (result := results.get(edit)) and result.outcome in ("unclaimed", "lemma only")
         if not any(mark.accepts(edit.span) for mark in marks)
     )

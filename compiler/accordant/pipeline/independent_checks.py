@@ -130,6 +130,8 @@ def with_checks(
     check = found.checks
     if settings.certificate is not None:
         reason = missing(found.certificate, found.checked, one, upgrade is None or upgrade.safe)
+        if not reason and any(result.is_vacuous for result in report.properties):
+            reason = "a safety claim is true of any code"
         if not reason:
             write_certificate(settings.certificate, found.certificate)
         check = replace(

@@ -168,17 +168,16 @@ def _used(variables: Sequence[Var], term: Term) -> list[Var]:
 
 
 class _Clause(NamedTuple):
-    """For all `variables`, the `premises` imply a conclusion; or they never hold together."""
+    """For all `variables`, the `premises` imply some conclusion."""
 
     variables: tuple[Var, ...]
     premises: tuple[Term, ...]
-    has_conclusion: bool = True
 
     def candidates(self) -> Iterator[Term]:
-        """Yield what should hold at times. That all premises of a denial never do is its point."""
+        """Yield what should hold at times: each premise, and all of them together."""
         if len(self.premises) > 1:
             yield from self.premises
-        if self.premises and self.has_conclusion:
+        if self.premises:
             yield conjunction(self.premises)
 
 
@@ -195,13 +194,14 @@ def _clauses(formula: Term, around: _Clause) -> Iterator[_Clause]:
             yield from _clauses(formula.right, _given(around, formula.left))
         case Or():
             others = [operand for operand in formula.operands if not isinstance(operand, Not)]
-            for operand in formula.operands:
+            # A mere denial has no premise: that its parts never hold is what it claims.
+            for operand in formula.operands if others else ():
                 if isinstance(operand, Not):
                     around = _given(around, operand.operand)
             if len(others) == 1:
                 yield from _clauses(others[0], around)
             else:
-                yield around._replace(has_conclusion=bool(others))
+                yield around
         case Not(operand=And(operands=operands)):
             yield from _clauses(Or(tuple(map(negation, operands))), around)
         case Not(operand=Quantified(kind="exists", variables=variables, body=body)):

@@ -92,13 +92,19 @@ def _assumptions(version: Compiled) -> dict[Hashable, Assumed]:
     formulas |= {_plain(one): one.span for one in protocol.assumptions}
     found: dict[Hashable, Assumed] = {}
     for one in of_model(version.model):
-        keys = [key for key, span in formulas.items() if span == one.span]
+        keys = [key for key, span in formulas.items() if _is_within(one.span, span)]
         if one.provided == "links":
             word = one.text.partition(" links")[0]
             messages = protocol.messages
             keys = [(word, m.name) for m in messages if word in _guarantees(m)]
         found |= dict.fromkeys(keys or [one.statement], one)
     return found
+
+
+def _is_within(inner: Span, outer: Span) -> bool:
+    start = (inner.line, inner.column)
+    is_between = (outer.line, outer.column) <= start < (outer.end_line, outer.end_column)
+    return is_between and inner.source.path == outer.source.path
 
 
 def _guarantees(message: checked.Message) -> set[str]:

@@ -240,7 +240,7 @@ def test_trusting_one_byzantine_node_is_refuted(tmp_path: Path, proofs: Path) ->
     ("text", "said"),
     [
         (LOCAL, "Proved: nothing.\nThe linearizability of `atomic` is model checked in small"),
-        (f"{LOCAL}safety trivial: true\n", "Proved: yes, except for linearizability.\n"),
+        (f"{LOCAL}invariant trivial: true\n", "Proved: yes, except for linearizability.\n"),
         (MARKED, "Proved: yes.\n"),
     ],
     ids=["holds", "holds beside a proof", "proved"],
