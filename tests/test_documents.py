@@ -40,6 +40,7 @@ CLAIMS = {
         "README.md": "console",
         "docs/billing.md": "console python=2",
         "docs/generated-code.md": "console",
+        "docs/guide/claims.md": "console",
         "docs/guide/failed-proof.md": "console",
         "docs/guide/progress.md": "console",
         "docs/guide/protocol.md": "console",

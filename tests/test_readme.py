@@ -151,6 +151,7 @@ GUIDE = [
     "docs/guide/failed-proof.md",
     "docs/guide/services.md",
     "docs/guide/service-proofs.md",
+    "docs/guide/claims.md",
     "docs/guide/progress.md",
     "docs/guide/testing.md",
     "docs/guide/running.md",
@@ -245,7 +246,36 @@ def test_the_billing_service_is_proved_and_passes_its_tests(
     assert main(["build", "billing.accord", "--unproved"]) == 0
     with shell_in(tmp_path) as shell:
         shell.environment["PYTHONPATH"] = "."  # or the repository's `generated` would be found
-        assert "4 passed" in shell.run("pytest")
+        assert "5 passed" in shell.run("pytest")
+
+
+FINISHED = {
+    **dict.fromkeys(("lock", "leader", "commit", "log", "ring"), GUIDE),
+    **dict.fromkeys(("jobs", "shop", "archiver", "handshake"), GUIDE),
+    "billing": ["docs/billing.md"],
+}
+"""The specs that end up correct, and the pages that write them."""
+
+
+def test_every_spec_of_the_guide_is_finished_but_the_one_that_keeps_its_bug() -> None:
+    pages = [*GUIDE, "docs/billing.md"]
+    names = {Path(item["name"] or "") for page in pages for item in ITEM.finditer(read(page))}
+    assert {name.stem for name in names if name.suffix == ".accord"} == {*FINISHED, "table"}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("name", FINISHED)
+def test_a_finished_spec_claims_enough(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, proofs: Path
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    for page in FINISHED[name]:
+        for item in ITEM.finditer(read(page)):
+            change_a_file(item)
+    spec = Path(f"{name}.accord")
+    result = accordant.coverage(spec, strict=True, jobs=1, cache=proofs)
+    assert result.ok, result.text
+    assert spec.read_text().count("# unclaimed:") <= 1
 
 
 @pytest.mark.slow
