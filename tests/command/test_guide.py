@@ -28,7 +28,7 @@ def spec(text: str) -> Path:
 def test_the_command_prints_it_and_it_fits_into_a_prompt() -> None:
     result = run("guide")
     assert (result.code, result.out) == (0, TEXT)
-    assert len(TEXT) < 13_500
+    assert len(TEXT) < 14_000
 
 
 def test_it_lists_exactly_the_topics_and_they_cover_the_reference() -> None:

@@ -248,9 +248,10 @@ QUORUMS = """protocol Quorums
 quorum Most of Node: 2 * size > total
 request Go
 role Node:
-    on request Go: pass
+    flag: bool
+    on request Go: flag := false
 fact meet: forall p, q: Most: exists n: Node: n in p and n in q
-safety trivial: forall n: Node: requested Go at n implies requested Go
+safety never_set: forall n: Node: not n.flag
 """
 
 

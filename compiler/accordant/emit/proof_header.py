@@ -53,8 +53,10 @@ def claims_text(protocol: checked.Protocol) -> str:
     stated = [one for one in protocol.properties if one.kind != "invariant"]
     if not any(one.kind == "safety" for one in stated):
         stated = [one for one in protocol.properties if one.name.isidentifier()]
-    claimed = (*stated, *protocol.linearizables, *protocol.scenarios)
-    names = ", ".join(f"`{one.name}`" for one in claimed)
+    claimed = [one.name for one in stated]
+    claimed += (one.name for one in protocol.linearizables)
+    claimed += (one.name for one in protocol.scenarios)
+    names = ", ".join(f"`{name}`" for name in claimed)
     return names and "\n" + textwrap.fill(f"Claims: {names}.", WIDTH, break_long_words=False)
 
 

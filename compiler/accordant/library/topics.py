@@ -15,6 +15,7 @@ _PAGES: Final = {
     "guide/failed-proof.md": r"# .*",
     "guide/services.md": r"# .*",
     "guide/service-proofs.md": r"# .*",
+    "guide/claims.md": r"# .*",
     "guide/progress.md": r"# .*",
     "guide/testing.md": r"# .*",
     "guide/running.md": r"# .*",

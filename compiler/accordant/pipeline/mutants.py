@@ -16,7 +16,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cached_property, partial
+from functools import cached_property
 from itertools import chain
 from math import inf
 from pathlib import Path
@@ -28,7 +28,6 @@ from accordant.cache import Cache, Seal, key_of
 from accordant.deadline import allowance, meter
 from accordant.diagnostics import Source, SpecError
 from accordant.emit.identity import spec_hash
-from accordant.finite.integers import has_computed_values
 from accordant.frontend import Compiled, abstracted, compile_source
 from accordant.inference.declaration import Declaration
 from accordant.model.added_steps import Additions
@@ -43,32 +42,22 @@ from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.scenarios.search import decide
 from accordant.mutation.edits import Edit
 from accordant.pipeline.declarations import claim_names, with_those_that_compile
+from accordant.pipeline.first_failure import Attempts, Goals
 from accordant.pipeline.induction import Induction
 from accordant.pipeline.liveness_claims import Liveness
 from accordant.pipeline.liveness_proof import is_ever_due
 from accordant.pipeline.stages.of_spec import verify_with_derived
 from accordant.pipeline.time_limit import name_of
 from accordant.prove.assumed import work_of
-from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.facts import prove_facts, usable
-from accordant.prove.goals import Goal
-from accordant.prove.obligations import Obligations
 from accordant.prove.options import VerifyOptions
-from accordant.prove.solve import NOT_ASKED, Failed, solve
 from accordant.verdict import (
     EditResult,
     EventualityResult,
     LinearizabilityResult,
     PossibilityResult,
-    Proved,
     Unknown,
 )
-
-_FAILING_STEP: Final = 1.0
-"""The work of looking for a step that breaks an obligation which the first attempts leave open."""
-
-_LONG_ATTEMPTS: Final = 2.0
-"""The work of the solver's further attempts at one obligation."""
 
 _SEARCH: Final = 2.0
 """The work of the search for a violated claim, if the proof of a lemma fails."""
@@ -245,65 +234,33 @@ class _Mutant:
         return tuple(usable(model, prove_facts(model, self._cache)))
 
     def _safety(self) -> EditResult | None:
-        failure = self._lightly(self._model, self._original.model)
+        """Decide the obligations of the claims, and then those of the lemmas.
+
+        Opaque payloads cost another compilation, and help only the prover.
+        """
+        goals = self._changed(self._model, self._original.model)
+        failure = goals.first_failure(self._claims, Attempts.BRIEF)
         if failure is not None and failure.outcome == "undecided":
-            model, work = self._changed(self._edited.abstract, self._original.abstract)
-            claims = [goal for goal in work.goals if goal.obligation.name in self._claims]
-            failure = self._first_failure(model, work, claims)
-            failure = failure or self._first_failure(model, work, work.goals[len(claims) :])
+            if self._edited.abstract is not self._model:
+                goals = self._changed(self._edited.abstract, self._original.abstract)
+            failure = goals.first_failure(self._claims, Attempts.ALL)
         if failure is not None and failure.outcome == "caught" and failure.by not in self._claims:
             return EditResult("lemma only", failure.by)
         return failure
 
-    def _changed(self, model: Model, original: Model) -> tuple[Model, Obligations]:
-        """Return a model, and its obligations that the original lacks: those of claims first."""
+    def _changed(self, model: Model, original: Model) -> Goals:
+        """Return the obligations of a model that the original lacks."""
         has_same_frame = _frame(model) == _frame(original)
         if has_same_frame:
             known = set(original.actions)
             model = replace(model, actions=tuple(a for a in model.actions if a not in known))
-        work = work_of(model, self._facts(model), counted=True)
-        goals = sorted(work.goals, key=lambda goal: goal.obligation.name not in self._claims)
+        facts = self._facts(model)
+        work = work_of(model, facts, counted=True)
         if has_same_frame:
-            steps = (goal for goal in goals if goal.obligation.action is not None)
-            goals = [goal for goal in steps if goal.obligation.name not in self._proof.corollaries]
-        return model, dataclasses.replace(work, goals=tuple(goals))
-
-    def _lightly(self, model: Model, original: Model) -> EditResult | None:
-        """Return the first failure in the light encoding, which decides most edits of a service."""
-        _, work = self._changed(model, original)
-        every = {one.name for one in work.properties}
-        for goal in work.goals:
-            status = work.light.prove(goal, every, allowance(inf)).status
-            if status == "unknown":
-                return EditResult("undecided", goal.obligation.name)
-            if status != "unsat":
-                return EditResult("caught", goal.obligation.name)
-        return None
-
-    def _first_failure(
-        self, model: Model, work: Obligations, goals: Sequence[Goal]
-    ) -> EditResult | None:
-        """Prove some goals; return the verdict on the first one that is not proved."""
-        finder = CounterexampleFinder(Context(model, model.properties, self._facts(model)))
-        attempt = partial(solve, timeout=inf, cache=self._cache)
-        while goals:
-            some = dataclasses.replace(work, goals=tuple(goals))
-            answers = attempt(some, effort="capped", first_failure=True, suspects=True)
-            goals = [answer.goal for answer in answers if answer.outcome is NOT_ASKED]
-            for answer in answers:
-                if isinstance(answer.outcome, Proved) or answer.outcome is NOT_ASKED:
-                    continue
-                name = answer.obligation.name
-                if isinstance(answer.outcome, Failed) or _has_failing_step(finder, answer.goal):
-                    return EditResult("caught", name)
-                if self._open is not None:
-                    return EditResult("undecided", name)
-                alone = dataclasses.replace(work, goals=(answer.goal,))
-                (answer,) = attempt(alone, effort="short", most=_LONG_ATTEMPTS, light=False)
-                if not isinstance(answer.outcome, Proved):
-                    is_false = isinstance(answer.outcome, Failed)
-                    return EditResult("caught" if is_false else "undecided", name)
-        return None
+            steps = (goal for goal in work.goals if goal.obligation.action is not None)
+            goals = (goal for goal in steps if goal.obligation.name not in self._proof.corollaries)
+            work = dataclasses.replace(work, goals=tuple(goals))
+        return Goals(model, facts, work, self._cache)
 
     def _violations(self) -> Iterator[EditResult]:
         """Search briefly for an execution that violates a claim."""
@@ -334,8 +291,10 @@ class _Mutant:
                 yield EditResult("undecided", claim.name)
                 continue
             steps = {one.name for one in problem.properties[len(model.properties) :]}
-            work = work_of(problem, self._facts(model), only=steps)
-            if (failure := self._first_failure(problem, work, work.goals)) is not None:
+            facts = self._facts(model)
+            goals = Goals(problem, facts, work_of(problem, facts, only=steps), self._cache)
+            attempts = Attempts.ALL if self._open is None else Attempts.SHORT
+            if (failure := goals.first_failure(steps, attempts)) is not None:
                 yield EditResult(failure.outcome, claim.name)
         for claim in (claim for claim in self._model.eventualities if claim.proof):
             if not is_ever_due(self._model, claim, allowance(_SEARCH)):
@@ -390,17 +349,6 @@ def _claims(model: Model, lemmas: Sequence[Declaration]) -> list[str]:
     if any(one.kind == "safety" for one in stated):
         stated = [one for one in stated if one.kind != "invariant"]
     return [*dict.fromkeys(one.name for one in stated)]
-
-
-def _has_failing_step(finder: CounterexampleFinder, goal: Goal) -> bool:
-    model = finder.context.model
-    obligation = goal.obligation
-    is_stated = obligation.name in {one.name for one in (*model.properties, *assertions_of(model))}
-    # The evaluator needs guards on integers, which a step of a liveness proof may lack.
-    is_probe = any(action.is_probe for action in model.actions)
-    if not is_stated or (is_probe and has_computed_values(model)):
-        return False
-    return finder.shallow().has_counterexample(obligation, _FAILING_STEP)
 
 
 class _ReadOnly(Cache):
