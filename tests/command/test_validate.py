@@ -297,7 +297,9 @@ def answering(monkeypatch, answer):
 def test_the_header_and_the_report_state_the_result():
     result = accordant.build("once.accord")
     assert result.validated
-    assert re.search(r"Proved: yes.\nProof checked: yes.*\nValidated: yes.", result.source)
+    assert re.search(
+        r"Proved: yes.\nClaims: `kept`.\nProof checked: yes.*\nValidated: yes.", result.source
+    )
     assert "Trusted: the spec's translation to the model;" in header()
     assert re.match(
         r"generated/once.py: written\n.*\n.*\n  validated \(\d+ parts\)\n  trusted: ", result.text

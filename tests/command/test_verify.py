@@ -136,7 +136,7 @@ role Node:
             0,
             "as expected",
         ),
-        ("\nsafety fine: forall n: Node: n = n\n", 0, "proved"),
+        ("\nsafety fine: forall n: Node: n.went implies requested Go at n\n", 0, "proved"),
         ("\neventually stays: forall n: Node: n.went leads to n.went\n", 3, "unknown"),
         (
             "    on start: went := true\n    on recover: went := true\n"

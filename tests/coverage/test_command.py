@@ -37,7 +37,10 @@ def test_marks_are_listed_and_repeat_no_work(monkeypatch):
     stale = ACCEPTED.replace("up: bool", "up: bool  # unclaimed: a claim needs this")
     result = command(stale, "--strict")
     assert result.code == 0
-    assert "       5  only for display\n" in result.out
+    assert (
+        "       5  only for display\n            line 5: delete `durable` from `seen`\n"
+        in result.out
+    )
     assert "a claim needs this (warning: this mark accepts nothing)" in result.out
 
 

@@ -55,8 +55,9 @@ safety few: forall item in N.items: size(item) <= 2
     ids=["record", "list"],
 )
 def test_a_proof_is_not_reused_after_an_enum_has_grown(before, after, verified):
+    """The claim holds only because the enum is small, which makes its proof `vacuous`."""
     assert [verified(text).status for text in (before, after, before)] == [
-        *("proved", "refuted", "proved")
+        *("vacuous", "refuted", "vacuous")
     ]
 
 

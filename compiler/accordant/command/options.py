@@ -142,10 +142,9 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         description=(
             "Change the code of a proved spec in one place at a time, and list the edits after "
             "which every claim is still proved. Each shows a claim that may be missing. Exit code "
-            "0: the list is printed; 1: with --strict, no comment `# unclaimed: REASON` accepts "
-            "some such edit, or an output that no claim mentions; 2: invalid input, or the spec is "
-            "not proved; 3: out of time, or with --strict an edit is undecided; "
-            "4: there is no code to edit."
+            "0: the list is printed; 1: with --strict, a finding has no comment `# unclaimed: "
+            "REASON`; 2: invalid input, or the spec is not proved; 3: out of time, or with "
+            "--strict an edit is undecided; 4: there is no code to edit."
         ),
         kinds=[settings.CoverageSettings],
         html=True,

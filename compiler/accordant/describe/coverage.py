@@ -31,14 +31,14 @@ def coverage_of(
     """Return the document. An edit without a result was not tried. No line states the `lemmas`."""
     accepts = dict.fromkeys(marks, 0)
 
-    def accepted(span: Span) -> str | None:
-        """Count a finding for the narrowest mark that accepts it, and return the reason."""
+    def accepting(span: Span) -> Mark | None:
+        """Return the narrowest mark that accepts a finding, and count the finding for it."""
         around = [mark for mark in marks if mark.accepts(span)]
         if not around:
             return None
         mark = min(around, key=lambda mark: len(mark.lines))
         accepts[mark] += 1
-        return mark.reason
+        return mark
 
     edits = []
     for unit in units:
@@ -46,6 +46,7 @@ def coverage_of(
             result = results.get(edit, EditResult("not tried"))
             if result.outcome != "void":
                 is_open = result.outcome not in ("caught", "not tried")
+                mark = accepting(edit.span) if is_open else None
                 edits.append(
                     doc.Edit(
                         unit=unit.title,
@@ -56,10 +57,15 @@ def coverage_of(
                         replacement=edit.replacement,
                         outcome=result.outcome,
                         by=_DERIVED if result.by in lemmas else result.by,
-                        accepted=accepted(edit.span) if is_open else None,
+                        accepted=None if mark is None else mark.reason,
+                        mark=None if mark is None else mark.span.line,
                     )
                 )
-    unclaimed = [doc.UnclaimedOutput(o.name, range_of(o.span), accepted(o.span)) for o in outputs]
+    unclaimed = []
+    for output in outputs:
+        mark = accepting(output.span)
+        reason = None if mark is None else mark.reason
+        unclaimed.append(doc.UnclaimedOutput(output.name, range_of(output.span), reason))
     document = doc.Coverage(
         **spec_header(one, ""),
         strict=strict,

@@ -18,7 +18,7 @@ class Edit(Record, frozen=True, omit_defaults=False):
     - `undecided`: neither is known of the claim `by`.
     - `not tried`: the time limit came first.
 
-    If a mark accepts it, `accepted` is the reason.
+    If a comment accepts it, `accepted` is the reason, and `mark` the line of that comment.
     """
 
     unit: str
@@ -30,6 +30,7 @@ class Edit(Record, frozen=True, omit_defaults=False):
     outcome: Outcome
     by: str | None
     accepted: str | None
+    mark: int | None
 
 
 class UnclaimedOutput(Record, frozen=True, omit_defaults=False):

@@ -70,7 +70,7 @@ def verdicts(report: Data) -> dict[str, Verdict]:
         if report.get("not_tried") and result["status"] == "unknown":
             title += " by the quick check"
         shown = _execution(result, title)
-        if hollow and result["status"] == "proved":
+        if hollow and result["status"] in ("proved", "vacuous"):
             title = "proved, but see the first line"
         found[result["name"]] = Verdict(title, shown)
     document = schema.decode(dict(report))

@@ -53,7 +53,8 @@ _ADVICE: Final = (
 )
 _WEAK_ADVICE: Final = (
     "An edit that breaks a lemma may violate a claim in a longer execution, so it does not fail "
-    "--strict. To see which it is, make the edit and run `accordant verify`."
+    "--strict. To see which it is, make the edit and run `accordant verify`; lower large "
+    "constants first, since its searches try few values."
 )
 _LIMIT: Final = "Coverage cannot see missing code, such as a check that was never written."
 
@@ -68,7 +69,11 @@ def coverage_lines(document: Coverage, width: int = WIDTH) -> Iterator[str]:
         if edits := document.open_edits(section.outcome):
             yield from ("", section.heading, *_edit_lines(edits))
     if document.marks:
-        yield from ("", "Accepted as unclaimed:", *map(_mark_line, document.marks))
+        yield from ("", "Accepted as unclaimed:")
+        for mark in document.marks:
+            yield _mark_line(mark)
+            accepted = (edit for edit in document.edits if edit.mark == mark.place.line)
+            yield from (f"            line {edit.place.line}: {edit.text}" for edit in accepted)
     yield ""
     if document.on_demand:
         names = listed(document.on_demand)
@@ -183,9 +188,8 @@ def _regions(document: Coverage) -> Iterator[Region]:
         if output.place.file == document.file:
             remarks.setdefault(output.place.line, []).append("No claim mentions this output.")
     for section in _SECTIONS:
-        for edit in document.open_edits(section.outcome):
-            remark = f"{section.message.capitalize()}: {_words(edit)}"
-            remarks.setdefault(edit.place.line, []).append(remark)
+        for line, edits in _by_line(document.open_edits(section.outcome)):
+            remarks.setdefault(line, []).extend((section.heading, *map(_words, edits)))
     for line, texts in remarks.items():
         yield Region("unclaimed", f"line {line}", (line, line), remarks=tuple(texts))
     for mark in document.marks:
