@@ -161,7 +161,7 @@ def test_code_and_proofs_agree_with_the_encodings(forced):
 
 def test_a_tagged_field_is_some_or_none(forced):
     claim = "sent M(_, _) iff (sent M(none, _) or exists v: V: sent M(some v, _))"
-    text = RELAY.partition("safety")[0] + f"safety cases: {claim}\n"
+    text = RELAY.partition("safety")[0] + f"invariant cases: {claim}\n"
     assert verify(model_of(text)).status == "proved"
 
 

@@ -82,7 +82,10 @@ def test_the_meaning_of_a_claim(
     if "Note" not in first + second:
         text = text.replace("    on Note(_): pass\n", "")
     spec = written(tmp_path, text)
-    assert accordant.verify(spec, jobs=1).status == ("proved" if holds else "refuted")
+    # A claim that is true of any step is proved too, but does not pass.
+    assert accordant.verify(spec, jobs=1).status in (
+        ("proved", "vacuous") if holds else ("refuted",)
+    )
 
 
 @pytest.mark.slow
