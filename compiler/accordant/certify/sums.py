@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence, Set
+from collections.abc import Collection, Iterator, Sequence, Set
 from itertools import combinations, islice, permutations, product
+from math import prod
 from typing import Final
 
 from accordant.certify.joins import subterms
@@ -128,7 +129,39 @@ class Sums:
                 own |= {
                     x: None for x in self._facts if isinstance(x, str) and functions.get(x) == rank
                 }
+        if prod(map(len, found)) > _KEYS and (rows := [*self._rows(sums, found)]):
+            return [*islice(dict.fromkeys(rows), _KEYS)]
         return [*islice(product(*found), _KEYS)]
+
+    def _rows(
+        self, sums: Sequence[Sum], columns: Sequence[Collection[Expr]]
+    ) -> Iterator[tuple[Expr, ...]]:
+        """Yield the keys whose terms occur together, in a row that a step reads or writes.
+
+        A sum over optional records has a variable for each field, so there are too many other
+        combinations of the terms in its `columns`.
+        """
+        for one in sums:
+            names = [variable.name for variable in one.variables]
+            for part in subterms((self._encoder.formula(one.body),)):
+                for pairs in self._pairings(part):
+                    own = [
+                        [term for name, term in pairs if name == variable and term in column]
+                        for variable, column in zip(names, columns, strict=True)
+                    ]
+                    if sum(map(bool, own)) > 1:
+                        yield from product(*(a or b for a, b in zip(own, columns, strict=True)))
+
+    def _pairings(self, part: Expr) -> Iterator[list[tuple[Expr, Expr]]]:
+        """Yield the sides of a conjunction's equations, or an atom's arguments beside a fact's."""
+        if isinstance(part, str):
+            return
+        if part[0] == "and":
+            sides = [(one[1], one[2]) for one in part[1:] if one[0] == "=" and len(one) == 3]
+            yield [*sides, *((right, left) for left, right in sides)]
+        elif part[0] in self._encoder.signature.functions:
+            facts = (fact for fact in self._facts if fact[0] == part[0] and len(fact) == len(part))
+            yield from ([*zip(part[1:], fact[1:], strict=True)] for fact in facts)
 
     def _fix(self, law: Term, keys: Sequence[tuple[Expr, ...]]) -> None:
         rule = rule_of(self._encoder, law)
