@@ -97,8 +97,12 @@ def abstracted(
     except SpecError:  # such as a liveness proof that needs a payload to be finite
         return None
     names = {claim.name for claim in model.properties}
-    properties = tuple(p for p in found.properties if p.name in names)
-    found = replace(found, properties=properties, outlines=model.outlines)
+    properties = [p for p in found.properties if p.name in names]
+    # A lemma that is only a term means the same in both models, if it reads no payload. If it reads
+    # one, the result is not well formed.
+    names -= {claim.name for claim in properties}
+    properties += (claim for claim in model.properties if claim.name in names)
+    found = replace(found, properties=tuple(properties), outlines=model.outlines)
     return found if _names(found) == _names(model) and not validate(found) else None
 
 

@@ -520,6 +520,7 @@ class Inferred(Struct, frozen=True):
     `spellings`: advice to write some lines in a way that inference can read.
     `likely`: unproved lemmas that the code suggests or no sampled state refutes, the best first.
     `spare`: the names and texts of the former, which no proof has needed.
+    `terms`: the names and formulas of the lemmas that were not compiled; see `model.term_json`.
     `stalled`: inference was stopped, since nothing had improved for a while. `cut_short`: the time
     limit ended the selection of derived lemmas.
     """
@@ -539,6 +540,7 @@ class Inferred(Struct, frozen=True):
     spare: tuple[tuple[str, str], ...] = ()
     stalled: bool = False
     cut_short: bool = False
+    terms: tuple[tuple[str, str], ...] = ()
 
 
 class Profiled(Struct, frozen=True):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import lru_cache, partial
@@ -21,6 +22,7 @@ from accordant.proofcheck.certificate import (
     COLUMNS_VERSION,
     FORMAT,
     LIVENESS_VERSION,
+    TERMS_VERSION,
     VERSION,
     Added,
     Certificate,
@@ -122,6 +124,8 @@ def certify(
         number = ADDITIONS_VERSION
     if any(one.evidence and one.evidence.columns for part in parts.values() for one in part):
         number = COLUMNS_VERSION
+    if any(one.terms for one in (version, *versions)):
+        number = TERMS_VERSION
     claims = (claim for claim in spec.model.eventualities if claim.name in live)
     assumed = tuple(statements(spec.model, claims, upgrades=compositions))
     certificate = Certificate(
@@ -140,4 +144,17 @@ def certify(
 
 
 def _version(spec: Compiled, report: Report) -> Version:
-    return Version(Path(spec.source.path).name, subjects.digest(spec), report.inferred.text)
+    """Return a spec's lemmas as text where they have one. A term depends on the model's symbols."""
+    inferred = report.inferred
+    version = Version(Path(spec.source.path).name, subjects.digest(spec), inferred.text)
+    texts = dict(inferred.lemmas)
+    terms = {name: json.loads(term) for name, term in inferred.terms if name in inferred.names}
+    written = replace(version, terms={n: term for n, term in terms.items() if not texts[n]})
+    if written.terms == terms:
+        return written
+    try:  # the prover had the terms, so nothing has compiled their texts yet
+        subjects.extended(spec, written)
+    except Refused:
+        others = (text for n, text in texts.items() if n not in terms and text in inferred.text)
+        return replace(version, declarations="\n".join(others), terms=terms)
+    return written

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import Final
 
 from accordant.describe.graph import without_prose
@@ -49,7 +50,12 @@ def renamed_locals(model: Model, task: Task) -> set[str]:
     spans = (action.span for action in model.actions if action.role == task.role)
     sources = {span.source.text for span in spans if span is not None}
     # A word after a dot may be a use of the numbered name, in a named invariant.
-    return numbered - {word for text in sources for word in re.findall(r"(?<![.\w])\w+", text)}
+    return numbered.difference(*map(_undotted_words, sources))
+
+
+@lru_cache(4)
+def _undotted_words(text: str) -> frozenset[str]:
+    return frozenset(re.findall(r"(?<![.\w])\w+", text))
 
 
 def _words(text: str, span: Span | None) -> set[str]:

@@ -160,7 +160,7 @@ class IntegerClasses:
     ) -> None:
         """Note the equations that give values to variables where a formula `holds`, or fails."""
         for variable in (v for v in variables if v.sort == INT):
-            if (found := _guarding(formula, variable, holds)) is None:
+            if (found := guarding(formula, variable, holds)) is None:
                 self.unguarded.add((place, variable))
                 self._bind_anywhere(place, (variable,), formula)
             else:
@@ -217,28 +217,28 @@ def leaves(term: Term) -> Iterator[Term]:
             yield branch
 
 
-def _guarding(formula: Term, variable: Var, holds: bool) -> list[Term] | None:
+def guarding(formula: Term, variable: Var, holds: bool) -> list[Term] | None:
     """Return few equations such that, where a formula `holds` or fails, a variable has its value
     from one of them or from a stored row. None if it may have any other."""
     match formula:
         case Truth(value=value):
             return None if value is holds else []
         case Not(operand=operand):
-            return _guarding(operand, variable, not holds)
+            return guarding(operand, variable, not holds)
         case Implies(left=left, right=right):
-            return _guarding(Or((Not(left), right)), variable, holds)
+            return guarding(Or((Not(left), right)), variable, holds)
         case Ite(condition=condition, then=then, otherwise=otherwise):
             cases = zip((condition, Not(condition)), (then, otherwise), strict=True)
             either = (And((test, value if holds else Not(value))) for test, value in cases)
-            return _guarding(Or(tuple(either)), variable, True)
+            return guarding(Or(tuple(either)), variable, True)
         case And(operands=operands) | Or(operands=operands):
-            parts = [_guarding(operand, variable, holds) for operand in operands]
+            parts = [guarding(operand, variable, holds) for operand in operands]
             found = [part for part in parts if part is not None]
             if isinstance(formula, And) is holds:
                 return min(found, key=len, default=None)
             return [one for part in found for one in part] if len(found) == len(parts) else None
         case Quantified(kind=kind, body=body) if (kind == "exists") is holds:
-            return _guarding(body, variable, holds)
+            return guarding(body, variable, holds)
         case Apply(arguments=arguments) | Operation(arguments=arguments):
             return [] if holds and variable in arguments else None
         case Equal(left=left, right=right):

@@ -12,12 +12,15 @@ class Declaration:
 
     `supports`: the names of the claims and actions whose proofs used it, if they are known.
     `derived`: it can be read off the code, so a spec need not state it.
+    `term`: its formula as the text of `model.term_json`. The model then gets this one, and nothing
+    is compiled. Such a lemma has no `text` if the language cannot express it.
     """
 
     name: str
     text: str
     supports: tuple[tuple[str, str], ...] = field(default=(), compare=False, repr=False)
     derived: bool = field(default=False, compare=False, repr=False)
+    term: str = field(default="", repr=False)
 
     @property
     def is_auxiliary(self) -> bool:
@@ -33,4 +36,4 @@ def claims(declarations: Sequence[Declaration]) -> tuple[Declaration, ...]:
 
 def text_of(invariants: Sequence[Declaration]) -> str:
     """Return declarations as they stand in a spec."""
-    return "\n".join(declaration.text for declaration in invariants)
+    return "\n".join(declaration.text for declaration in invariants if declaration.text)

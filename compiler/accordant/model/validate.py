@@ -90,6 +90,11 @@ def validate(model: Model) -> list[str]:
     return list(dict.fromkeys(_Validator(model).flaws()))
 
 
+def flaws_of_sentence(model: Model, formula: Term) -> list[str]:
+    """Return the rules that a formula breaks which is to be a property of a model."""
+    return list(_Validator(model).sentence(formula, "the formula"))
+
+
 class _Validator:
     def __init__(self, model: Model) -> None:
         self._model = model
@@ -103,7 +108,7 @@ class _Validator:
         yield from self._symbol_flaws()
         for axiom in model.axioms:
             where = f"axiom {axiom.name}"
-            yield from self._sentence(axiom.formula, where)
+            yield from self.sentence(axiom.formula, where)
             yield from self._rigid(axiom.formula, where)
         yield from self._initial_flaws()
         yield from _repeated("action", (action.name for action in model.actions))
@@ -114,9 +119,9 @@ class _Validator:
         names = [p.name for p in model.properties] + [claim.name for claim in in_instances]
         yield from _repeated("property", names)
         for property_ in model.properties:
-            yield from self._sentence(property_.formula, f"property {property_.name}")
+            yield from self.sentence(property_.formula, f"property {property_.name}")
         for possibility in model.possibilities:
-            yield from self._sentence(possibility.formula, f"property {possibility.name}")
+            yield from self.sentence(possibility.formula, f"property {possibility.name}")
         for eventuality in model.eventualities:
             where, known = f"property {eventuality.name}", frozenset(eventuality.variables)
             yield from self._formula(eventuality.before, where, known)
@@ -345,7 +350,7 @@ class _Validator:
         yield from self._formulas((term,), where)
         yield from _scoped(term, where, scope)
 
-    def _sentence(self, term: Term, where: str) -> Iterator[str]:
+    def sentence(self, term: Term, where: str) -> Iterator[str]:
         yield from self._formula(term, where, frozenset())
 
     def _rigid(self, term: Term, where: str) -> Iterator[str]:
@@ -475,7 +480,7 @@ class _Validator:
         for fact in model.facts:
             where = f"fact {fact.name}"
             if fact.formula is not None:
-                yield from self._sentence(fact.formula, where)
+                yield from self.sentence(fact.formula, where)
                 yield from self._rigid(fact.formula, where)
                 for sort in fact.vacuous_without:
                     if sort not in laid_out:

@@ -22,13 +22,12 @@ from accordant.document.coverage import Coverage
 from accordant.document.status import EXIT_CODES
 from accordant.errors import InternalError, UsageError
 from accordant.frontend import Compiled, compile_within
-from accordant.inference.declaration import Declaration
 from accordant.mutation.edits import Edit, units
 from accordant.mutation.marks import marks_of, without_comments
 from accordant.mutation.outputs import unclaimed_outputs
 from accordant.options.settings import CoverageSettings, VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
-from accordant.pipeline.declarations import claim_names
+from accordant.pipeline.declarations import claim_names, lemmas_of
 from accordant.pipeline.induction import unproved_in
 from accordant.pipeline.mutants import Proof, begin
 from accordant.pipeline.proof import prove
@@ -110,7 +109,7 @@ def _proof(one: Compiled, report: Report, ignored: frozenset[str], cache: Path) 
     return Proof(
         source=one.source,
         imports=one.protocol.imports,
-        lemmas=tuple(Declaration(*lemma) for lemma in report.inferred.lemmas),
+        lemmas=tuple(lemmas_of(report.inferred, report.inferred.lemmas)),
         proved=frozenset(one.name for one in report.model.properties) - unproved,
         corollaries=frozenset(r.obligation.name for r in report.obligations if r.corollary),
         additions={r.eventuality.name: r.proof.additions for r in report.eventualities if r.proof},

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import starmap
@@ -16,7 +17,9 @@ from accordant.frontend import Compiled, compile_source
 from accordant.inference.declaration import Declaration, text_of
 from accordant.inference.printing.spec_names import spec_words
 from accordant.model.history import invariant_name
-from accordant.model.system import Model
+from accordant.model.system import Model, Property
+from accordant.model.term_json import FormulaReader
+from accordant.verdict import Inferred
 
 _ONE = re.compile(
     r"(?:#[^\r\n]*\n)?"
@@ -34,9 +37,6 @@ DERIVED = "derived lemmas"
 _COMPILATIONS = 4
 """How often the lemmas are compiled, each time without those that had an error."""
 
-_DERIVED = " derived"
-"""What follows the number of a cached declaration that can be read off the code."""
-
 
 def extended(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
     """Return the spec as it is with some invariants more in its model; see `compiled_with`."""
@@ -49,6 +49,23 @@ def compiled_with(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
     Raises `ValueError` unless each is one invariant, fact, history or definition: other text could
     change its claims. So could a name that the spec uses, such as that of a built-in function.
     """
+    spec = _with_texts(one, [lemma for lemma in invariants if not lemma.term])
+    terms = [lemma for lemma in invariants if lemma.term]
+    if not terms:
+        return spec
+    reader = FormulaReader(spec.model)
+    added = (_property(spec.model, reader, lemma) for lemma in terms)
+    properties = (*spec.model.properties, *added)
+    return replace(spec, model=structs.replace(spec.model, properties=properties))
+
+
+def _property(model: Model, reader: FormulaReader, lemma: Declaration) -> Property:
+    if any(claim.name == lemma.name for claim in model.properties):
+        raise ValueError(f"the spec already uses the name {lemma.name}")
+    return Property("invariant", lemma.name, reader.formula(json.loads(lemma.term)))
+
+
+def _with_texts(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
     if not invariants:
         return one
     _check_single(invariants)
@@ -75,11 +92,30 @@ def compiled_with(one: Compiled, invariants: Sequence[Declaration]) -> Compiled:
 def with_those_that_compile(
     one: Compiled, lemmas: list[Declaration]
 ) -> tuple[Compiled, list[Declaration]]:
-    """Return the spec with those of some lemmas that compile, such as by having their guards."""
+    """Return the spec with those of some lemmas that compile, such as by having their guards.
+
+    If an edit has changed the sorts in a term, the lemma's text may still compile.
+    """
+    reader = FormulaReader(one.model)
+    terms: dict[str, Property] = {}
+    for lemma in (lemma for lemma in lemmas if lemma.term):
+        with suppress(ValueError):
+            terms[lemma.name] = _property(one.model, reader, lemma)
+    lemmas = [lemma if lemma.name in terms else replace(lemma, term="") for lemma in lemmas]
+    spec, compiled = _with_texts_that_compile(one, [x for x in lemmas if x.text and not x.term])
+    if terms:
+        properties = (*spec.model.properties, *terms.values())
+        spec = replace(spec, model=structs.replace(spec.model, properties=properties))
+    return spec, [lemma for lemma in lemmas if lemma.term or lemma in compiled]
+
+
+def _with_texts_that_compile(
+    one: Compiled, lemmas: list[Declaration]
+) -> tuple[Compiled, list[Declaration]]:
     first = len(one.source.text.rstrip().split("\n")) + 2
     for _ in range(_COMPILATIONS):
         try:
-            return compiled_with(one, lemmas), lemmas
+            return _with_texts(one, lemmas), lemmas
         except SpecError as error:
             errors = (found.span for found in error.diagnostics if found.severity is Severity.ERROR)
             wrong = {span.line for span in errors if span.source.path == one.source.path}
@@ -93,6 +129,17 @@ def with_those_that_compile(
         except ValueError:
             break
     return one, []
+
+
+def lemmas_of(inferred: Inferred, texts: Iterable[tuple[str, str]]) -> list[Declaration]:
+    """Return the lemmas of a report that have some names and `texts`."""
+    terms = dict(inferred.terms)
+    return [Declaration(name, text, term=terms.get(name, "")) for name, text in texts]
+
+
+def terms_of(lemmas: Iterable[Declaration]) -> tuple[tuple[str, str], ...]:
+    """Return the name and the term of each lemma that has one."""
+    return tuple((lemma.name, lemma.term) for lemma in lemmas if lemma.term)
 
 
 def claim_names(declarations: Sequence[Declaration]) -> tuple[str, ...]:
@@ -123,13 +170,13 @@ def stored(
 ) -> Iterator[tuple[Declaration, ...]]:
     """Yield the sets of invariants that are remembered for a model."""
     for entries in () if cache is None else cache.near(_key(model, kind)):
-        with suppress(ValueError):
-            parts = sorted(entry.split("/", 2) for entry in entries)
+        with suppress(ValueError, TypeError):
+            parts = sorted(map(json.loads, entries))
             found = tuple(
-                Declaration(name, text, derived=label.endswith(_DERIVED))
-                for label, name, text in parts
+                Declaration(name, text, derived=derived, term=term)
+                for _, name, text, derived, term in parts
             )
-            _check_single(found)
+            _check_single([lemma for lemma in found if not lemma.term])
             yield found
 
 
@@ -141,9 +188,8 @@ def keep(
         cache.store(_key(model, kind), starmap(_entry, enumerate(invariants)))
 
 
-def _entry(number: int, declaration: Declaration) -> str:
-    mark = _DERIVED if declaration.derived else ""
-    return f"{number:04}{mark}/{declaration.name}/{declaration.text}"
+def _entry(number: int, lemma: Declaration) -> str:
+    return json.dumps([number, lemma.name, lemma.text, lemma.derived, lemma.term])
 
 
 def _key(model: Model, kind: str) -> str:

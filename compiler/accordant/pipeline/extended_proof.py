@@ -14,7 +14,7 @@ from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled, abstracted
 from accordant.inference.declaration import Declaration, claims, text_of
 from accordant.pipeline.claims import Progress, VerifyOptions, verify
-from accordant.pipeline.declarations import claim_names, extended
+from accordant.pipeline.declarations import claim_names, extended, terms_of
 from accordant.pipeline.linearizable import Tell
 from accordant.pipeline.stages.budget import LEAST_SECONDS
 from accordant.verdict import (
@@ -51,7 +51,9 @@ def verify_with(
         else result
         for result in report.properties
     )
-    inferred = Inferred(names, (), text_of(invariants), lemmas=named(invariants))
+    inferred = Inferred(
+        names, (), text_of(invariants), lemmas=named(invariants), terms=terms_of(invariants)
+    )
     return structs.replace(report, properties=properties, inferred=inferred)
 
 
@@ -71,8 +73,9 @@ def verify_derived(
             on_verdict(result)
 
     report = verify(spec.model, options, progress, tell, abstracted(spec.protocol, spec.model))
-    texts = tuple((lemma.name, lemma.text) for lemma in lemmas)
-    inferred = Inferred(names, text=text_of(lemmas), lemmas=texts, derived=names)
+    inferred = Inferred(
+        names, text=text_of(lemmas), lemmas=named(lemmas), derived=names, terms=terms_of(lemmas)
+    )
     return structs.replace(report, inferred=inferred)
 
 

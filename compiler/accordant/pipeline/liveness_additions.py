@@ -249,6 +249,6 @@ def _derived(model: Model, deadline: Deadline) -> list[_Lemma]:
     lemmas: dict[str, _Lemma] = {}
     for candidate, written in declarations(model, (c for c in found if c.kind in _KINDS)).items():
         formula = writer.plain(candidate.formula)
-        if not any(isinstance(part, Sum) for part in subterms(formula)):
+        if written.text and not any(isinstance(part, Sum) for part in subterms(formula)):
             lemmas.setdefault(written.name, _Lemma(candidate.kind, formula, written.text))
     return [*lemmas.values()]

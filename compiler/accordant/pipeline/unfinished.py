@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -23,7 +23,7 @@ from accordant.model.system import Model, Property
 from accordant.model.term import symbols_of
 from accordant.modelcheck.confirm import confirm_step
 from accordant.pipeline.claims import Progress, VerifyOptions
-from accordant.pipeline.declarations import claim_names, extended
+from accordant.pipeline.declarations import claim_names, extended, lemmas_of
 from accordant.pipeline.extended_proof import (
     is_proved,
     missing_facts_of,
@@ -73,30 +73,32 @@ def with_derived(
 ) -> Found:
     """Return a result that also has the derived lemmas of a report that are inductive."""
     texts = dict((*report.inferred.lemmas, *report.inferred.spare))
+    lemmas = lemmas_of(report.inferred, texts.items())
     proved = {result.property.name for result in report.properties if result.status == "proved"}
-    proved |= _inductive(one, texts, options, progress)
+    proved |= _inductive(one, lemmas, options, progress)
     proved -= {lemma.name for lemma in (*found.invariants, *found.nearly)}
-    more = (Declaration(name, text, derived=True) for name, text in texts.items() if name in proved)
+    more = (replace(lemma, derived=True) for lemma in lemmas if lemma.name in proved)
     return replace(found, invariants=(*found.invariants, *more))
 
 
 def _inductive(
-    one: Compiled, texts: Mapping[str, str], options: VerifyOptions, progress: Progress
+    one: Compiled, lemmas: Sequence[Declaration], options: VerifyOptions, progress: Progress
 ) -> frozenset[str]:
     """Return those of some lemmas that are inductive by themselves; none if that takes long."""
     seconds = min(_SPARE_SECONDS, _SPARE_SHARE * time_left())
+    names = {lemma.name for lemma in lemmas}
 
     def work() -> frozenset[str]:
-        model = extended(one, [Declaration(*lemma) for lemma in texts.items()]).model
+        model = extended(one, lemmas).model
         model = structs.replace(
             model,
-            properties=tuple(claim for claim in model.properties if claim.name in texts),
+            properties=tuple(claim for claim in model.properties if claim.name in names),
             actions=tuple(structs.replace(action, assertions=()) for action in model.actions),
         )
-        filtered = Houdini(model, texts.keys(), replace(options, timeout=seconds), progress).run()
+        filtered = Houdini(model, names, replace(options, timeout=seconds), progress).run()
         return frozenset() if filtered.failed else filtered.kept
 
-    if texts and seconds >= LEAST_SECONDS:
+    if lemmas and seconds >= LEAST_SECONDS:
         with suppress(OutOfTime, SpecError):
             return limited(seconds, work)
     return frozenset()
@@ -113,6 +115,7 @@ def beside_derived(inferred: Inferred, derived: Inferred) -> Inferred:
         derived=tuple(dict.fromkeys((*derived.derived, *inferred.derived))),
         likely=(*derived.likely, *inferred.likely),
         cut_short=derived.cut_short,
+        terms=tuple(dict.fromkeys((*derived.terms, *inferred.terms))),
     )
 
 

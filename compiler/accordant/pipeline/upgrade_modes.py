@@ -16,14 +16,16 @@ from msgspec import structs
 from accordant.deadline import OutOfTime, budget, limited, time_left
 from accordant.describe.upgrade import labels, upgrade_execution
 from accordant.describe.verify import verification
-from accordant.diagnostics import Source
+from accordant.diagnostics import Source, SpecError
 from accordant.document.proofs import Upgrade, UpgradeMode, Verification, Version
 from accordant.document.status import EXIT_CODES
 from accordant.frontend import Compiled, compile_source
+from accordant.inference.declaration import Declaration
 from accordant.interrupts import interruptible
 from accordant.model.assumptions import of_model
 from accordant.options.settings import Mode, VerifySettings
 from accordant.pipeline.calls import Call
+from accordant.pipeline.declarations import with_those_that_compile
 from accordant.pipeline.proof import (
     infer_seconds,
     options_of,
@@ -173,7 +175,11 @@ def _with_inferred(one: Compiled, report: Report) -> Compiled:
     if not report.inferred.text:
         return one
     text = f"{one.source.text.rstrip()}\n\n{report.inferred.text}"
-    return compile_source(Source(one.source.path, text), one.protocol.imports)
+    try:
+        return compile_source(Source(one.source.path, text), one.protocol.imports)
+    except SpecError:  # the prover had lemmas as terms, so nothing has compiled their texts yet
+        texts = (pair for pair in report.inferred.lemmas if pair[1] in report.inferred.text)
+        return with_those_that_compile(one, [Declaration(*pair) for pair in texts])[0]
 
 
 def upgrade_document(checked: Checked, declared: bool = False) -> Verification:

@@ -1,11 +1,13 @@
 """The certificate: what a proof needs, as data and as a JSON file.
 
 A certificate is JSON, with the `format` `accordant-certificate`. Its `version` is 1, or 2 if it has
-liveness proofs, or 3 if one of those has `additions`, or 4 if an obligation has `columns`. Where a
-hint in an older liveness proof no longer fits, `check-proof` searches for another.
+liveness proofs, or 3 if one of those has `additions`, or 4 if an obligation has `columns`, or 5
+if a version has `terms`. Where a hint in an older liveness proof no longer fits, `check-proof`
+searches for another.
 
 - `spec`, `previous`: for each version, its `file`, the `sha256` of a JSON list of its lines and
-  those of its imports, and the inferred `declarations`.
+  those of its imports, the inferred `declarations`, and by name the `terms` of the lemmas that the
+  language cannot state, as `model.term_json` describes them.
 - `proof`: `obligations` by name; the `corollaries` in the order of their derivation; the `omitted`
   claims.
 - `upgrades`: for each `mode`, the `lemmas` and `declarations` of the composed model, the message
@@ -39,6 +41,8 @@ ADDITIONS_VERSION: Final = 3
 """The version of a certificate in which a liveness proof has additions."""
 COLUMNS_VERSION: Final = 4
 """The version of a certificate in which some evidence asks for `columns`."""
+TERMS_VERSION: Final = 5
+"""The version of a certificate in which a lemma is a term."""
 
 Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
 
@@ -111,11 +115,12 @@ class Proof(_Part, frozen=True):
 
 
 class Version(_Part, frozen=True):
-    """A spec: the digest of its text and imports, and the declarations that were inferred."""
+    """A spec: the digest of its text and imports, and the lemmas that were inferred."""
 
     file: str
     sha256: str
     declarations: str = ""
+    terms: dict[str, Any] = {}
 
 
 class Upgrade(_Part, frozen=True):
@@ -172,8 +177,8 @@ def parse(text: str) -> Certificate:
         data = msgspec.json.decode(text)
         if not isinstance(data, dict) or data.get("format") != FORMAT:
             raise Refused("it is not a certificate")
-        if (version := data.get("version")) not in range(VERSION, COLUMNS_VERSION + 1):
-            raise Refused(f"it has format version {version}, not {VERSION} to {COLUMNS_VERSION}")
+        if (version := data.get("version")) not in range(VERSION, TERMS_VERSION + 1):
+            raise Refused(f"it has format version {version}, not {VERSION} to {TERMS_VERSION}")
         return msgspec.convert(data, Certificate)
     except (msgspec.MsgspecError, RecursionError, UnicodeError) as error:
         raise Refused(f"it is damaged: {error}") from None

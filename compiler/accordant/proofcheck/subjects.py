@@ -3,25 +3,30 @@
 A proof may need inferred invariants, so a certificate can add text to the spec. That text is not
 trusted. With a contradictory `assume` in it, or a definition that hides a built-in function, every
 obligation could hold although the spec is wrong. So only such declarations are accepted as leave
-the executions and the claims as they are.
+the executions and the claims as they are. A lemma may also be a term. Any closed formula about the
+model will do, since it becomes one more property, with obligations of its own.
 """
 
 from __future__ import annotations
 
+import dataclasses
 import hashlib
 import json
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final
 
 from msgspec.structs import replace
 
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.frontend import Compiled, abstracted, compile_source
 from accordant.model.added_steps import Addition
+from accordant.model.claims import names_of
 from accordant.model.liveness import additions
 from accordant.model.liveness_rule import reduced
-from accordant.model.system import Fact, Model, Requested
+from accordant.model.system import Fact, Model, Property, Requested
 from accordant.model.term import Join, Sum, Term, subterms
+from accordant.model.term_json import FormulaReader
 from accordant.proofcheck.certificate import Refused, Upgrade, Version
 from accordant.proofcheck.obligations import Case, Subject
 from accordant.syntax import parse, tree
@@ -29,6 +34,8 @@ from accordant.upgrade import Composed, compose
 from accordant.upgrade.gates import symbol_of
 from accordant.upgrade.losses import forgetting, lossy, observed
 from accordant.upgrade.quorums import of_all_nodes
+
+_LEMMA: Final = re.compile(r"derived_\w+")
 
 
 def digest(spec: Compiled) -> str:
@@ -43,10 +50,37 @@ def extended(spec: Compiled, version: Version) -> Compiled:
         raise Refused(
             f"{spec.source.path} has another text than {version.file} had when it was written"
         )
-    if not version.declarations:
+    return _with_terms(_with_declarations(spec, version.declarations), version.terms)
+
+
+def _with_terms(spec: Compiled, terms: Mapping[str, Any]) -> Compiled:
+    if not terms:
         return spec
-    _check_declarations(version.declarations, spec)
-    text = f"{spec.source.text.rstrip()}\n\n{version.declarations}"
+    reader = FormulaReader(spec.model)
+    taken = {*re.findall(r"\w+", _code(spec)), *names_of(spec.model)}
+    properties = [*spec.model.properties]
+    for name, data in terms.items():
+        # The names that the checker makes have spaces, so a lemma cannot stand in for these either.
+        if not _LEMMA.fullmatch(name) or name in taken:
+            raise Refused(f"`{name}` cannot be the name of a derived lemma")
+        try:
+            properties.append(Property("invariant", name, reader.formula(data)))
+        except ValueError as error:
+            raise Refused(f"its lemma `{name}` does not fit the spec: {error}") from None
+    return dataclasses.replace(spec, model=replace(spec.model, properties=tuple(properties)))
+
+
+def _code(spec: Compiled) -> str:
+    """Return the text of a spec and its imports, without docstrings and comments."""
+    texts = (source.text for source in (spec.source, *spec.protocol.imports))
+    return re.sub(r'(?s)""".*?"""|#[^\n]*', " ", "\n".join(texts))
+
+
+def _with_declarations(spec: Compiled, declarations: str) -> Compiled:
+    if not declarations:
+        return spec
+    _check_declarations(declarations, spec)
+    text = f"{spec.source.text.rstrip()}\n\n{declarations}"
     try:
         return compile_source(Source(spec.source.path, text), spec.protocol.imports)
     except SpecError as error:
@@ -68,8 +102,7 @@ def _check_declarations(text: str, spec: Compiled) -> None:
     assert parsed is not None
     if parsed != tree.Protocol(parsed.name, None, parsed.declarations, parsed.span):
         raise Refused("it declares more than invariants, facts, histories and quorums")
-    texts = (source.text for source in (spec.source, *spec.protocol.imports))
-    code = re.sub(r'(?s)""".*?"""|#[^\n]*', " ", "\n".join(texts))
+    code = _code(spec)
     for one in parsed.declarations:
         if isinstance(one, tree.DefinitionDeclaration | tree.QuorumDeclaration):
             if one.name.text in re.findall(r"\w+", code):

@@ -75,7 +75,8 @@ _HARD: Final = "proved by the other engines"
 
 Status: TypeAlias = Literal["unsat", "sat", "probably sat", "unknown"]
 """`sat`: the hypotheses do not prove it, in any encoding. `probably sat`: the same, unless the
-proof needs that a counter has a next value, or a sum or list in a hypothesis on other variables."""
+proof needs that a counter has a next value, that sets with the same members are one value, or a sum
+or list in a hypothesis on other variables."""
 
 
 class Result(NamedTuple):
@@ -328,7 +329,8 @@ class Light:
         is_apart = all(self._is_apart(one, goal) for one in inexact)
         if not (query.is_exact and is_apart) or len(self._axioms) < len(self._given_axioms):
             return "unknown"
-        return "probably sat" if inexact or self._model.counters else "sat"
+        is_doubtful = inexact or self._model.counters or self._encoding.sets
+        return "probably sat" if is_doubtful else "sat"
 
     def _is_apart(self, hypothesis: _Hypothesis, goal: Goal) -> bool:
         """Whether the sums or lists in a hypothesis are unlikely to matter to a goal.

@@ -7,14 +7,18 @@ longer than solving it, so this one leaves all the work to Z3. It is trusted lik
 - An update such as `balance(c) := if c = customer then 0 else balance(c)` is a macro. A goal that
   uses the macro in place of the symbol is its own weakest precondition.
 - A role with a single node is one constant, and nothing is quantified over it.
-- Lists, maps as values, sums, comprehensions and nonlinear terms are uninterpreted functions.
+- A set inside another value has an uninterpreted sort and a relation for membership. A test for
+  membership in a computed set is spelled out: `x in a + {y}` becomes `x in a or x = y`. Such a set
+  equals another one if both have the same members.
+- Lists, maps as values, sizes, sums and nonlinear terms are uninterpreted functions.
 
 Options are expected as `columns` writes them, though any model is encoded soundly.
 
 Why it is sound. Suppose that a step of the model violates an obligation. Give each uninterpreted
 sort and function its real meaning in the state before the step. A sum is then the function of its
 free variables that it is in that state. Every formula has the value that it has in the model, so
-the query is satisfiable. Hence `unsat` shows that there is no such step.
+the query is satisfiable. Hence `unsat` shows that there is no such step. SMT-LIB's arrays would not
+do for sets: a quantifier over them also ranges over infinite sets, which the model does not have.
 
 A name says all that is known of its bearer: a symbol's has its signature, and a macro's has a
 digest of its definition. Variables are numbered. So two equal texts are the same formula in any
@@ -24,12 +28,14 @@ model, and a text can be the key of a cached proof.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from hashlib import sha256
 from typing import Any, Final, assert_never
 from urllib.parse import quote
 
 from accordant.model.forms import members
+from accordant.model.layout import leaves
+from accordant.model.sorts import MapSort
 from accordant.model.system import Action, Model, Update
 from accordant.model.term import (
     BOOL,
@@ -56,6 +62,7 @@ from accordant.model.term import (
     Term,
     Truth,
     Var,
+    children,
     exists,
     free_variables,
     implication,
@@ -72,12 +79,13 @@ class Formula:
     """Some SMT-LIB `text`, and the mutable symbols that it `reads` in the state before the step.
 
     Unless it `is_exact`, it has an uninterpreted function for something that has a meaning. A model
-    of it then need not be a state.
+    of it then need not be a state. The macro for a set has another one for its `membership`.
     """
 
     text: str
     reads: frozenset[Symbol]
     is_exact: bool
+    membership: Formula | None = None
 
 
 @dataclass(slots=True)
@@ -90,6 +98,11 @@ class _Uses:
 
     def of(self, text: str) -> Formula:
         return Formula(text, frozenset(self.reads), self.is_exact)
+
+    def add(self, part: Formula) -> str:
+        self.reads |= part.reads
+        self.is_exact &= part.is_exact
+        return part.text
 
 
 _Names = Mapping[Var, str]
@@ -109,6 +122,12 @@ class LightEncoding:
         self.declarations: list[str] = []
         self._members = members(model)
         self._singles = model.singles
+        self.sets = {
+            one.sort: leaves(one.key)
+            for one in model.sorts
+            if isinstance(one, MapSort) and one.value is None
+        }
+        """The sorts of the sets inside other values, each with the columns of its elements."""
         self._declared: set[str] = set()
         self._sorts: dict[Sort, str] = {BOOL: "Bool", INT: "Int"}
         self._symbols: dict[Symbol, str] = {}
@@ -147,10 +166,19 @@ class LightEncoding:
         formals, inner = self._bind(update.formals, names, 0)
         uses = _Uses({})
         body = self._term(update.value, inner, len(update.formals), uses)
-        definition = f"({formals}) {self._sort(update.symbol.result)} {body}"
+        value = uses.of(self._define(formals, update.symbol.result, body))
+        if update.symbol.result not in self.sets:
+            return value
+        columns, element = self._any_element(update.symbol.result, len(update.formals))
+        uses = _Uses({})
+        body = self._member(update.value, element, inner, len(update.formals) + len(element), uses)
+        return replace(value, membership=uses.of(self._define(f"{formals} {columns}", BOOL, body)))
+
+    def _define(self, formals: str, result: Sort, body: str) -> str:
+        definition = f"({formals}) {self._sort(result)} {body}"
         name = f"|next {digest(definition)}|"
         self._declare(name, f"(define-fun {name} {definition})")
-        return uses.of(name)
+        return name
 
     # --- terms --------------------------------------------------------------------------------
 
@@ -167,6 +195,8 @@ class LightEncoding:
                 return names[term]
             case Apply():
                 return call(self._read(term.symbol, uses), *term.arguments)
+            case Equal() if term.left.sort in self.sets:
+                return self._equal_sets(term, names, depth, uses)
             case Equal() | Iff():
                 return call("=", term.left, term.right)
             case Not():
@@ -198,6 +228,9 @@ class LightEncoding:
                 uses.is_exact = False
                 head = self._function(f"nonlinear {_OPERATORS[term.operator]}", (INT, INT), INT)
                 return call(head, term.left, term.right)
+            case Operation(operator="contains") if term.arguments[0].sort in self.sets:
+                element = [self._term(one, names, depth, uses) for one in term.arguments[1:]]
+                return self._member(term.arguments[0], element, names, depth, uses)
             case Operation():
                 uses.is_exact = False
                 sorts = [argument.sort for argument in term.arguments]
@@ -209,11 +242,60 @@ class LightEncoding:
                 return call(head, *free)
         assert_never(term)
 
+    def _member(
+        self, set_: Term, element: Sequence[str], names: _Names, depth: int, uses: _Uses
+    ) -> str:
+        """Write that a set has an `element`, which is given by the texts of its columns."""
+
+        def text(term: Term) -> str:
+            return self._term(term, names, depth, uses)
+
+        def member_of(part: Term) -> str:
+            return self._member(part, element, names, depth, uses)
+
+        match set_:
+            case Operation(operator="empty"):
+                return "false"
+            case Operation(operator="entry"):
+                pairs = zip(map(text, set_.arguments), element, strict=True)
+                return _call("and", ["true", *(_call("=", pair) for pair in pairs)])
+            case Operation(operator="+"):
+                return _call("or", [*map(member_of, set_.arguments)])
+            case Ite():
+                branches = member_of(set_.then), member_of(set_.otherwise)
+                return _call("ite", [text(set_.condition), *branches])
+            case Join():
+                variables = [v for v in set_.variables if v.sort not in self._singles]
+                bound, inner = self._bind(variables, names, depth)
+                body = self._member(set_.body, element, inner, depth + len(variables), uses)
+                return f"(exists ({bound}) {body})" if variables else body
+            case Apply() if (macro := uses.updates.get(set_.symbol)) and macro.membership:
+                return _call(uses.add(macro.membership), [*map(text, set_.arguments), *element])
+        relation = self._function("member", (set_.sort, *self.sets[set_.sort]), BOOL)
+        return _call(relation, [text(set_), *element])
+
+    def _equal_sets(self, term: Equal, names: _Names, depth: int, uses: _Uses) -> str:
+        """Write that two sets are equal: by their members, if one of them is computed."""
+        own = _Uses(uses.updates)
+        sides = [self._term(side, names, depth, own) for side in children(term)]
+        if own.is_exact:
+            return uses.add(own.of(_call("=", sides)))
+        bound, element = self._any_element(term.left.sort, depth)
+        depth += len(element)
+        sides = [
+            self._member(side, element, names, depth, uses) for side in (term.left, term.right)
+        ]
+        return f"(forall ({bound}) {_call('=', sides)})" if bound else _call("=", sides)
+
+    def _any_element(self, sort: Sort, depth: int) -> tuple[str, list[str]]:
+        """Return the text that binds the columns of a set's element, and their names."""
+        columns = [Var(f"column {n}", column) for n, column in enumerate(self.sets[sort])]
+        bound, names = self._bind(columns, {}, depth)
+        return bound, [names[column] for column in columns]
+
     def _read(self, symbol: Symbol, uses: _Uses) -> str:
         if (macro := uses.updates.get(symbol)) is not None:
-            uses.reads |= macro.reads
-            uses.is_exact &= macro.is_exact
-            return macro.text
+            return uses.add(macro)
         if symbol.mutable:
             uses.reads.add(symbol)
         if symbol not in self._symbols:

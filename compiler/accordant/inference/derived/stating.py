@@ -1,12 +1,15 @@
-"""Candidates as declarations of the language, which is how the prover and the checker get them."""
+"""Candidates as named lemmas: terms for the prover, and text where the language has one."""
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Set
 from contextlib import suppress
 from itertools import count
 
+from accordant.finite.integer_classes import guarding
+from accordant.finite.ranges import computed_sorts
 from accordant.inference.declaration import Declaration
 from accordant.inference.derived.candidate import Candidate
 from accordant.inference.derived.holders import Rows
@@ -30,12 +33,14 @@ from accordant.model.term import (
     conjunction,
     disjunction,
     forall,
+    free_variables,
     implication,
     is_larger,
     negation,
     subterms,
     symbols_of,
 )
+from accordant.model.term_json import to_json
 
 _SIZE, _DEPTH = 1500, 40
 """A larger or deeper formula is not stated."""
@@ -103,22 +108,55 @@ class Writer:
 
 
 def declarations(
-    model: Model, candidates: Iterable[Candidate], taken: Collection[str] = ()
+    model: Model,
+    candidates: Iterable[Candidate],
+    taken: Collection[str] = (),
+    abstract: Model | None = None,
 ) -> dict[Candidate, Declaration]:
-    """Return a declaration for each candidate that can be written. Equal ones share it."""
-    writer, found = Writer(model), dict[Candidate, Declaration]()
+    """Return a declaration for each candidate that a model can have. Equal ones share it.
+
+    Most are terms, which need not be compiled, and need not be expressible in the language. Others
+    are only text: the type checker must see that a sum or a range is finite, and only a compiled
+    lemma about a payload has a form in the `abstract` model.
+    """
+    writer = Writer(model)
+    computed = computed_sorts(model)
+    plain = frozenset((abstract or model).symbols)
     names = {*writer.printer.reserved, *taken, *(claim.name for claim in model.properties)}
-    texts: dict[str, Declaration] = {}
+    found: dict[Candidate, Declaration] = {}
+    known: dict[str, Declaration] = {}
     for candidate in candidates:
         formula = writer.plain(candidate.formula)
         if isinstance(formula, Truth) or is_larger(formula, _SIZE, _DEPTH):
             continue
+        text = ""
         with suppress(Inexpressible):
             text = writer.printer.render(formula, {})
-            if text not in texts:
-                words = re.findall(r"[a-z0-9]+", candidate.subject.lower().replace("ghost.", ""))
-                numbered = (f"derived_{'_'.join(words)}_{number}" for number in count(1))
-                names.add(name := next(name for name in numbered if name not in names))
-                texts[text] = Declaration(name, f"invariant {name}:\n{folded(f'    {text}')}\n")
-            found[candidate] = texts[text]
+        term = ""
+        if _is_guarded(formula, computed) and (not text or symbols_of(formula) <= plain):
+            with suppress(ValueError):
+                term = json.dumps(to_json(formula))
+        if not (content := text or term):
+            continue
+        if content not in known:
+            words = re.findall(r"[a-z0-9]+", candidate.subject.lower().replace("ghost.", ""))
+            numbered = (f"derived_{'_'.join(words)}_{number}" for number in count(1))
+            names.add(name := next(name for name in numbered if name not in names))
+            written = text and f"invariant {name}:\n{folded(f'    {text}')}\n"
+            known[content] = Declaration(name, written, term=term)
+        found[candidate] = known[content]
     return found
+
+
+def _is_guarded(formula: Term, computed: Set[Sort]) -> bool:
+    """Whether each bound integer, list or map has its values from rows or from other terms.
+
+    Otherwise the evaluators could not check a counterexample against the formula.
+    """
+    for binder in (part for part in subterms(formula) if isinstance(part, Quantified)):
+        own = {variable for variable in binder.variables if variable.sort in computed}
+        for variable in own:
+            equations = guarding(binder.body, variable, binder.kind == "exists")
+            if equations is None or any(len(own & free_variables(one)) > 1 for one in equations):
+                return False
+    return True

@@ -10,6 +10,7 @@ import os
 import re
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 from msgspec import Struct, structs
 
@@ -57,8 +58,8 @@ def recall(one: Compiled, cache: Cache | None) -> LastRun:
 
 
 def _renamed(lemma: Declaration, old: str, new: str) -> Declaration:
-    text = _NAME.sub(lambda word: new if word[0] == old else word[0], lemma.text)
-    return replace(lemma, text=text)
+    rename = partial(_NAME.sub, lambda word: new if word[0] == old else word[0])
+    return replace(lemma, text=rename(lemma.text), term=rename(lemma.term))
 
 
 def record(

@@ -165,7 +165,8 @@ class _Attempt:
         earlier: Sequence[Declaration],
     ) -> None:
         old = {lemma.name for lemma in earlier}
-        written = declarations(one.model, offered, spec_words(one.model, one.source.text) | old)
+        taken = spec_words(one.model, one.source.text) | old
+        written = declarations(one.model, offered, taken, abstracted(one.protocol, one.model))
         every = [*dict.fromkeys((*written.values(), *earlier))]
         self.whole, self.lemmas = with_those_that_compile(one, every)
         compiled = [lemma.name for lemma in self.lemmas]

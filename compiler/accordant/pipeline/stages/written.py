@@ -12,7 +12,7 @@ from accordant.frontend import Compiled
 from accordant.inference.declaration import Declaration
 from accordant.model.claims import selects_all
 from accordant.options.stages import Stage
-from accordant.pipeline.declarations import DERIVED, compiled_with, keep, remembered
+from accordant.pipeline.declarations import DERIVED, compiled_with, keep, remembered, terms_of
 from accordant.pipeline.extended_proof import Failed, fail, is_proved, verify_derived
 from accordant.pipeline.stages import guesses, last_run
 from accordant.pipeline.stages.state import SpecState
@@ -104,6 +104,7 @@ def verdicts(state: SpecState) -> None:
         likely=chosen.likely,
         spare=tuple((lemma.name, lemma.text) for lemma in chosen.spare),
         cut_short=chosen.cut_short,
+        terms=terms_of((*chosen.lemmas, *chosen.spare)),
     )
     report = structs.replace(report, inferred=known)
     if chosen.is_too_large and not is_proved(report):
