@@ -53,7 +53,7 @@ def answers_of(model: Model, seed: int, jobs: int, timeout: float) -> tuple[list
         left = max(0.1, timeout - (time.monotonic() - start))
         for i, answer in zip(
             hard,
-            solve(again, seed=seed, jobs=jobs, timeout=left, effort="long"),
+            solve(again, seed=seed, jobs=jobs, timeout=left, effort="highest"),
             strict=True,
         ):
             answers[i] = replace(answer, seconds=answers[i].seconds + answer.seconds)

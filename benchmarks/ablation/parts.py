@@ -13,7 +13,7 @@ from accordant.deadline import spend
 from accordant.modelcheck.liveness.new_values.search import Findings
 from accordant.modelcheck.random_walks import Walker
 from accordant.native.build import NoCompiler
-from accordant.prove.attempts import LONG, TABLES, Attempt
+from accordant.prove.attempts import HIGHEST, TABLES, Attempt
 from accordant.verdict import Unknown
 
 from benchmarks.ablation.specs import Spec, specs_named_in
@@ -121,7 +121,7 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "corollaries": Stubbed("prove.corollaries.Corollaries.derive", _none),
     "corollaries-first": Stubbed("prove.corollaries.Corollaries.beforehand", lambda *_: {}),
     "advisor": Stubbed("pipeline.induction.lacks_hints", _none),
-    "retries": Rows("prove.attempts._with_retries", lambda _, row: row.efforts == LONG),
+    "retries": Rows("prove.attempts._with_retries", lambda _, row: row.efforts == HIGHEST),
     "direct": Stubbed("prove.direct.Direct.prove", _none),
     "e-matching": Rows("prove.triggers", lambda _, row: row.engine in ("forward", "both ways")),
     "model-based": Rows("prove.instantiation", lambda _, row: row.is_model_based),
@@ -134,8 +134,8 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
 
 def row_name(table: str, row: Attempt) -> str:
     """Return a row in words. A repetition in the long effort has the name of its original."""
-    if row.efforts == LONG:
-        repetitions = [one for one in TABLES[table] if one.efforts == LONG]
+    if row.efforts == HIGHEST:
+        repetitions = [one for one in TABLES[table] if one.efforts == HIGHEST]
         originals = [one for one in TABLES[table] if one.repeated]
         row = originals[repetitions.index(row) % len(originals)]
     return f"{table}: {name_of(row)}"

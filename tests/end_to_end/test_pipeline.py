@@ -63,7 +63,7 @@ def go_briefly(text: str, seconds: float, cache: Cache | None = None) -> tuple[O
     digests = {hypothesis.name: hypothesis.digest for hypothesis in work.properties}
     Random(text).shuffle(false)
     for task in false[:_REFUTED]:
-        finding = prover.prove(task, "quick", (), Deadline(0.75 * seconds / _REFUTED))
+        finding = prover.prove(task, "normal", (), Deadline(0.75 * seconds / _REFUTED))
         excuses = {digests[name] for name in refuted(task.obligation) or ()}
         assert finding.status != "unsat" or finding.core & excuses, task.obligation.name
         asked += 1
@@ -71,7 +71,7 @@ def go_briefly(text: str, seconds: float, cache: Cache | None = None) -> tuple[O
     deadline = Deadline(0.25 * seconds)
     for task in others:
         if deadline.remaining > 0:
-            proved += prover.prove(task, "quick", (), deadline).status == "unsat"
+            proved += prover.prove(task, "normal", (), deadline).status == "unsat"
     return observed, asked, proved
 
 

@@ -277,7 +277,7 @@ def _failures(
     )
     work = work_of(replace(problem, actions=tuple(actions)), ())
     goals = tuple(goal for goal in work.goals if goal.obligation.name in names)
-    answers = solve_both(dataclasses.replace(work, goals=goals), effort="quick", fails_once=True)
+    answers = solve_both(dataclasses.replace(work, goals=goals), effort="normal", fails_once=True)
     return {names[a.obligation.name] for a in answers if not isinstance(a.outcome, Proved)}
 
 
@@ -333,7 +333,7 @@ def _search(model: Model, candidates: Sequence[ProofStep]) -> list[ProofStep] | 
 
 def holds_inductively(model: Model) -> bool:
     """Whether the prover's first attempts prove all properties of a model."""
-    answers = solve_both(work_of(model, ()), effort="quick", first_failure=True)
+    answers = solve_both(work_of(model, ()), effort="normal", first_failure=True)
     return all(isinstance(answer.outcome, Proved) for answer in answers)
 
 

@@ -58,7 +58,7 @@ def hasty(seed: int, refuted: Collection[Key] = ()) -> Iterator[None]:
         nonlocal first
         first = 0
         if key_of(task.obligation) in refuted:
-            first, effort = random.choice((0, random.randrange(12))), "short"
+            first, effort = random.choice((0, random.randrange(12))), "high"
         tried.clear()
         try:
             return prove(prover, task, effort, *rest, **named)
@@ -121,7 +121,7 @@ class Quick(Induction):
     def report(self) -> Report:
         return _Verification(self, lambda _: None).report()
 
-    def solve(self, work: Obligations, effort: Effort = "quick", **options: bool) -> list[Answer]:
+    def solve(self, work: Obligations, effort: Effort = "normal", **options: bool) -> list[Answer]:
         goals = sorted(work.goals, key=lambda g: key_of(g.obligation) in self.refuted)[::-1]
         ordered = replace(work, goals=tuple(goals))
         answers = solve_both(ordered, cache=self.options.cache, effort=effort, fails_once=True)

@@ -28,7 +28,7 @@ def model_of(text):
 
 
 def unproved(model):
-    answers = solve(work_of(model, ()), effort="quick", timeout=30)
+    answers = solve(work_of(model, ()), effort="normal", timeout=30)
     return {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
 
 

@@ -71,7 +71,7 @@ def made(monkeypatch, table, effort, answer="unknown", hinted=False):
 
 @pytest.mark.parametrize("table", SPECS)
 def test_attempts_are_rows_of_the_table_in_its_order(monkeypatch, table):
-    finding, found = made(monkeypatch, table, "short")
+    finding, found = made(monkeypatch, table, "high")
     rows = list(dict.fromkeys(row for row, _ in found))
     assert finding.status == "unknown"
     assert len(rows) > 5
@@ -80,15 +80,15 @@ def test_attempts_are_rows_of_the_table_in_its_order(monkeypatch, table):
 
 @pytest.mark.parametrize("table", SPECS)
 def test_a_continued_effort_repeats_nothing(monkeypatch, table):
-    efforts = ("quick", "short only", "long only")
+    efforts = ("normal", "high only", "highest only")
     first, short, long = ({*made(monkeypatch, table, effort)[1]} for effort in efforts)
     assert all((first, short, long))
     assert len(first | short | long) == len(first) + len(short) + len(long)
 
 
 def test_a_state_of_the_hinted_hypotheses_does_not_end_the_attempts(monkeypatch):
-    finding, found = made(monkeypatch, "first-order", "quick", "sat", hinted=True)
-    _, unhinted = made(monkeypatch, "first-order", "quick", "sat")
+    finding, found = made(monkeypatch, "first-order", "normal", "sat", hinted=True)
+    _, unhinted = made(monkeypatch, "first-order", "normal", "sat")
     assert finding.status == "sat"
     assert found[0][0].when == "hinted"
     assert found[-len(unhinted) :] == unhinted

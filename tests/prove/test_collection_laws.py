@@ -182,7 +182,7 @@ def _proved(claim: Term) -> bool:
     closed, step = forall(sorted(free_variables(claim), key=str), claim), Transition(None, (), {})
     task = step.task(Obligation("initial", "claim", None), step.after(closed))
     prover = Prover(Theory((), (), (), (), {}, SORTS), 0)
-    return prover.prove(task, "quick", (), Deadline(60)).status == "unsat"
+    return prover.prove(task, "normal", (), Deadline(60)).status == "unsat"
 
 
 def _if(*parts: Term) -> Term:

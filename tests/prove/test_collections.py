@@ -34,7 +34,7 @@ def _model(name: str, old: str = "", new: str = "") -> Model:
 
 
 def _open(model: Model) -> list[Obligation]:
-    answers = solve_both(work_of(model, ()), effort="quick")
+    answers = solve_both(work_of(model, ()), effort="normal")
     return [answer.obligation for answer in answers if not isinstance(answer.outcome, Proved)]
 
 
@@ -120,7 +120,7 @@ role R single:
     on request Go(xs, ys) when len(xs) = 1 and len(ys) = 1 and xs[0].a = ys[0].a:
         assert xs = ys
 """)
-        return solve_both(work_of(model, ()), effort="quick", cache=Cache(tmp_path))[-1].outcome
+        return solve_both(work_of(model, ()), effort="normal", cache=Cache(tmp_path))[-1].outcome
 
     assert [outcome("a: int"), outcome("a: int")] == [Proved("solver"), Proved("cache")]
     assert not isinstance(outcome("a: int, b: int"), Proved)

@@ -35,7 +35,7 @@ safety counted:
 
 
 def open_steps(text):
-    answers = solve_both(work_of(compile_text(text).model, ()), effort="quick")
+    answers = solve_both(work_of(compile_text(text).model, ()), effort="normal")
     actions = (one.obligation.action for one in answers if not isinstance(one.outcome, Proved))
     return {action.name if action else "initially" for action in actions}
 

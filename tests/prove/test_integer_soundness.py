@@ -126,9 +126,9 @@ def check(seed: int) -> tuple[int, int]:
     obligations = 0
     while True:  # drop what is not proved, until the rest is inductive
         work = work_of(model, ())
-        answers = solve_both(work, effort="quick", fails_once=True)
+        answers = solve_both(work, effort="normal", fails_once=True)
         open_ = tuple(a.goal for a in answers if not isinstance(a.outcome, Proved))
-        answers += solve_both(replace(work, goals=open_[:1]), effort="short", timeout=2)
+        answers += solve_both(replace(work, goals=open_[:1]), effort="high", timeout=2)
         proved = [a.obligation for a in answers if isinstance(a.outcome, Proved)]
         finder = CounterexampleFinder(Context(model, model.properties))
         for obligation in proved:

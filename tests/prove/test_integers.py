@@ -20,7 +20,7 @@ from tests.prove.integer_specs import PROVED, TWINS, Twin, text_of
 def unproved(model: Model, only: str | None = None, cache: Cache | None = None) -> set[str]:
     work = work_of(model, ())
     goals = tuple(goal for goal in work.goals if only in (None, goal.obligation.name))
-    effort: Effort = "short" if only is None else "quick"
+    effort: Effort = "high" if only is None else "normal"
     answers = solve_both(replace(work, goals=goals), effort=effort, cache=cache, fails_once=True)
     return {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
 
@@ -84,7 +84,7 @@ def test_the_cache_tells_literals_and_summands_apart(tmp_path: Path) -> None:
 
 
 def test_a_proof_depends_on_the_invariants_that_bound_its_summands() -> None:
-    answers = solve_both(work_of(model_of(text_of("crashes")), ()), effort="quick")
+    answers = solve_both(work_of(model_of(text_of("crashes")), ()), effort="normal")
     used = {name for a in answers if a.obligation.name == "held_was_taken" for name in a.core}
     assert "held_not_negative" in used
 

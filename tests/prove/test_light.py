@@ -109,7 +109,7 @@ def test_a_state_means_nothing_where_a_sum_is_uninterpreted():
 
 def by(text, cache):
     """Return how each obligation of a spec is proved, or that it is not."""
-    answers = solve(work_of(model_of(text), ()), cache=cache, effort="quick")
+    answers = solve(work_of(model_of(text), ()), cache=cache, effort="normal")
     return {one.obligation.key: getattr(one.outcome, "by", "open") for one in answers}
 
 
@@ -182,7 +182,7 @@ def claims_of_shop():
 def test_each_goal_gets_a_brief_attempt_before_any_gets_more(hard_attempts):
     work = claims_of_shop()
     last = work.goals[-1].obligation.key
-    solve(work, effort="quick", light=False, first={last})
+    solve(work, effort="normal", light=False, first={last})
     assert hard_attempts[0] == last
     assert set(hard_attempts[: len(work.goals)]) == {goal.obligation.key for goal in work.goals}
     assert len(hard_attempts) > 2 * len(work.goals)
@@ -190,11 +190,11 @@ def test_each_goal_gets_a_brief_attempt_before_any_gets_more(hard_attempts):
 
 def test_failures_use_up_the_patience_and_are_not_repeated(hard_attempts):
     work, cache = claims_of_shop(), RunCache(None)
-    answers = solve(work, effort="quick", light=False, patience=0.1, cache=cache)
+    answers = solve(work, effort="normal", light=False, patience=0.1, cache=cache)
     assert [one.outcome is POSTPONED for one in answers] == [False, True, True]
     first = work.goals[0].obligation.key
     made = hard_attempts.count(first)
-    solve(work, effort="quick", light=False, cache=cache)
+    solve(work, effort="normal", light=False, cache=cache)
     assert hard_attempts.count(first) == made
 
 
@@ -237,7 +237,7 @@ def test_an_attempt_gets_no_more_steps_than_the_work_that_is_left(monkeypatch):
     work = work_of(model_of(shop(POSITIVE)), ())
     task = next(goal.task for goal in work.goals if goal.inductive)
     prover, failed = Prover(Theory.of(work), 0), {}
-    brief = prover.prove(task, "quick", (), Deadline(None).after_work(0.1), failed=failed)
+    brief = prover.prove(task, "normal", (), Deadline(None).after_work(0.1), failed=failed)
     assert (brief.status, max(budgets)) == ("late", MEDIUM)
-    assert prover.prove(task, "quick", (), Deadline(None), failed=failed).status == "unknown"
+    assert prover.prove(task, "normal", (), Deadline(None), failed=failed).status == "unknown"
     assert max(budgets) == LARGE

@@ -45,7 +45,7 @@ def prepared(text):
 
 
 def status(theory, task):
-    return Prover(theory, 0).prove(task, "quick", (), Deadline(None)).status
+    return Prover(theory, 0).prove(task, "normal", (), Deadline(None)).status
 
 
 def test_an_obligation_gets_only_its_own_hypotheses_and_symbols(monkeypatch):
@@ -101,7 +101,7 @@ def test_a_proof_that_needs_its_guard_is_not_shared():
     theory, tasks = prepared(guarded(9, unguarded=8))
     prover = Prover(theory, 0)
     own = (tasks["in_order", f"Node.on_request_r{number}"] for number in range(9))
-    found = [prover.prove(task, "quick", (), Deadline(None)).status for task in own]
+    found = [prover.prove(task, "normal", (), Deadline(None)).status for task in own]
     assert found == ["unsat"] * 8 + ["sat"]
 
 

@@ -92,7 +92,7 @@ class Goals:
                 some,
                 timeout=inf,
                 cache=self._cache,
-                effort="capped",
+                effort="low",
                 first_failure=True,
                 light=False,
             )

@@ -206,7 +206,7 @@ class Induction:
     def solve(
         self,
         work: Obligations,
-        effort: Effort = "quick",
+        effort: Effort = "normal",
         *,
         noted: bool = False,
         suspects: bool = False,
@@ -216,7 +216,7 @@ class Induction:
         With `suspects`, the answers must go through `_results`; see `solve.SUSPECTED`.
         """
         done = 0
-        limit = Deadline(self.left) if effort == "quick" else self._limit
+        limit = Deadline(self.left) if effort == "normal" else self._limit
 
         def count(answer: Answer) -> None:
             nonlocal done
@@ -317,7 +317,7 @@ class Induction:
         solved |= self._corollaries.beforehand([g for g in goals if g not in solved], advise)
         work = replace(self.work, goals=tuple(goal for goal in goals if goal not in solved))
         if advise is not None:
-            solved |= {one.goal: one for one in self.solve(work, "brief", noted=True)}
+            solved |= {one.goal: one for one in self.solve(work, "minimal", noted=True)}
             hard = tuple(g for g in work.goals if not isinstance(solved[g].outcome, Proved))
             work = advise(replace(work, goals=hard))
             self.work = replace(self.work, model=work.model)  # greater efforts follow them too
@@ -329,7 +329,7 @@ class Induction:
             # Sizes were read as quorums, which loses their arithmetic.
             work = work_of(self.model, self.axioms)
             work = replace(work, goals=tuple(g for g in work.goals if g.obligation.key in open_))
-            for one in self.solve(work, "short"):
+            for one in self.solve(work, "high"):
                 if isinstance(one.outcome, Proved):
                     solved[open_[one.obligation.key]] = one
         return [solved[goal] for goal in goals]
@@ -354,7 +354,7 @@ class Induction:
         """
         found: dict[int, Verdict] = {}
         work = self.options.counterexample_seconds
-        self._derive(answers, found, "quick")
+        self._derive(answers, found, "normal")
         self._first_steps(answers, found)
         if self.options.quick:
             self._limit = self._limit.after_work(_QUICK_STEPS)
@@ -364,17 +364,17 @@ class Induction:
             self._refute(answers, found, 0.0, None)
             work = 0.0
         suspected = [i for i, answer in enumerate(answers) if answer.outcome is SUSPECTED]
-        self._try(answers, found, "quick", suspected)
-        self._derive(answers, found, "short")
+        self._try(answers, found, "normal", suspected)
+        self._derive(answers, found, "high")
         hard = sorted({*range(len(answers))} - {*found}, key=lambda i: (_size(answers[i]), i))
         for group, longer in [(hard[:1], _LONGER), (hard[1:], 1)] if hard[3:] else [(hard, 1)]:
-            self._try(answers, found, "short only", group)
-            self._derive(answers, found, "short")
+            self._try(answers, found, "high only", group)
+            self._derive(answers, found, "high")
             is_hard = any(not isinstance(answers[i].outcome, Proved) for i in group)
             if is_hard and self.options.on_hard is not None:
                 self.options.on_hard()
             self._refute(answers, found, work * longer, group)
-        self._try(answers, found, "long only", hard)
+        self._try(answers, found, "highest only", hard)
         for i, answer in enumerate(answers):
             if i not in found:
                 found[i] = self._larger_counterexample(answer, work) or self._verdict(answer)
@@ -384,10 +384,10 @@ class Induction:
         """Prove corollaries in one state. Only with integers is that likely to be easier."""
         # Without patience the attempts are brief, and only the first ones are made.
         open_ = {one.obligation.name for one in answers if not isinstance(one.outcome, Proved)}
-        is_cheap = effort == "quick" and len(open_) <= _FEW_CLAIMS and not self.options.brief
+        is_cheap = effort == "normal" and len(open_) <= _FEW_CLAIMS and not self.options.brief
         is_wanted = self._patience > 0 or is_cheap
         if len(open_) > 1 and self.options.round is not None and self.options.round.is_stuck:
-            effort = "capped"
+            effort = "low"
         if has_integers(self.model) and not self.options.has_violation and is_wanted:
             refuted = {answers[i].obligation.name for i in found if isinstance(found[i], Refuted)}
             refuted.update(one.obligation.name for one in answers if one.outcome is SUSPECTED)
@@ -398,7 +398,7 @@ class Induction:
         hard = sorted(
             i for i in among if not (i in found or isinstance(answers[i].outcome, Proved))
         )
-        if effort != "quick" and self.options.round and self.options.round.is_repeated:
+        if effort != "normal" and self.options.round and self.options.round.is_repeated:
             return
         if self.options.is_hurried:  # a claim with a failing step cannot be proved
             refuted = {answers[i].obligation.name for i in found if isinstance(found[i], Refuted)}
@@ -609,10 +609,10 @@ class Induction:
         out = unproved_in(results)
         is_hurried = self.options.has_violation or self.options.quick
         most = _AFTER_VIOLATION if is_hurried else 2 * _AFTER_FAILURE
-        effort: Effort = "quick"
+        effort: Effort = "normal"
         if self.options.is_hurried:
             most = _HURRIED_REPROOFS
-            effort = "capped"
+            effort = "low"
         until = self._limited(Deadline(None), most, _REPROOF_SHARE)
         while until.remaining > 0:
             again = [

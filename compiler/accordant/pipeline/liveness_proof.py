@@ -107,7 +107,7 @@ def _with_additions(
 
 
 class _Check:
-    """The obligations of a proof with some additions, after a quick attempt at each."""
+    """The obligations of a proof with some additions, after a first attempt at each."""
 
     def __init__(
         self,
@@ -127,14 +127,14 @@ class _Check:
         self._problem = reduced(model, longer.claim)
         own = {p.name for p in self._problem.properties[len(model.properties) :]}
         self._work = work_of(self._problem, facts, only={*own, *unproved})
-        self._answers = tools.solve(self._work, "quick")
+        self._answers = tools.solve(self._work, "normal")
         if added.steps:
             order = _reporting_order(claim, longer)
             self._answers.sort(key=lambda answer: order.get(answer.obligation.name, 0))
 
     @property
     def unproved(self) -> list[Obligation]:
-        """The obligations that the quick attempt has not proved."""
+        """The obligations that the first attempt has not proved."""
         return [one.obligation for one in self._answers if not isinstance(one.outcome, Proved)]
 
     @property
@@ -153,7 +153,7 @@ class _Check:
                 found = _counterexample(self._problem, self._facts, answer.obligation, limit)
                 if found is None and answer.obligation.name not in self._added_names:
                     alone = dataclasses.replace(self._work, goals=(answer.goal,))
-                    (answer,) = self._tools.solve(alone, "long")
+                    (answer,) = self._tools.solve(alone, "highest")
                 if not isinstance(answer.outcome, Proved):
                     if found is None and time_left() < 1:
                         return LivenessProof(reason="the time limit was reached")

@@ -109,7 +109,7 @@ class ClaimChecks:
         (answer,) = solve(
             alone,
             timeout=max(time_left(), GRACE),
-            effort="capped",
+            effort="low",
             most=_TAUTOLOGY_WORK,
             suspects=True,
         )

@@ -53,9 +53,9 @@ class Corollaries:
         names = dict.fromkeys(goal.obligation.name for goal in goals if has_histories(model))
         for name in (p.name for p in model.properties if p.kind == "safety" and p.name in names):
             work = replace(consequence(self._work, name), properties=premises)
-            (proof,) = self._solve(work, "quick")
+            (proof,) = self._solve(work, "normal")
             if advise is not None and not isinstance(proof.outcome, Proved):
-                (proof,) = self._solve(advise(work), "quick")
+                (proof,) = self._solve(advise(work), "normal")
             if isinstance(proof.outcome, Proved):
                 self._derived.add(name)
                 own = (goal for goal in goals if goal.obligation.name == name)

@@ -121,7 +121,7 @@ class Houdini(Fixpoint[str, Goal]):
 
     def _attempt(self, claims: Sequence[str]) -> list[tuple[str, Goal]]:
         due = {goal for _, goal in self._open_goals(claims)}
-        answers = self._solve([a for goal, a in self._answers.items() if goal in due], "quick")
+        answers = self._solve([a for goal, a in self._answers.items() if goal in due], "normal")
         self._answers.update((answer.goal, answer) for answer in answers)
         open_ = [one.goal for one in answers if not _holds(one) and one.outcome != NOT_ASKED]
         return [(goal.obligation.name, goal) for goal in self._failures(open_)]
@@ -147,7 +147,7 @@ class Houdini(Fixpoint[str, Goal]):
         work = self._current()
         goals = tuple(exclusion(work, a) for a in work.model.actions if a.name in names)
         return any(
-            map(_holds, self._solve([Answer(t, NOT_ASKED, (), 0.0) for t in goals], "quick"))
+            map(_holds, self._solve([Answer(t, NOT_ASKED, (), 0.0) for t in goals], "normal"))
         )
 
     def _failures(self, open_: Sequence[Goal]) -> list[Goal]:
@@ -175,7 +175,7 @@ class Houdini(Fixpoint[str, Goal]):
                 if not finder.has_counterexample(obligation, max(0.0, min(_LOOK, time_left()))):
                     break
                 false.append(goal)
-        efforts: tuple[Effort, ...] = () if false else ("short only", "long only")
+        efforts: tuple[Effort, ...] = () if false else ("high only", "highest only")
         for effort in efforts:
             self._before_effort()
             found = self._solve([answers[goal] for goal in open_], effort)
@@ -213,7 +213,7 @@ class Houdini(Fixpoint[str, Goal]):
             cache=options.cache,
             on_result=count,
             effort=effort,
-            fails_once=effort == "quick",
+            fails_once=effort == "normal",
         )
 
 

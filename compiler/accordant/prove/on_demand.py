@@ -63,8 +63,8 @@ class Pass(IntEnum):
     """How an obligation is tried: in the light encoding, or by the prover with some effort."""
 
     LIGHT = 1
-    BRIEF = 2
-    QUICK = 3
+    MINIMAL = 2
+    NORMAL = 3
 
 
 class OnDemand(Fixpoint[str, Goal]):
@@ -219,9 +219,9 @@ class OnDemand(Fixpoint[str, Goal]):
         elif due is not Pass.LIGHT:
             self._patience -= work
             if self._round is not None:
-                is_final = due is Pass.QUICK and goal.obligation.name not in self._candidates
+                is_final = due is Pass.NORMAL and goal.obligation.name not in self._candidates
                 self._round.charge(goal.obligation.key, work, is_long=is_final)
-                if due is Pass.QUICK and self._options.is_hurried:
+                if due is Pass.NORMAL and self._options.is_hurried:
                     self._round.too_hard.add(self._light.label(goal))
 
     def _after_failure(self, due: Pass, start: float) -> float:
@@ -279,9 +279,9 @@ class OnDemand(Fixpoint[str, Goal]):
         lemmas = [goal for goal in goals if goal.obligation.name in self._candidates]
         claims = [goal for goal in goals if goal.obligation.name not in self._candidates]
         # A quick round may have only one long attempt that fails, so new goals go first there.
-        is_reversed = due is Pass.QUICK and self._round is not None
+        is_reversed = due is Pass.NORMAL and self._round is not None
         claims.sort(key=lambda goal: goal.obligation.key not in self._first, reverse=is_reversed)
-        if due is Pass.QUICK:
+        if due is Pass.NORMAL:
             return due, (lemmas[::-1] or claims)[:1]
         return due, claims or lemmas
 
@@ -327,14 +327,14 @@ class OnDemand(Fixpoint[str, Goal]):
             result = self._lightly(goal, given, end)
         elif (stored := self._stored(goal, given)) is not None:
             result = stored
-        elif self._may_fail_unconfirmed(goal) or (due is Pass.QUICK and self._was_too_hard(goal)):
+        elif self._may_fail_unconfirmed(goal) or (due is Pass.NORMAL and self._was_too_hard(goal)):
             result = "fails"
         else:
             result = self._by_prover(goal, given, due, end)
         if isinstance(result, frozenset):
             return (result & self._properties).union(goal.given)
         is_cut = self._may_fail_unconfirmed(goal) or (
-            due is Pass.QUICK and self._options.is_hurried
+            due is Pass.NORMAL and self._options.is_hurried
         )
         if result == "fails" and end.remaining > 0 and not is_cut:
             self._light.note_failure(goal, self._relevant(goal), self._cache, self._way(goal))
@@ -399,16 +399,16 @@ class OnDemand(Fixpoint[str, Goal]):
             cores[names := self._names(finding.core, given)] = finding.core
             return names
 
-        briefly = partial(attempt, "brief")
-        if due is Pass.BRIEF:
+        briefly = partial(attempt, "minimal")
+        if due is Pass.MINIMAL:
             core = self._with_fewest(goal, given, briefly)
         else:
             live = self._candidates.keys() & self._relevant(goal)
             was_hard = self._round is not None and self._round.was_too_hard(self._light.label(goal))
-            if (core := attempt("capped" if was_hard else "quick", live)) is not None:
+            if (core := attempt("low" if was_hard else "normal", live)) is not None:
                 core = self._shrunk(goal, core, given, live - given, briefly)
         if core is None:
-            return "open" if due is Pass.BRIEF else "fails"
+            return "open" if due is Pass.MINIMAL else "fails"
         self._cache.store(goal.task.digest, cores[core], self._seals.of(goal.task))
         self._light.note_hard(goal, self._cache)
         return core

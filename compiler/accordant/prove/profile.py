@@ -66,7 +66,7 @@ def _again(
 ) -> Profiled:
     counts = Counts(0, Counter())
     end = Deadline(deadline - time.monotonic())
-    finding = Prover(replace(theory, hints=()), seed, counts).prove(task, "long", (), end)
+    finding = Prover(replace(theory, hints=()), seed, counts).prove(task, "highest", (), end)
     names = {h.digest: h.name for h in (*theory.axioms, *theory.properties)}
     counted: Counter[str] = Counter()
     for label, times in counts.instances.items():

@@ -18,7 +18,7 @@ from typing import Final, Literal, assert_never
 
 from accordant.deadline import Deadline
 from accordant.model.term import INT, Join, is_nonlinear, subterms
-from accordant.prove.attempts import LONG, MEDIUM, TABLES, Attempt
+from accordant.prove.attempts import HIGHEST, MEDIUM, TABLES, Attempt
 from accordant.prove.engines import LONGEST, Counts, Engines, Outcome
 from accordant.prove.goals import Task
 from accordant.prove.light_encoding import digest
@@ -32,9 +32,9 @@ from accordant.prove.theory import Finding as Finding
 from accordant.prove.theory import Theory as Theory
 from accordant.prove.without_maps import FirstOrder
 
-_CAPPED_STEPS: Final = 100_000
-_CAPPED_WORK: Final = 3_000
-"""The largest "capped" budgets, for Z3 and for model-based instantiation. Most proofs need less,
+_LOW_STEPS: Final = 100_000
+_LOW_WORK: Final = 3_000
+"""The largest "low" budgets, for Z3 and for model-based instantiation. Most proofs need less,
 while an attempt that fails often uses all that it gets."""
 
 _STEP_WORK: Final = 3e-7
@@ -119,7 +119,7 @@ class Prover:
         if (smaller := self._for_parts(task)) is not None:
             found = smaller.prove(task, effort, cores, deadline, without, failed)
             # Brief attempts often fail, and are not worth repeating with the whole theory.
-            if found.status in ("unsat", "late") or effort == "brief":
+            if found.status in ("unsat", "late") or effort == "minimal":
                 return found
         if self._without_maps and (part := self._without_maps[0].task(task)):
             found = self._without_maps[1].prove(part, effort, cores, deadline, without, failed)
@@ -158,7 +158,7 @@ class Prover:
         rows = [
             row
             for row in TABLES[table]
-            if row.is_part_of("quick" if effort == "capped" else effort)
+            if row.is_part_of("normal" if effort == "low" else effort)
             and self._applies(row, task, usable, bool(left_out))
         ]
         if table == "first-order":
@@ -174,7 +174,7 @@ class Prover:
             if left <= 0:
                 return Finding("late", frozenset(), "out of time", 0.0)
             model_based = attempt.is_model_based
-            if stuck_on_product and attempt.efforts == LONG:
+            if stuck_on_product and attempt.efforts == HIGHEST:
                 continue  # these differ in budget, and the solver did not stop for lack of it
             if status == "sat" and not (attempt.opened if total else attempt.total or model_based):
                 continue  # a state was found with no less assumed
@@ -195,8 +195,8 @@ class Prover:
             if not model_based and attempt.budget > 2 * most:
                 attempt = attempt._replace(budget=round(most))
                 is_cut = True
-            small = _CAPPED_WORK if model_based else _CAPPED_STEPS
-            if effort == "capped" and attempt.budget > small:
+            small = _LOW_WORK if model_based else _LOW_STEPS
+            if effort == "low" and attempt.budget > small:
                 attempt = attempt._replace(budget=small)
                 is_cut = True
             # Identify an attempt by what the solver is given, not by the row that led to it.

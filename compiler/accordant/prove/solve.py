@@ -82,7 +82,7 @@ _SHARED_WORK: Final = 0.6
 _MOMENT: Final = "the third pass"
 """Stands among the failed attempts at a task that this pass has not decided."""
 
-_CONTINUED: Final = ("short only", "long only")
+_CONTINUED: Final = ("high only", "highest only")
 """The efforts that follow a failed one. The light encoding has been tried by then."""
 
 _LATE: Final = Finding("late", frozenset(), "out of time", 0.0)
@@ -145,7 +145,7 @@ def solve(
     jobs: int = 1,
     cache: Cache | None = None,
     on_result: Callable[[Answer], None] | None = None,
-    effort: Effort = "short",
+    effort: Effort = "high",
     first_failure: bool = False,
     fails_once: bool = False,
     pool: WorkerPool | None = None,
@@ -164,9 +164,9 @@ def solve(
     is called in this thread with each answer as it comes. On an exception, `KeyboardInterrupt`
     among them, no process is left behind.
 
-    `effort`: `short` gives up early, so that a false obligation is soon left to the search for a
-    counterexample; for what that search leaves open, ask again with `long` and
-    `dataclasses.replace(work, goals=…)`. `quick` gives up sooner still, where that loses nothing.
+    `effort`: `high` gives up early, so that a false obligation is soon left to the search for a
+    counterexample; for what that search leaves open, ask again with `highest` and
+    `dataclasses.replace(work, goals=…)`. `normal` gives up sooner still, where that loses nothing.
 
     These options end the work early:
 
@@ -379,9 +379,9 @@ class _Run:
         near = self._cache.near(task.digest)
         effort = self._effort
         work = turn.work
-        if self._quick is not None and effort == "quick":
+        if self._quick is not None and effort == "normal":
             if work < math.inf:
-                effort = "capped"
+                effort = "low"
             elif len(self.open) > 1:  # a proof of this goal would not complete the round
                 work = _SHARED_WORK
         without: frozenset[str] = frozenset()
@@ -399,7 +399,7 @@ class _Run:
     def _findings(self, waiting: deque[_Turn]) -> Generator[tuple[_Turn, Finding], None, None]:
         """Yield the findings of some turns, in any order."""
         alone = (self._pool is None and self._jobs <= 1) or len(waiting) <= _FEW
-        if alone or (self._pool is None and self._effort == "quick"):
+        if alone or (self._pool is None and self._effort == "normal"):
             until = time.process_time() + _ALONE
             for turn in self._taken(waiting):
                 yield turn, self._question(0, turn).answered_by(self._prover, self._end)

@@ -12,19 +12,20 @@ from accordant.prove.goals import Hypothesis
 from accordant.prove.obligations import Obligations
 
 Effort = Literal[
-    "brief",
-    "capped",
-    "quick",
-    "short",
-    "long",
-    "short only",
-    "long only",
+    "minimal",
+    "low",
+    "normal",
+    "high",
+    "highest",
+    "high only",
+    "highest only",
     "z3 only",
 ]
-"""How much is tried, least first. `short only` and `long only` leave out the attempts of the effort
-before, which have failed. `z3 only` is `quick` without model-based instantiation, and `capped` is
-`quick` with small budgets. `brief` is for attempts that are expected to fail often, such as those
-with few candidate lemmas, or without hints."""
+"""How much is tried, least first. `minimal` is for attempts that are expected to fail often, such
+as those with few candidate lemmas, or without hints. `low` is `normal` with small budgets.
+
+`high only` and `highest only` leave out the attempts of the effort before, which have failed.
+`z3 only` is `normal` without model-based instantiation."""
 
 
 Failures: TypeAlias = dict[str, tuple[Literal["sat", "unknown"], str]]

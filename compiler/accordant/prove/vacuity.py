@@ -252,7 +252,7 @@ def vacuity_of_part(
     proved: Set[str],
     seconds: float,
     shown: frozenset[str] = frozenset(),
-    effort: Effort = "quick",
+    effort: Effort = "normal",
     looked: str = "",
 ) -> tuple[Finding, ...]:
     """Return what makes the proof of some of the properties vacuous.

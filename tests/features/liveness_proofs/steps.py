@@ -16,5 +16,5 @@ def failures(model, claim, number):
     facts = [Axiom(fact.name, fact.formula, "fact") for fact in model.facts]
     work = work_of(reduced(model, claim), facts)
     goals = tuple(goal for goal in work.goals if goal.obligation.name == step_name(claim, number))
-    answers = solve(dataclasses.replace(work, goals=goals), effort="quick", first_failure=True)
+    answers = solve(dataclasses.replace(work, goals=goals), effort="normal", first_failure=True)
     return [answer for answer in answers if not isinstance(answer.outcome, Proved)]

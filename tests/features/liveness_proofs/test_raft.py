@@ -47,5 +47,5 @@ def test_a_mutant_is_not_proved(mutant):
     facts = [Axiom(fact.name, fact.formula, "fact") for fact in model.facts]
     work = work_of(replace(problem, actions=actions), facts)
     goals = tuple(t for t in work.goals if t.obligation.name == step and t.obligation.action)
-    (answer,) = solve(dataclasses.replace(work, goals=goals), effort="quick")
+    (answer,) = solve(dataclasses.replace(work, goals=goals), effort="normal")
     assert not isinstance(answer.outcome, Proved)

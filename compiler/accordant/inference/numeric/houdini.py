@@ -223,7 +223,7 @@ class Houdini(Selection[Lemma]):
 
     def _insist(self, task: Task, given: Sequence[Claim]) -> bool:
         hypotheses = self._hypotheses(dict.fromkeys(given))
-        core = self._session.insist(task, hypotheses, "quick", self.deadline)
+        core = self._session.insist(task, hypotheses, "normal", self.deadline)
         proved = self._keep(task, given, core)
         self.deadline.check()
         return proved

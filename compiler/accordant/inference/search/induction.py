@@ -194,7 +194,7 @@ class Proofs(Selection[Lemma]):
             c for c, n in ranks.items() if (spare or n < _SPARE) and not isinstance(c, Assertion)
         ]
         own = (dataclasses.replace(self._hypothesis(c), name="other" * ranks[c]) for c in given)
-        core = self._session.insist(task, own, "short" if long else "quick", self.deadline)
+        core = self._session.insist(task, own, "high" if long else "normal", self.deadline)
         return self._keep(task, given, core)
 
     def breaking(self, *, nearer: bool = True) -> CTI | None:
