@@ -41,7 +41,7 @@ from accordant.finite.integers import has_integers
 from accordant.lower.protocol import lower
 from accordant.model.system import Model
 from accordant.modelcheck.search import Search
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.obligations import obligations
 from accordant.prove.relational import relationalise

@@ -13,8 +13,8 @@ from pathlib import Path
 
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.stages.of_spec import verify_with_derived
 
 _SPECS = Path(__file__).parent.parent / "tests" / "inference" / "derived"
 _NAMES = ("elector", "watermark", "bucket_log")

@@ -14,7 +14,7 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.model.system import Model
 from accordant.model.term import Term, children
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.prove.assumed import work_of
 
 _STATEMENTS = {

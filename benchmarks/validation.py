@@ -22,7 +22,7 @@ from accordant.api.calls import calling
 from accordant.emit import emit
 from accordant.frontend import compile_file
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.proof import prove
+from accordant.pipeline.proof.finishing import prove
 from accordant.pipeline.validator_run import validated
 
 _Result = TypeVar("_Result")

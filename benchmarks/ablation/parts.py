@@ -97,7 +97,7 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "quorum-facts": Stubbed("inference.quorum_facts._claims", _empty),
     "liveness-inference": Stubbed("pipeline.infer.infer_proofs", _empty),
     "seeds": Stubbed("inference.source.seeds", lambda *_: []),
-    "liveness-lemmas": Stubbed("pipeline.liveness_additions._derived", lambda *_: []),
+    "liveness-lemmas": Stubbed("pipeline.proof.liveness_additions._derived", lambda *_: []),
     # Families of derived lemmas.
     "write-once": Stubbed("inference.derived.write_once.WriteOnce.conditions", _empty),
     "dataflow": Stubbed("inference.derived.derivation.lemmas", _empty),
@@ -112,7 +112,7 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "counters": Stubbed("inference.derived.places.of_variables", _empty),
     "issuers": Stubbed("inference.derived.places.kept", _none),
     "stages": Stubbed("inference.derived.stages.Stages.passed", _empty),
-    "sent-outlines": Stubbed("pipeline.stages.selection.of_messages", lambda _: []),
+    "sent-outlines": Stubbed("pipeline.proof.stages.selection.of_messages", lambda _: []),
     # Engines of the prover, and its choices of what to give them.
     "light": Stubbed("prove.light.Light._by_matching", lambda *_: ("unknown", frozenset())),
     "relevance": Stubbed("prove.relevance.Relevance._holds_without", _none),
@@ -120,7 +120,7 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "without-maps": Stubbed("prove.without_maps.FirstOrder.task", _none),
     "corollaries": Stubbed("prove.corollaries.Corollaries.derive", _none),
     "corollaries-first": Stubbed("prove.corollaries.Corollaries.beforehand", lambda *_: {}),
-    "advisor": Stubbed("pipeline.induction.lacks_hints", _none),
+    "advisor": Stubbed("pipeline.proof.induction.lacks_hints", _none),
     "retries": Rows("prove.attempts._with_retries", lambda _, row: row.efforts == HIGHEST),
     "direct": Stubbed("prove.direct.Direct.prove", _none),
     "e-matching": Rows("prove.triggers", lambda _, row: row.engine in ("forward", "both ways")),

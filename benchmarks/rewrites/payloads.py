@@ -11,7 +11,7 @@ from functools import lru_cache
 from accordant.deadline import meter
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.frontend import compile_source
-from accordant.pipeline.stages.of_spec import verify_with_found
+from accordant.pipeline.proof.stages.of_spec import verify_with_found
 from accordant.prove.options import VerifyOptions
 from accordant.syntax import parse, tree
 from accordant.typecheck import check

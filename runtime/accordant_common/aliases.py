@@ -74,8 +74,8 @@ _MOVES = {
         "searched=model_search executions=saved_executions overwriting write=spec_file modules "
         "replaying=replay members=constants"
     ),
-    ("accordant.command", "accordant.pipeline.stages"): "found=of_spec",
-    ("accordant.pipeline", "accordant.pipeline.stages"): "lemmas=of_spec",
+    ("accordant.command", "accordant.pipeline.proof.stages"): "found=of_spec",
+    ("accordant.pipeline", "accordant.pipeline.proof.stages"): "lemmas=of_spec",
     ("accordant.command", "accordant.pytest_plugin"): (
         "fixtures bodies=runners collected=collection"
     ),

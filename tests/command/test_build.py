@@ -38,7 +38,7 @@ def test_a_refusal_says_that_the_time_limit_was_its_cause(work: Path, monkeypatc
     def late(*_):
         raise OutOfTime
 
-    monkeypatch.setattr("accordant.pipeline.claims._Verification.report", late)
+    monkeypatch.setattr("accordant.pipeline.proof.claims._Verification.report", late)
     result = run("build", "once.accord")
     assert result.code == 2
     assert "`Once` is not proved, so it is not built: the time limit was reached" in result.err

@@ -16,8 +16,8 @@ from accordant.modelcheck.liveness import probe
 from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.search import Search
 from accordant.native.build import NoCompiler, compiler
-from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.pipeline.exercised import exercised
+from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.exercised import exercised
 from accordant.verdict import DeepBound, Inferred, Possible
 from msgspec.structs import replace
 

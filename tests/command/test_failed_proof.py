@@ -12,9 +12,9 @@ import pytest
 from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
-from accordant.pipeline import unfinished as inferred
-from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof import unfinished as inferred
+from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.declarations import extended
 from accordant.verdict import Explored, NotReached, Refuted, Skipped, Unknown
 from msgspec.structs import replace
 
@@ -87,7 +87,7 @@ def give_up(monkeypatch, reason, lemmas=(LEMMA,)):
         step = replace(result.verdict.counterexample, after=None)
         return Found(lemmas, False, reason, result.obligation.name, step)
 
-    monkeypatch.setattr("accordant.pipeline.stages.of_infer.find_in_parallel", find)
+    monkeypatch.setattr("accordant.pipeline.proof.stages.of_infer.find_in_parallel", find)
     monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", find)
 
 
@@ -161,7 +161,7 @@ def test_inference_that_gives_up(monkeypatch, reason, seconds):
 def test_a_step_that_violates_a_proved_lemma_is_not_shown_for_lack_of_time(monkeypatch):
     found = Found((LEMMA,), False, "time ran out")
     monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", lambda *_: found)
-    monkeypatch.setattr("accordant.pipeline.unfinished._ATTEMPT_SECONDS", 0.0)
+    monkeypatch.setattr("accordant.pipeline.proof.unfinished._ATTEMPT_SECONDS", 0.0)
     result = accordant.verify(spec(REGISTRATION), **HURRIED)
     assert result.status == "unknown"
     assert "does not preserve" not in result.text
@@ -266,8 +266,8 @@ FIVE = "protocol Five\nrequest Go\nrole Node never crashes:\n    a: bool\n    b:
 @pytest.mark.parametrize(("seconds", "refuted"), [(1000.0, 5), (0.0, 1)])
 def test_after_one_counterexample_the_others_have_limited_time(monkeypatch, seconds, refuted):
     """As in a large spec, the first look for counterexamples is too short."""
-    monkeypatch.setattr("accordant.pipeline.induction._FIRST_LOOK", 0.0)
-    monkeypatch.setattr("accordant.pipeline.induction.Induction.after_failure", seconds)
+    monkeypatch.setattr("accordant.pipeline.proof.induction._FIRST_LOOK", 0.0)
+    monkeypatch.setattr("accordant.pipeline.proof.induction.Induction.after_failure", seconds)
     report = failed(FIVE)
     assert sum(isinstance(r.verdict, Refuted) for r in report.obligations) == refuted
     assert {result.status for result in report.properties} == {"unknown"}

@@ -12,9 +12,9 @@ from accordant.inference.counterexample_sources import General
 from accordant.inference.declaration import Declaration
 from accordant.inference.search.loop import Search
 from accordant.model.system import Possibility
-from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.declarations import keep, remembered
-from accordant.pipeline.stages.of_spec import verify_with_found
+from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.declarations import keep, remembered
+from accordant.pipeline.proof.stages.of_spec import verify_with_found
 from accordant.verdict import PossibilityResult, Proved, Unknown
 
 from tests.command.running import run
@@ -99,7 +99,7 @@ def test_liveness_gets_only_a_first_look_before_inference(
 
     monkeypatch.setattr("accordant.modelcheck.liveness.possible.decide", decide)
     if not is_inferred:
-        monkeypatch.setattr("accordant.pipeline.stages.inference._attempts", lambda *_: None)
+        monkeypatch.setattr("accordant.pipeline.proof.stages.inference._attempts", lambda *_: None)
     text = f"{REGISTRATION}\npossible served: exists a: Applicant: a.handles != {{}}\n"
     one, options = compile_file(written(tmp_path, text)), VerifyOptions(timeout=3000.0)
     report = verify_with_found(one, options, lambda done, total, text: None, 300.0)

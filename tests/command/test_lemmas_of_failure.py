@@ -11,9 +11,9 @@ from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found, Options, find
 from accordant.inference.patience import STALLED
 from accordant.options.stages import Stage
-from accordant.pipeline import unfinished
-from accordant.pipeline.declarations import extended
-from accordant.pipeline.stages import budget, inference
+from accordant.pipeline.proof import unfinished
+from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.stages import budget, inference
 
 from tests.inference.derived.specs import INTERFERENCE
 

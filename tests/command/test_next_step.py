@@ -8,8 +8,8 @@ import pytest
 from accordant.inference import portfolio
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
-from accordant.pipeline import extended_proof
-from accordant.pipeline.stages import inference
+from accordant.pipeline.proof import extended_proof
+from accordant.pipeline.proof.stages import inference
 
 from tests.command.running import run
 from tests.command.test_json import printed

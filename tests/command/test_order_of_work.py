@@ -17,10 +17,10 @@ from accordant.inference.first_try import first_try
 from accordant.inference.source import Options
 from accordant.options.settings import VerifySettings
 from accordant.options.stages import Stage
-from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.proof import infer_seconds
-from accordant.pipeline.stages import budget, guesses, inference, last_run, selection
-from accordant.pipeline.stages.of_spec import STAGES
+from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.finishing import infer_seconds
+from accordant.pipeline.proof.stages import budget, guesses, inference, last_run, selection
+from accordant.pipeline.proof.stages.of_spec import STAGES
 
 from tests.inference.specimens import REGISTRATION
 

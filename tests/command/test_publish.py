@@ -88,7 +88,7 @@ def test_invariants_that_are_found_or_not(monkeypatch: pytest.MonkeyPatch, compl
     def find(*_: object) -> Found:
         return Found((), complete, "" if complete else "out of time")
 
-    monkeypatch.setattr("accordant.pipeline.stages.of_infer.find_in_parallel", find)
+    monkeypatch.setattr("accordant.pipeline.proof.stages.of_infer.find_in_parallel", find)
     code = 0 if complete else 3
     assert run("infer", "once.accord", *FORMATS).code == code
     assert reported(code)[0] == ["passed" if complete else "error"]
@@ -147,7 +147,7 @@ def test_what_was_known_at_an_interrupt_is_reported(monkeypatch: pytest.MonkeyPa
     def with_delays(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("accordant.pipeline.proof.with_delays", with_delays)
+    monkeypatch.setattr("accordant.pipeline.proof.finishing.with_delays", with_delays)
     assert run("verify", "--no-cache", "once.accord", *FORMATS).code == 130
     assert reported(130) == (["passed", "passed", "error"], 1)
 

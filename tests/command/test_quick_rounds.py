@@ -10,8 +10,8 @@ from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.flow import Flow
 from accordant.model.term import Apply, AtMost, Number
 from accordant.modelcheck import shallow
-from accordant.pipeline.stages import selection
-from accordant.pipeline.stages.budget import Budget
+from accordant.pipeline.proof.stages import selection
+from accordant.pipeline.proof.stages.budget import Budget
 from accordant.prove import quick_round
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.engines import Engines, Outcome

@@ -13,8 +13,8 @@ import pytest
 import z3
 from accordant.frontend import compile_file
 from accordant.pipeline import independent_checks as rechecks
-from accordant.pipeline import proof
 from accordant.pipeline.interpreted import Interpreted
+from accordant.pipeline.proof import finishing as proof
 from accordant.pipeline.upgrade_plan import Plan
 from accordant.proofcheck import solvers
 from accordant.proofcheck.certificate import Refused

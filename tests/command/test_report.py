@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from accordant.describe.torture import torture as torture_of
 from accordant.model.system import Model
-from accordant.pipeline import proof
-from accordant.pipeline.stages import of_spec as found
+from accordant.pipeline.proof import finishing as proof
+from accordant.pipeline.proof.stages import of_spec as found
 from accordant.report.html.document import ABSENT
 from accordant.report.html.torture import torture_part
 from accordant.testing import torture

@@ -32,7 +32,7 @@ def verify(tmp_path, text, **options):
 def test_a_bug_in_a_small_instance_is_found_without_inference(tmp_path, monkeypatch):
     monkeypatch.setattr(Search, "shallow_violations", lambda *given: iter(()))
     monkeypatch.setattr(Search, "find_violation", None)
-    monkeypatch.setattr("accordant.pipeline.stages.inference.Beside", None)
+    monkeypatch.setattr("accordant.pipeline.proof.stages.inference.Beside", None)
     result = verify(tmp_path, CLAIM + FALSE, skip=EARLIER)
     assert result.status == "refuted"
     assert "with 2 Node, no execution has fewer steps" in result.text

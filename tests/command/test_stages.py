@@ -10,9 +10,9 @@ from accordant.deadline import OutOfTime, budget, meter
 from accordant.document.proofs import Profile
 from accordant.frontend import compile_file
 from accordant.options.stages import Stage
-from accordant.pipeline.stages import budget as budgets
-from accordant.pipeline.stages.of_spec import STAGES, first_state
-from accordant.pipeline.stages.selection import select
+from accordant.pipeline.proof.stages import budget as budgets
+from accordant.pipeline.proof.stages.of_spec import STAGES, first_state
+from accordant.pipeline.proof.stages.selection import select
 from accordant.prove import on_demand
 from accordant.prove.light import Light
 from accordant.prove.options import VerifyOptions
@@ -169,7 +169,7 @@ def test_no_stage_overruns_its_budget(monkeypatch, name):
     A loop that does not count its work shows as CPU time beside little work. Time that grows only
     with the size of the spec, such as for compiling it with lemmas, is measured by one compilation.
     """
-    monkeypatch.setattr("accordant.pipeline.induction.Induction.after_failure", 1.0)
+    monkeypatch.setattr("accordant.pipeline.proof.induction.Induction.after_failure", 1.0)
     monkeypatch.setattr("accordant.inference.patience._PATIENCE", 1.0)
     begun = cpu_seconds()
     one = compile_file(WIDE / f"{name}.accord")

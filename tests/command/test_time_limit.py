@@ -17,7 +17,8 @@ from accordant import deadline, frontend
 from accordant.command.main import main
 from accordant.deadline import OutOfTime, budget, limited, time_left
 from accordant.model.term import BOOL, Iff, Var, symbols_of
-from accordant.pipeline import independent_checks, proof
+from accordant.pipeline import independent_checks
+from accordant.pipeline.proof import finishing as proof
 
 SPEC = """protocol Lamp
 request Press
@@ -91,11 +92,11 @@ def test_an_inner_limit_does_not_end_the_outer_work(monkeypatch):
 @pytest.mark.parametrize(
     ("phase", "safety"),
     [
-        ("pipeline.induction.prove_facts", "unknown"),
-        ("pipeline.induction.work_of", "unknown"),
-        ("pipeline.induction.solve", "unknown"),
-        ("pipeline.stages.written.remembered", "unknown"),
-        ("pipeline.claims.vacuity_of_whole", "proved"),
+        ("pipeline.proof.induction.prove_facts", "unknown"),
+        ("pipeline.proof.induction.work_of", "unknown"),
+        ("pipeline.proof.induction.solve", "unknown"),
+        ("pipeline.proof.stages.written.remembered", "unknown"),
+        ("pipeline.proof.claims.vacuity_of_whole", "proved"),
         ("modelcheck.liveness.possible.decide", "proved"),
     ],
 )

@@ -2,7 +2,7 @@
 
 import accordant
 import pytest
-from accordant.pipeline import mutants
+from accordant.pipeline.proof import mutants
 
 from tests.compiling import ROOT
 

@@ -13,7 +13,7 @@ from random import Random
 import pytest
 from accordant.cache import Cache
 from accordant.deadline import Deadline
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.prove.assumed import work_of
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.prover import Prover, Theory

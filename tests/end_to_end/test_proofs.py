@@ -18,7 +18,7 @@ from accordant.model.system import Model, Property
 from accordant.model.term import BOOL
 from accordant.modelcheck.replay import is_initial
 from accordant.modelcheck.replay import replay as take_again
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable, Refuted, Report
 from accordant_runtime.simulation.replay import replay as run

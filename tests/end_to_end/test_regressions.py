@@ -6,7 +6,7 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.verdict import Report
 
 from tests.end_to_end.compiling import Built, build

@@ -11,7 +11,7 @@ from accordant.finite.evaluate import carrier, evaluate, table_rows
 from accordant.finite.slicing import slice_of
 from accordant.finite.successors import apply
 from accordant.model.term import BOOL
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_spec, compile_text

@@ -10,7 +10,7 @@ from accordant.conformance import Monitor
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.modelcheck.search import Search, SearchOptions
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import PropertyResult, Reachable
 from accordant_runtime.schedule import dumps, loads

@@ -19,9 +19,9 @@ from accordant.frontend import Compiled, abstracted
 from accordant.lower.payloads import _PAYLOADS, _Inference
 from accordant.model.system import Model
 from accordant.options.stages import Stage
-from accordant.pipeline.claims import VerifyOptions, _Verification
-from accordant.pipeline.induction import Induction
-from accordant.pipeline.stages.of_upgrade import Attempt, _Proof
+from accordant.pipeline.proof.claims import VerifyOptions, _Verification
+from accordant.pipeline.proof.induction import Induction
+from accordant.pipeline.proof.stages.of_upgrade import Attempt, _Proof
 from accordant.prove import houdini
 from accordant.prove.engines import Engines, Outcome
 from accordant.prove.goals import Task

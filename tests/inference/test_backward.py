@@ -11,8 +11,8 @@ from accordant.inference.sampling.evidence import Evidence, is_finite
 from accordant.inference.sampling.table import library
 from accordant.inference.source import Options, Problem
 from accordant.model.term import Equal, Or, Var
-from accordant.pipeline.claims import verify
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.declarations import extended
 
 from tests.compiling import compile_spec, compile_text
 from tests.inference.patiently import CHECK, infer

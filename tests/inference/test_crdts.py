@@ -9,8 +9,8 @@ from accordant.inference.numeric.templates import Templates
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
 from accordant.model.sorts import SetSort
-from accordant.pipeline.claims import verify
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.declarations import extended
 
 from benchmarks.infer import bare
 from tests.compiling import ROOT

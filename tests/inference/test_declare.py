@@ -11,7 +11,7 @@ from accordant.inference.printing.declare import declarations, folded
 from accordant.inference.printing.grouping import meanings
 from accordant.model.forms import members
 from accordant.model.term import conjunction, negation
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.declarations import extended
 from accordant.prove.blocking import BlockingInstantiation
 from accordant.prove.instantiation import Instantiation
 from accordant.prove.obligations import normal_form

@@ -7,7 +7,7 @@ from accordant.deadline import OutOfTime
 from accordant.inference.find import Found, Options, find
 from accordant.inference.quorum_facts import missing_facts
 from accordant.inference.search.loop import Search, Stuck
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from msgspec.structs import replace
 
 from tests.compiling import compile_spec

@@ -7,8 +7,8 @@ from accordant.cache import Cache
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.declaration import Declaration, text_of
-from accordant.pipeline.claims import verify
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.declarations import extended
 from accordant.prove.engines import Engines
 from accordant.verdict import Proved
 

@@ -24,8 +24,8 @@ from accordant.inference.printing.grouping import meanings
 from accordant.inference.sampling.walks import Walks
 from accordant.model.term import INT, Apply, Arithmetic, Sort, Sum, Symbol, Var, conjunction
 from accordant.model.validate import validate
-from accordant.pipeline.claims import verify
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.declarations import extended
 
 from tests.compiling import ROOT
 from tests.end_to_end.declarations import WITH_INTEGERS

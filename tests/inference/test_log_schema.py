@@ -18,8 +18,8 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.table import library
 from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.sparse import SparseTransition, wide_messages
-from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.declarations import extended
 from accordant.verdict import Obligation
 
 from benchmarks.infer import bare

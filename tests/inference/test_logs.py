@@ -22,7 +22,7 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.sampling.table import library
 from accordant.inference.search.cti_solver import StepSolver
-from accordant.pipeline.claims import verify
+from accordant.pipeline.proof.claims import verify
 
 from benchmarks.infer import bare, verdict
 from tests.compiling import ROOT, compile_spec

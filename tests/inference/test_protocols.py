@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from accordant.pipeline.claims import verify
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.declarations import extended
 
 from benchmarks.infer import bare, verdict
 from tests.compiling import ROOT, compile_spec

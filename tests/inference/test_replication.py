@@ -13,8 +13,8 @@ from accordant.inference.declaration import text_of
 from accordant.inference.logs.lists import appended_lists
 from accordant.inference.logs.shape import recognise
 from accordant.inference.printing.formulas import FormulaPrinter
-from accordant.pipeline.claims import verify
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.declarations import extended
 
 from benchmarks.proofless import without_proof
 from tests.inference.patiently import CHECK, infer

@@ -16,7 +16,7 @@ from accordant.inference.printing.grouping import meanings
 from accordant.inference.quorum_facts import missing_facts
 from accordant.model.tags import paddings
 from accordant.model.term import conjunction
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.declarations import extended
 
 from tests.end_to_end.specs import specs
 from tests.end_to_end.states import any_state, small_starts

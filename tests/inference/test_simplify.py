@@ -8,8 +8,8 @@ from accordant.inference.logs.shape import find_log
 from accordant.inference.simplify import simplifications
 from accordant.model.slicing import Slice, weakened
 from accordant.model.validate import validate
-from accordant.pipeline.claims import verify
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.declarations import extended
 from accordant.prove.assumed import work_of
 from accordant.prove.counted import with_quorum_tests
 from accordant.prove.obligations import has_sums

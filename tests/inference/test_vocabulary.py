@@ -12,7 +12,7 @@ from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.modelcheck.bmc.transition import State
 from accordant.modelcheck.scope import carriers
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.declarations import extended
 
 from tests.compiling import compile_spec
 from tests.inference.specimens import random_lemmas, registration, smallest

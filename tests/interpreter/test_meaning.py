@@ -6,8 +6,8 @@ import pytest
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.interpreter import Machine, Spec, search
-from accordant.pipeline.claims import verify
 from accordant.pipeline.interpreted import interpret, replay, spec_of
+from accordant.pipeline.proof.claims import verify
 from accordant.prove.options import VerifyOptions
 from msgspec.structs import replace
 

@@ -18,8 +18,8 @@ from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, begin, explore
 from accordant.modelcheck.scope import Scope
-from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.declarations import extended
 from accordant.verdict import Refuted
 
 from benchmarks.scaling import KINDS, sizes, spec

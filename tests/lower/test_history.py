@@ -14,7 +14,7 @@ from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.model.history import with_history
 from accordant.model.term import Apply, Quantified, Var, equal, subterms
 from accordant.model.validate import validate
-from accordant.pipeline.declarations import extended, keep, remembered
+from accordant.pipeline.proof.declarations import extended, keep, remembered
 from accordant.syntax.format import formatted
 
 LEADERS = Path(__file__).parent / "temporal" / "leaders.accord"

@@ -16,10 +16,10 @@ from accordant.modelcheck.background import Beside, Question, answers
 from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.replay import broken_properties
 from accordant.modelcheck.search import Search
-from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.stages import budget, of_spec
-from accordant.pipeline.stages import inference as found
-from accordant.pipeline.stages.of_spec import verify_with_found
+from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.stages import budget, of_spec
+from accordant.pipeline.proof.stages import inference as found
+from accordant.pipeline.proof.stages.of_spec import verify_with_found
 from accordant.verdict import NotReached, Reachable
 
 from tests.compiling import compile_spec, compile_text

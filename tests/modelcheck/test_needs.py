@@ -20,7 +20,7 @@ from accordant.modelcheck.needs import (
 )
 from accordant.modelcheck.scope import uniform_scopes, with_parameters
 from accordant.modelcheck.search import Search
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.turns import interleave
 from msgspec.structs import replace
 

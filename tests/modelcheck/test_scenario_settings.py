@@ -11,9 +11,9 @@ from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.scenarios import search
 from accordant.modelcheck.scenarios.search import decide
 from accordant.modelcheck.search import Search
-from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.stages import inference
-from accordant.pipeline.stages.of_spec import verify_with_found
+from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.stages import inference
+from accordant.pipeline.proof.stages.of_spec import verify_with_found
 from accordant.verdict import Impossible, NotReached, Reachable, ScenarioResult, Unknown
 
 from tests.compiling import compile_text, model_of

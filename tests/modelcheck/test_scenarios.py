@@ -7,7 +7,7 @@ from accordant.deadline import OutOfTime
 from accordant.modelcheck.scenarios import search as scenarios
 from accordant.modelcheck.scenarios.search import decide, shown
 from accordant.modelcheck.scenarios.stages import ScenarioVisit
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.verdict import Impossible, Reachable, ScenarioResult, Step, Unknown
 
 from tests.compiling import model_of

@@ -12,7 +12,7 @@ from accordant.inference.find import Found
 from accordant.modelcheck.liveness import eventually
 from accordant.modelcheck.liveness.instances import Survey
 from accordant.options.stages import Stage
-from accordant.pipeline.stages.of_spec import STAGES
+from accordant.pipeline.proof.stages.of_spec import STAGES
 
 from tests.command.running import run
 from tests.compiling import model_of
@@ -191,7 +191,7 @@ def test_liveness_continues_its_first_look_in_time_that_inference_leaves(tmp_pat
         return Found((), False, "the search made no progress", stalled=True)
 
     monkeypatch.setattr(Survey, "scope", scope)
-    monkeypatch.setattr("accordant.pipeline.stages.inference._find", find)
+    monkeypatch.setattr("accordant.pipeline.proof.stages.inference._find", find)
     options = (*WITHOUT_LEMMAS, "--timeout", "100")
     _, found = verified(tmp_path, ECHO + OPEN + EVENTUALLY, *options)
     assert found["status"] == "holds"

@@ -9,7 +9,7 @@ from functools import reduce
 
 import pytest
 from accordant.certify.writing import certify
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.proofcheck import counting, subjects
 from accordant.proofcheck.certificate import (
     FORMAT,

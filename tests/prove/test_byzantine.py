@@ -12,7 +12,7 @@ from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.modelcheck.scenarios.search import decide
 from accordant.modelcheck.search import Search, SearchOptions
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.prove.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted, Impossible, Reachable
 

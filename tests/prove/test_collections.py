@@ -13,7 +13,7 @@ from accordant.model.term import Apply, Symbol, Term, Var, equal, free_variables
 from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.scope import uniform_scopes
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.prove.assumed import work_of
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.verdict import Obligation, Proved

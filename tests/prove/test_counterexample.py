@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 from accordant.model.system import Model
 from accordant.model.term import Sort
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.prove.counterexample import Context, CounterexampleFinder, refutes
 from accordant.verdict import Counterexample, Obligation, Refuted
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.frontend import compile_file
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 
 FIXES = Path(__file__).parent / "fixes"
 

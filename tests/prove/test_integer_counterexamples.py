@@ -12,7 +12,7 @@ from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.constants import fitting
 from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.replay import is_initial, replay, violations
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.prove.counterexample import Context, CounterexampleFinder, refutes
 from accordant.verdict import Obligation, Reachable, Refuted, Report, Step
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.model.system import Model
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.prove.assumed import work_of
 from accordant.prove.fragment import alternation_cycles
 from accordant.prove.prover import Effort

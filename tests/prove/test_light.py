@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 from accordant.cache import Cache, RunCache
 from accordant.deadline import Deadline, spend
-from accordant.pipeline.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.stages.of_spec import verify_with_derived
 from accordant.prove import light_solver
 from accordant.prove.assumed import work_of
 from accordant.prove.attempts import LARGE, MEDIUM

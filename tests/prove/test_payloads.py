@@ -13,7 +13,7 @@ from accordant.frontend import abstracted
 from accordant.lower.payloads import abstract
 from accordant.model.term import INT
 from accordant.modelcheck.search import Search
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.proofcheck.certificate import Refused, parse
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import check_certificate

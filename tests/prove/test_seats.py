@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 
 from tests.compiling import ROOT
 from tests.runtime.building import model_of

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from accordant.diagnostics import Code, SpecError
 from accordant.model.term import is_larger
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.verdict import Reachable
 
 from tests.compiling import model_of

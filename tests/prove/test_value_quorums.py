@@ -11,7 +11,7 @@ from accordant.finite.listed import listed
 from accordant.finite.structure import Structure
 from accordant.finite.successors import initial_structure, machine, rigid_structure, sized_carriers
 from accordant.model.system import Model
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted, FactResult, Obligation, Unknown

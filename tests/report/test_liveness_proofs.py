@@ -5,7 +5,7 @@ from accordant.deadline import Deadline
 from accordant.describe.liveness_proof import liveness_proof
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.pipeline.liveness_proof import Tools, prove
+from accordant.pipeline.proof.liveness_proof import Tools, prove
 from accordant.prove.solve import solve
 
 SPEC = """\

@@ -3,7 +3,7 @@
 import pytest
 from accordant.describe.failure import failure_of
 from accordant.describe.outline_advice import already_excluded
-from accordant.pipeline.claims import verify
+from accordant.pipeline.proof.claims import verify
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_text

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant_runtime.constants import broken_assumptions, draw_constants
 from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.membership import ClusterError, make_cluster

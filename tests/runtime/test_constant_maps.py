@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.pipeline.claims import verify
+from accordant.pipeline.proof.claims import verify
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.codec import Codec, CodecError

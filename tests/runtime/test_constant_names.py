@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from accordant.pipeline.claims import verify
+from accordant.pipeline.proof.claims import verify
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.codec import Codec, CodecError

@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.model.term import Apply, subterms
-from accordant.pipeline.stages import of_upgrade
+from accordant.pipeline.proof.stages import of_upgrade
 from accordant.prove import houdini
 from accordant.prove.counterexample import CounterexampleFinder
 from accordant.prove.options import VerifyOptions

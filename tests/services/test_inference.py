@@ -11,8 +11,8 @@ from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.simplify import simplifications
 from accordant.model.term import INT
-from accordant.pipeline.claims import verify
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.declarations import extended
 
 from tests.compiling import compile_text, model_of
 from tests.inference.patiently import CHECK, infer

@@ -13,7 +13,7 @@ from accordant.editor.names import hover
 from accordant.editor.text import Text
 from accordant.frontend import compile_source
 from accordant.interpreter import Machine, Spec, search
-from accordant.pipeline.claims import verify
+from accordant.pipeline.proof.claims import verify
 from accordant.prove.options import VerifyOptions
 from accordant.typecheck.builtins import BUILTINS, NAMES
 from lsprotocol import types

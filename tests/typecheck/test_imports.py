@@ -17,7 +17,7 @@ from accordant.emit import emit
 from accordant.emit.identity import spec_hash
 from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
-from accordant.pipeline.declarations import extended
+from accordant.pipeline.proof.declarations import extended
 from lsprotocol import types
 
 from tests.compiling import compile_text

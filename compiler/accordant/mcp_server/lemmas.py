@@ -17,7 +17,7 @@ from accordant.frontend import Compiled, compile_source, compile_within
 from accordant.mcp_server.reach import assumed
 from accordant.mcp_server.tools import Answer, TryLemmas
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.proof import prove
+from accordant.pipeline.proof.finishing import prove
 from accordant.report.text.counterexample import short_lines
 from accordant.report.text.obligations import violation
 

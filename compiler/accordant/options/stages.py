@@ -1,4 +1,4 @@
-"""The stages of a proof, in their order. `pipeline/stages/` runs them."""
+"""The stages of a proof, in their order. `pipeline/proof/stages/` runs them."""
 
 from __future__ import annotations
 

@@ -352,7 +352,7 @@ def _proof(
     one: Compiled, plan: Plan | None, settings: VerifySettings, pool: WorkerPool | None, call: Call
 ) -> _Proof:
     """Verify a spec, and the upgrade to it if there is one."""
-    from accordant.pipeline.proof import prove
+    from accordant.pipeline.proof.finishing import prove
 
     call.begin(one.model.name)
     if plan is not None:

@@ -27,10 +27,10 @@ from accordant.mutation.marks import marks_of, without_comments
 from accordant.mutation.outputs import unclaimed_outputs
 from accordant.options.settings import CoverageSettings, VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
-from accordant.pipeline.declarations import claim_names, lemmas_of
-from accordant.pipeline.induction import unproved_in
-from accordant.pipeline.mutants import Proof, begin
-from accordant.pipeline.proof import prove
+from accordant.pipeline.proof.declarations import claim_names, lemmas_of
+from accordant.pipeline.proof.finishing import prove
+from accordant.pipeline.proof.induction import unproved_in
+from accordant.pipeline.proof.mutants import Proof, begin
 from accordant.syntax import parse
 from accordant.verdict import TIME_RAN_OUT, EditResult, Report
 

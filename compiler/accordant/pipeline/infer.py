@@ -23,14 +23,14 @@ from accordant.interrupts import interruptible
 from accordant.options.kinds import PathLike, path_of
 from accordant.options.settings import InferSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
-from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.declarations import keep
-from accordant.pipeline.failing_step import with_likely_step
-from accordant.pipeline.liveness_inference import infer_proofs, with_proofs
-from accordant.pipeline.outlining.selection import outlined, with_outlines
+from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.declarations import keep
+from accordant.pipeline.proof.failing_step import with_likely_step
+from accordant.pipeline.proof.liveness_inference import infer_proofs, with_proofs
+from accordant.pipeline.proof.outlining.selection import outlined, with_outlines
+from accordant.pipeline.proof.stages.of_infer import invariants_of, without_derived
+from accordant.pipeline.proof.unfinished import attempt_with, unfinished
 from accordant.pipeline.spec_file import replace_text
-from accordant.pipeline.stages.of_infer import invariants_of, without_derived
-from accordant.pipeline.unfinished import attempt_with, unfinished
 from accordant.verdict import Report
 
 _REPORT_SECONDS = 10.0

@@ -16,8 +16,8 @@ from accordant.model.claims import assertions_of, names_of
 from accordant.model.system import Model
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.proof import prove
-from accordant.pipeline.time_limit import name_of
+from accordant.pipeline.proof.finishing import prove
+from accordant.pipeline.proof.time_limit import name_of
 from accordant.report.text.failure import claim_name
 from accordant.report.text.verify import is_held_back
 from accordant.verdict import (

@@ -143,7 +143,7 @@ class Stepper:
 
 def _counterexample(one: Compiled, size: str, claim: str, call: Call) -> Reachable:
     """Return the first execution that `verify` finds against a claim, or for a scenario."""
-    from accordant.pipeline.proof import prove
+    from accordant.pipeline.proof.finishing import prove
 
     if claim and claim not in names_of(one.model):
         raise UsageError(f"--counterexample: {one.model.name} has no claim or scenario `{claim}`")

@@ -25,15 +25,15 @@ from accordant.interrupts import interruptible
 from accordant.model.assumptions import of_model
 from accordant.options.settings import Mode, VerifySettings
 from accordant.pipeline.calls import Call
-from accordant.pipeline.declarations import with_those_that_compile
-from accordant.pipeline.proof import (
+from accordant.pipeline.proof.declarations import with_those_that_compile
+from accordant.pipeline.proof.finishing import (
     infer_seconds,
     options_of,
     prove,
 )
+from accordant.pipeline.proof.stages.of_spec import verify_with_found
+from accordant.pipeline.proof.stages.of_upgrade import attempt
 from accordant.pipeline.sizes import checked_sizes
-from accordant.pipeline.stages.of_spec import verify_with_found
-from accordant.pipeline.stages.of_upgrade import attempt
 from accordant.pipeline.upgrade_plan import Plan
 from accordant.pipeline.upgrade_verdicts import Checked
 from accordant.prove.options import VerifyOptions

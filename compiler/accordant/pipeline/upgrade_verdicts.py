@@ -8,7 +8,7 @@ from typing import Literal, TypeAlias
 from accordant.diagnostics import Diagnostic
 from accordant.document.status import EXIT_CODES
 from accordant.options.settings import MODES, Mode
-from accordant.pipeline.stages.of_upgrade import Attempt
+from accordant.pipeline.proof.stages.of_upgrade import Attempt
 from accordant.pipeline.upgrade_plan import Plan
 from accordant.verdict import Reachable, Report, Status
 

@@ -6,9 +6,9 @@ found and how soon, never whether it is valid.
 The time for one obligation has a heavy tail: where one seed diverges, the next mostly proves it in
 a fraction of a second. So budgets are small at first, and other seeds come before larger ones.
 
-How to read a row. `Attempt(NORMAL, "near", "both ways", MEDIUM)` says: at every effort from "normal"
-upwards, select the hypotheses that are about nearly the same variables as the obligation, and
-instantiate them by E-matching for at most `MEDIUM` of Z3's steps. `selection.py` describes the
+How to read a row. `Attempt(NORMAL, "near", "both ways", MEDIUM)` says: at every effort from
+"normal" upwards, select the hypotheses that are about nearly the same variables as the obligation,
+and instantiate them by E-matching for at most `MEDIUM` of Z3's steps. `selection.py` describes the
 choices of hypotheses, and `theory.py` the efforts.
 
 Why fewer hypotheses help. Paxos has invariants such as "for every proposal there is a quorum that

@@ -5,7 +5,7 @@ from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Ticked
 from accordant.modelcheck.replay import is_initial, violations
 from accordant.modelcheck.search import Search
-from accordant.pipeline.claims import verify
+from accordant.pipeline.proof.claims import verify
 
 from tests.compiling import model_of
 from tests.features.clocks.variants import FOLDER, variant

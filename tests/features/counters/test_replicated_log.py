@@ -8,8 +8,8 @@ import pytest
 from accordant.conformance import Monitor
 from accordant.emit import emit
 from accordant.model.term import Sort
-from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.pipeline.modules import module_of
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.pipeline.schedules import schedule_of
 from accordant.testing.campaign import Plan, run_campaign
 from accordant.verdict import Reachable

@@ -13,9 +13,9 @@ import pytest
 from accordant.conformance import Monitor
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.pipeline.claims import VerifyOptions
 from accordant.pipeline.modules import emitted
-from accordant.pipeline.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.stages.of_spec import verify_with_derived
 from accordant.testing.campaign import Plan, simulate_seed, stable_runs
 from accordant_runtime.load import load
 

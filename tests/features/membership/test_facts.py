@@ -8,7 +8,7 @@ from accordant.finite.rigid import rigid_structure, sized_carriers
 from accordant.model.sorts import IntegerSort, SetSort
 from accordant.model.system import Model
 from accordant.model.validate import validate
-from accordant.pipeline.claims import verify
+from accordant.pipeline.proof.claims import verify
 from accordant.prove.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted
 

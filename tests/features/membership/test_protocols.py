@@ -12,7 +12,7 @@ from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.quorum_facts import missing_facts
 from accordant.model.forms import numbered, rename
 from accordant.model.term import forall
-from accordant.pipeline.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.pytest_plugin.fixtures import Runner
 from accordant.verdict import Reachable
 from accordant_runtime.cluster import Driver

@@ -16,8 +16,8 @@ from accordant.finite.successors import extend, initial_structure, successors
 from accordant.model.system import Model
 from accordant.model.term import TRUE, Sort
 from accordant.modelcheck.liveness.possible import decide
-from accordant.pipeline.claims import VerifyOptions, verify
 from accordant.pipeline.modules import module_of
+from accordant.pipeline.proof.claims import VerifyOptions, verify
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Possible, Reachable, Unknown
 from accordant_runtime.codec import Codec

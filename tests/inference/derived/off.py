@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.inference import source
-from accordant.pipeline.stages import selection, written
+from accordant.pipeline.proof.stages import selection, written
 
 
 @pytest.fixture

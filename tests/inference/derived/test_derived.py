@@ -6,11 +6,11 @@ import accordant
 import pytest
 from accordant.cache import Cache
 from accordant.inference.declaration import Declaration
-from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.declarations import keep, remembered, with_those_that_compile
-from accordant.pipeline.sent_outlines import of_messages
-from accordant.pipeline.stages import selection
-from accordant.pipeline.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.declarations import keep, remembered, with_those_that_compile
+from accordant.pipeline.proof.sent_outlines import of_messages
+from accordant.pipeline.proof.stages import selection
+from accordant.pipeline.proof.stages.of_spec import verify_with_derived
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_text

@@ -1,8 +1,8 @@
 """The specs of docs/proof-recipes.md are proved without inference, and not without a guard."""
 
 import pytest
-from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.stages.of_spec import verify_with_derived
 
 from tests.compiling import compile_text
 from tests.manual import blocks

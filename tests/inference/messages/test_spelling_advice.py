@@ -6,9 +6,9 @@ import pytest
 from accordant.describe.failure import failure_of
 from accordant.describe.spellings.advice import obstacles, spelling_advice
 from accordant.inference.find import Found
-from accordant.pipeline.claims import VerifyOptions, verify
-from accordant.pipeline.declarations import extended
-from accordant.pipeline.unfinished import unfinished
+from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.unfinished import unfinished
 from msgspec.structs import replace
 
 from tests.compiling import compile_text

@@ -12,9 +12,9 @@ from accordant.inference.derived.derivation import candidates
 from accordant.inference.derived.stating import declarations
 from accordant.inference.set_comparisons import with_set_comparisons
 from accordant.inference.simplify import simplifications
-from accordant.pipeline.claims import verify
-from accordant.pipeline.declarations import extended
-from accordant.pipeline.sent_outlines import of_messages
+from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.declarations import extended
+from accordant.pipeline.proof.sent_outlines import of_messages
 from accordant.prove.obligations import has_sums, uses_sums
 
 from tests.compiling import compile_text

@@ -12,10 +12,10 @@ from accordant.frontend import Compiled
 from accordant.inference.declaration import Declaration
 from accordant.model.claims import selects_all
 from accordant.options.stages import Stage
-from accordant.pipeline.declarations import DERIVED, compiled_with, keep, remembered, terms_of
-from accordant.pipeline.extended_proof import Failed, fail, is_proved, verify_derived
-from accordant.pipeline.stages import guesses, last_run
-from accordant.pipeline.stages.state import SpecState
+from accordant.pipeline.proof.declarations import DERIVED, compiled_with, keep, remembered, terms_of
+from accordant.pipeline.proof.extended_proof import Failed, fail, is_proved, verify_derived
+from accordant.pipeline.proof.stages import guesses, last_run
+from accordant.pipeline.proof.stages.state import SpecState
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import Report
 
@@ -61,7 +61,7 @@ def derived_lemmas(
     """
     if not state.needs_lemmas:
         return
-    from accordant.pipeline.stages import selection
+    from accordant.pipeline.proof.stages import selection
 
     options = state.first_options
     if state.failure is not None:

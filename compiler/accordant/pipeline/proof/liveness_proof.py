@@ -91,7 +91,7 @@ def _with_additions(
     written = _Check(model, claim, Additions(), facts, tools, unproved)
     if (not written.unproved or not model.calls) and written.result.obligations:
         return written.result
-    from accordant.pipeline.liveness_additions import Search
+    from accordant.pipeline.proof.liveness_additions import Search
 
     cache = tools.cache or RunCache(None)
     deadline = Deadline(_ADDITIONS_SHARE * time_left())

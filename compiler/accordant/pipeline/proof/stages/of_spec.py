@@ -22,12 +22,12 @@ from accordant.model.claims import selects_all
 from accordant.model.system import Model
 from accordant.modelcheck.search import Search
 from accordant.options.stages import Stage
-from accordant.pipeline.linearizable import Tell, with_objects
-from accordant.pipeline.stages import guesses, inference, last_run, searches, written
-from accordant.pipeline.stages.budget import Budget
-from accordant.pipeline.stages.state import SpecState, Verdicts, run
-from accordant.pipeline.time_limit import report_in_time
-from accordant.pipeline.unfinished import beside_derived
+from accordant.pipeline.proof.linearizable import Tell, with_objects
+from accordant.pipeline.proof.stages import guesses, inference, last_run, searches, written
+from accordant.pipeline.proof.stages.budget import Budget
+from accordant.pipeline.proof.stages.state import SpecState, Verdicts, run
+from accordant.pipeline.proof.time_limit import report_in_time
+from accordant.pipeline.proof.unfinished import beside_derived
 from accordant.prove.options import Progress, VerifyOptions
 from accordant.stopwatch import timed
 from accordant.verdict import TIME_RAN_OUT, Inferred, Obligation, Report
@@ -170,7 +170,7 @@ def with_plausible_step(report: Report, options: VerifyOptions, progress: Progre
     """Return the report on a failed proof with a better first step; see `failing_step`."""
     if report.status not in ("not inductive", "unknown"):
         return report
-    from accordant.pipeline.failing_step import with_likely_step
+    from accordant.pipeline.proof.failing_step import with_likely_step
 
     with timed("choosing a failing step"):
         return with_likely_step(report, options, progress)

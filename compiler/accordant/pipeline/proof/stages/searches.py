@@ -17,8 +17,8 @@ from accordant.model.claims import assertions_of, selects_all
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.needs import Needs, counterexample_sizes
 from accordant.options.stages import Stage
-from accordant.pipeline.claims import FIRST_CHECK
-from accordant.pipeline.stages.state import SpecState
+from accordant.pipeline.proof.claims import FIRST_CHECK
+from accordant.pipeline.proof.stages.state import SpecState
 from accordant.stopwatch import timed
 from accordant.verdict import Reachable, ScenarioResult
 

@@ -18,7 +18,7 @@ from accordant.cache import Cache, key_of
 from accordant.frontend import Compiled
 from accordant.inference.declaration import Declaration
 from accordant.model.term import Term
-from accordant.pipeline.declarations import with_those_that_compile
+from accordant.pipeline.proof.declarations import with_those_that_compile
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quick_round import QuickRound
 from accordant.verdict import Key, Proved, Report

@@ -19,7 +19,7 @@ from accordant.finite.structure import Structure
 from accordant.finite.successors import machine
 from accordant.model.system import Model, Property
 from accordant.model.term import symbols_of
-from accordant.pipeline.claims import Progress, VerifyOptions
+from accordant.pipeline.proof.claims import Progress, VerifyOptions
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.verdict import Counterexample, Obligation, ObligationResult, Refuted, Report
 

@@ -22,16 +22,16 @@ from accordant.inference.declaration import Declaration, claims, text_of
 from accordant.model.system import Model, Property
 from accordant.model.term import symbols_of
 from accordant.modelcheck.confirm import confirm_step
-from accordant.pipeline.claims import Progress, VerifyOptions
-from accordant.pipeline.declarations import claim_names, extended, lemmas_of
-from accordant.pipeline.extended_proof import (
+from accordant.pipeline.proof.claims import Progress, VerifyOptions
+from accordant.pipeline.proof.declarations import claim_names, extended, lemmas_of
+from accordant.pipeline.proof.extended_proof import (
     is_proved,
     missing_facts_of,
     named,
     verify_with,
 )
-from accordant.pipeline.failing_step import satisfies
-from accordant.pipeline.stages.budget import LEAST_SECONDS
+from accordant.pipeline.proof.failing_step import satisfies
+from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.houdini import Houdini
 from accordant.verdict import (

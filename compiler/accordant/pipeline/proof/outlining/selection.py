@@ -16,12 +16,17 @@ from accordant.inference.printing.declare import folded
 from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import assertions_of
 from accordant.model.system import Model
-from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.outlining.awaits import Outline, awaits_of, inserted, without_repetitions
-from accordant.pipeline.outlining.clauses import Clause, clauses_of, declared
-from accordant.pipeline.outlining.restating import Topic, outlines_for, topic_of
-from accordant.pipeline.stages.of_spec import verify_with_derived
-from accordant.pipeline.stages.selection import select
+from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.outlining.awaits import (
+    Outline,
+    awaits_of,
+    inserted,
+    without_repetitions,
+)
+from accordant.pipeline.proof.outlining.clauses import Clause, clauses_of, declared
+from accordant.pipeline.proof.outlining.restating import Topic, outlines_for, topic_of
+from accordant.pipeline.proof.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.stages.selection import select
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.on_demand import OnDemand
 from accordant.typecheck.tasks.names import numbered

@@ -15,16 +15,16 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 from accordant.frontend import Compiled
 from accordant.inference.declaration import Declaration
 from accordant.options.stages import Stage
-from accordant.pipeline.extended_proof import is_proved
-from accordant.pipeline.linearizable import Tell
-from accordant.pipeline.stages.budget import Budget
+from accordant.pipeline.proof.extended_proof import is_proved
+from accordant.pipeline.proof.linearizable import Tell
+from accordant.pipeline.proof.stages.budget import Budget
 from accordant.prove.options import Progress, VerifyOptions
 from accordant.stopwatch import timed
 from accordant.verdict import FactResult, Inferred, ObligationResult, PropertyResult, Report, Result
 
 if TYPE_CHECKING:
-    from accordant.pipeline.stages.last_run import LastRun
-    from accordant.pipeline.stages.selection import Selected
+    from accordant.pipeline.proof.stages.last_run import LastRun
+    from accordant.pipeline.proof.stages.selection import Selected
 
 
 @dataclass(kw_only=True)

@@ -41,13 +41,13 @@ from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.scenarios.search import decide
 from accordant.mutation.edits import Edit
-from accordant.pipeline.declarations import claim_names, with_those_that_compile
-from accordant.pipeline.first_failure import Attempts, Goals
-from accordant.pipeline.induction import Induction
-from accordant.pipeline.liveness_claims import Liveness
-from accordant.pipeline.liveness_proof import is_ever_due
-from accordant.pipeline.stages.of_spec import verify_with_derived
-from accordant.pipeline.time_limit import name_of
+from accordant.pipeline.proof.declarations import claim_names, with_those_that_compile
+from accordant.pipeline.proof.first_failure import Attempts, Goals
+from accordant.pipeline.proof.induction import Induction
+from accordant.pipeline.proof.liveness_claims import Liveness
+from accordant.pipeline.proof.liveness_proof import is_ever_due
+from accordant.pipeline.proof.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.time_limit import name_of
 from accordant.prove.assumed import work_of
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.options import VerifyOptions

@@ -24,10 +24,10 @@ from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model, Property
 from accordant.model.term import FALSE
 from accordant.options.stages import Stage
-from accordant.pipeline.declarations import with_those_that_compile
-from accordant.pipeline.loop_lemmas import of_loops
-from accordant.pipeline.sent_outlines import of_messages
-from accordant.pipeline.stages.budget import Budget
+from accordant.pipeline.proof.declarations import with_those_that_compile
+from accordant.pipeline.proof.loop_lemmas import of_loops
+from accordant.pipeline.proof.sent_outlines import of_messages
+from accordant.pipeline.proof.stages.budget import Budget
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.on_demand import OnDemand
 from accordant.prove.options import Progress, Unsettled, VerifyOptions

@@ -22,13 +22,13 @@ from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.needs import counterexample_sizes
 from accordant.modelcheck.search import Search
-from accordant.pipeline.claims import FIRST_CHECK, Progress, VerifyOptions, verify
-from accordant.pipeline.declarations import extended, keep
-from accordant.pipeline.extended_proof import is_proved, missing_facts_of, named, verify_with
-from accordant.pipeline.stages.budget import LEAST_SECONDS
-from accordant.pipeline.stages.last_run import earlier_formulas, record
-from accordant.pipeline.stages.state import SpecState
-from accordant.pipeline.unfinished import beside_derived, with_derived, with_some_proved
+from accordant.pipeline.proof.claims import FIRST_CHECK, Progress, VerifyOptions, verify
+from accordant.pipeline.proof.declarations import extended, keep
+from accordant.pipeline.proof.extended_proof import is_proved, missing_facts_of, named, verify_with
+from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
+from accordant.pipeline.proof.stages.last_run import earlier_formulas, record
+from accordant.pipeline.proof.stages.state import SpecState
+from accordant.pipeline.proof.unfinished import beside_derived, with_derived, with_some_proved
 from accordant.verdict import TIME_RAN_OUT, Inferred, NotReached, Reachable, Report, Unknown
 
 if TYPE_CHECKING:

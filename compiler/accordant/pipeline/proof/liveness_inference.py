@@ -20,8 +20,8 @@ from accordant.frontend import Compiled, compile_source
 from accordant.inference.declaration import Declaration, text_of
 from accordant.model.system import Axiom, Eventuality, Model, Property
 from accordant.model.term import symbols_of
-from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.stages.of_spec import verify_with_derived
 from accordant.prove.facts import prove_facts, usable
 
 _CHECK_WORK = 5.0

@@ -38,10 +38,10 @@ from accordant.modelcheck.search import Search
 from accordant.modelcheck.shallow import first_look, usual_work
 from accordant.modelcheck.trace_transfer import by_name, taken_again
 from accordant.options.stages import Stage
-from accordant.pipeline.declarations import keep, stored
-from accordant.pipeline.stages.budget import Budget
-from accordant.pipeline.stages.inference import find_beside
-from accordant.pipeline.stages.state import ProofState, run
+from accordant.pipeline.proof.declarations import keep, stored
+from accordant.pipeline.proof.stages.budget import Budget
+from accordant.pipeline.proof.stages.inference import find_beside
+from accordant.pipeline.proof.stages.state import ProofState, run
 from accordant.prove.facts import contradictory, prove_facts
 from accordant.prove.houdini import Filtered, Houdini
 from accordant.prove.options import Progress, VerifyOptions

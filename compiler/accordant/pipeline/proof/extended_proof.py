@@ -13,10 +13,10 @@ from accordant.describe.failure import lacks_fact
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled, abstracted
 from accordant.inference.declaration import Declaration, claims, text_of
-from accordant.pipeline.claims import Progress, VerifyOptions, verify
-from accordant.pipeline.declarations import claim_names, extended, terms_of
-from accordant.pipeline.linearizable import Tell
-from accordant.pipeline.stages.budget import LEAST_SECONDS
+from accordant.pipeline.proof.claims import Progress, VerifyOptions, verify
+from accordant.pipeline.proof.declarations import claim_names, extended, terms_of
+from accordant.pipeline.proof.linearizable import Tell
+from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
 from accordant.verdict import (
     FactProved,
     FactResult,

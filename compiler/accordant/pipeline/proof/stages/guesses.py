@@ -12,11 +12,11 @@ from functools import partial
 from accordant.diagnostics import SpecError
 from accordant.inference.declaration import Declaration
 from accordant.options.stages import Stage
-from accordant.pipeline.declarations import claim_names, keep, stored, with_those_that_compile
-from accordant.pipeline.extended_proof import Failed, if_proved, verify_derived, verify_with
-from accordant.pipeline.linearizable import Tell
-from accordant.pipeline.stages.last_run import record
-from accordant.pipeline.stages.state import Guess, SpecState
+from accordant.pipeline.proof.declarations import claim_names, keep, stored, with_those_that_compile
+from accordant.pipeline.proof.extended_proof import Failed, if_proved, verify_derived, verify_with
+from accordant.pipeline.proof.linearizable import Tell
+from accordant.pipeline.proof.stages.last_run import record
+from accordant.pipeline.proof.stages.state import Guess, SpecState
 from accordant.prove.facts import prove_facts
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import FactProved, Report

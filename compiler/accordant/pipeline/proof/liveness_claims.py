@@ -15,15 +15,15 @@ from accordant.model.system import Eventuality
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.handler_sizes import HandlerSizes
 from accordant.modelcheck.replay import ReplayError
-from accordant.pipeline.exercised import exercised, failures, unexercised
-from accordant.pipeline.induction import Induction, unproved_in
-from accordant.pipeline.stopped_checks import (
+from accordant.pipeline.proof.exercised import exercised, failures, unexercised
+from accordant.pipeline.proof.induction import Induction, unproved_in
+from accordant.pipeline.proof.stopped_checks import (
     AFTER_FIRST_LOOK,
     BY_QUICK,
     cut_short,
     with_usual_limits,
 )
-from accordant.pipeline.time_limit import name_of
+from accordant.pipeline.proof.time_limit import name_of
 from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer
 from accordant.prove.theory import Effort
@@ -218,7 +218,7 @@ class Liveness:
     def _liveness_proof(
         self, claim: Eventuality, safe: bool, blamed: Sequence[str]
     ) -> LivenessProof:
-        from accordant.pipeline.liveness_proof import Tools, prove
+        from accordant.pipeline.proof.liveness_proof import Tools, prove
 
         # The solver takes it that there is a quorum of each kind, and does not say where it did.
         facts = (f for f in self._induction.facts if f.kind != "fact")

@@ -19,11 +19,11 @@ from accordant.model.claims import selected, selects_all
 from accordant.model.system import Model
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, processes
-from accordant.pipeline.claims import VerifyOptions
-from accordant.pipeline.delays import with_delays
+from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.proof.delays import with_delays
+from accordant.pipeline.proof.stages.of_spec import verify_with_found, with_plausible_step
+from accordant.pipeline.proof.time_limit import EarlyLiveness, first_phase, out_of_time
 from accordant.pipeline.sizes import checked_sizes
-from accordant.pipeline.stages.of_spec import verify_with_found, with_plausible_step
-from accordant.pipeline.time_limit import EarlyLiveness, first_phase, out_of_time
 from accordant.stopwatch import proof_seconds
 from accordant.verdict import EventualityResult, ObligationResult, Possible, Report, Result, Unknown
 
@@ -161,7 +161,7 @@ def _with_more(report: Report, options: VerifySettings, progress: Callable[[str]
             )
             report = replace(report, profile=limited(left, again))
     if options.counterexamples > 1:
-        from accordant.pipeline.alternatives import with_others
+        from accordant.pipeline.proof.alternatives import with_others
 
         left = max(0.0, options.timeout - report.seconds)
         work = _search_seconds(options)

@@ -17,8 +17,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
-from accordant.pipeline.outlining.awaits import Await, Outline, Value
-from accordant.pipeline.outlining.clauses import Clause
+from accordant.pipeline.proof.outlining.awaits import Await, Outline, Value
+from accordant.pipeline.proof.outlining.clauses import Clause
 from accordant.typecheck.tasks.names import ANSWERED, AWAITS, DELAYED, IDLE, numbered
 
 _PART = re.compile(r"(?<![\w.])(?P<node>\w+)\.(?P<task>\w+)\.(?P<name>\w+)")

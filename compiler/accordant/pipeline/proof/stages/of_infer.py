@@ -17,13 +17,13 @@ from accordant.inference.declaration import text_of
 from accordant.inference.find import Found, Options
 from accordant.inference.portfolio import find_in_parallel
 from accordant.options.stages import Stage
-from accordant.pipeline.claims import verify
-from accordant.pipeline.declarations import extended, remembered
-from accordant.pipeline.stages.budget import Budget
-from accordant.pipeline.stages.inference import compiling
-from accordant.pipeline.stages.of_spec import verify_with_derived
-from accordant.pipeline.stages.selection import select
-from accordant.pipeline.stages.state import ProofState, run
+from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.declarations import extended, remembered
+from accordant.pipeline.proof.stages.budget import Budget
+from accordant.pipeline.proof.stages.inference import compiling
+from accordant.pipeline.proof.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.stages.selection import select
+from accordant.pipeline.proof.stages.state import ProofState, run
 from accordant.prove.options import Progress, VerifyOptions
 from accordant.verdict import FactProved, Report
 

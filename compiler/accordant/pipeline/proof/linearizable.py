@@ -20,7 +20,7 @@ from accordant.deadline import Deadline, OutOfTime, budget, limited, time_left
 from accordant.model.system import Linearizability, Model
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
-from accordant.pipeline.stopped_checks import BY_QUICK, cut_short
+from accordant.pipeline.proof.stopped_checks import BY_QUICK, cut_short
 from accordant.prove.options import Progress, VerifyOptions
 from accordant.verdict import (
     LinearizabilityResult,
@@ -142,7 +142,7 @@ def _result(
         return LinearizabilityResult(claim, replace(found, name=claim.name), marks)
     from accordant.modelcheck.handler_sizes import HandlerSizes
     from accordant.modelcheck.linearizability.check import decide
-    from accordant.pipeline.exercised import exercised, failures, unexercised
+    from accordant.pipeline.proof.exercised import exercised, failures, unexercised
 
     progress(0, 1, f"checking linearizability of {claim.name}")
     if marks is not None and marks.execution is None:

@@ -24,15 +24,15 @@ from accordant.model.claims import names_of as names_of
 from accordant.model.system import Model, Property
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
-from accordant.pipeline.induction import Induction, unproved_in
-from accordant.pipeline.linearizable import with_objects
-from accordant.pipeline.liveness_claims import FIRST_CHECK as FIRST_CHECK
-from accordant.pipeline.liveness_claims import Liveness
-from accordant.pipeline.stopped_checks import (
+from accordant.pipeline.proof.induction import Induction, unproved_in
+from accordant.pipeline.proof.linearizable import with_objects
+from accordant.pipeline.proof.liveness_claims import FIRST_CHECK as FIRST_CHECK
+from accordant.pipeline.proof.liveness_claims import Liveness
+from accordant.pipeline.proof.stopped_checks import (
     BY_QUICK,
     cut_short,
 )
-from accordant.pipeline.time_limit import report_in_time
+from accordant.pipeline.proof.time_limit import report_in_time
 from accordant.prove.assumed import assumptions
 from accordant.prove.claim_checks import ClaimChecks
 from accordant.prove.facts import contradictory
