@@ -29,7 +29,7 @@ from accordant.diagnostics import Source
 from accordant.frontend import Compiled, compile_source
 from accordant.inference.find import Found
 from accordant.model.term import And, Iff, Implies, Or, Quantified, Term
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.declarations import extended
 from accordant.syntax import load
 
@@ -114,7 +114,7 @@ def verdict(one: Compiled, found: Found) -> str:
     if not found.complete:
         return f"not proved: {found.reason}" + (f" ({found.broken})" if found.broken else "")
     options = VerifyOptions(search=False, instances=False, objects=False)
-    report = verify(extended(one, found.invariants).model, options)
+    report = decide_claims(extended(one, found.invariants).model, options)
     proved = all(result.status == "proved" for result in report.properties)
     return "proved" if proved else "not proved again"
 

@@ -41,7 +41,7 @@ from accordant.finite.integers import has_integers
 from accordant.lower.protocol import lower
 from accordant.model.system import Model
 from accordant.modelcheck.search import Search
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.obligations import obligations
 from accordant.prove.relational import relationalise
@@ -364,7 +364,7 @@ def verdict_on(
         open_ = first_open(model, cache, budget.proof)
         if open_ is None:
             options = VerifyOptions(cache=cache, search=False, instances=False)
-            return *hollowness(verify(model, options)), None
+            return *hollowness(decide_claims(model, options)), None
         if time.monotonic() >= end:  # that nothing was proved in time says nothing
             return "unknown", _about(open_), None
         if search is None:
@@ -388,7 +388,9 @@ def only_what_is_wanted(model: Model) -> Model:
 def first_open(model: Model, cache: Cache, seconds: float) -> Obligation | None:
     """Return an obligation that the effort which proves the specs does not prove, if any."""
     if has_integers(model):  # only `verify` derives corollaries of sums in one state
-        report = verify(model, VerifyOptions(seconds, cache=cache, search=False, instances=False))
+        report = decide_claims(
+            model, VerifyOptions(seconds, cache=cache, search=False, instances=False)
+        )
         open_ = (one for one in report.obligations if not isinstance(one.verdict, Proved))
         return next((one.obligation for one in open_), None)
     work = obligations(model, relationalise(model), usable(model, prove_facts(model, cache)))
@@ -434,7 +436,7 @@ def outcomes(
         for path in paths:
             source, protocol = tree_of(path)
             options = VerifyOptions(cache=Cache(cache), jobs=jobs, search=False, instances=False)
-            report = verify(model_of(protocol, source), options)
+            report = decide_claims(model_of(protocol, source), options)
             if report.status != "proved":
                 yield f"{path}: skipped, because the unmodified spec is {report.status}"
                 continue

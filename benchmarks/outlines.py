@@ -14,7 +14,7 @@ from pathlib import Path
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 
 _SPECS = Path(__file__).parent.parent / "tests" / "inference" / "derived"
 _NAMES = ("elector", "watermark", "bucket_log")
@@ -24,7 +24,7 @@ _PROOF_ONLY = VerifyOptions(timeout=3000, search=False, instances=False, vacuity
 def measure(text: str) -> float:
     """Return the CPU seconds for compiling and proving a spec."""
     start = time.process_time()
-    report = verify_with_derived(compile_source(Source("spec.accord", text)), _PROOF_ONLY)
+    report = prove_without_inference(compile_source(Source("spec.accord", text)), _PROOF_ONLY)
     if any(result.status != "proved" for result in report.properties):
         raise SystemExit(f"{report.model.name} is not proved")
     return time.process_time() - start

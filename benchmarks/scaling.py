@@ -14,7 +14,7 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.model.system import Model
 from accordant.model.term import Term, children
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.assumed import work_of
 
 _STATEMENTS = {
@@ -110,7 +110,7 @@ def main() -> None:
         for size in options.sizes:
             start = time.process_time()
             model = compile_source(Source("big.accord", spec(kind, size))).model
-            report = verify(model, VerifyOptions(timeout=options.timeout))
+            report = decide_claims(model, VerifyOptions(timeout=options.timeout))
             seconds = f"{time.process_time() - start:.1f}"
             row = (kind, size, *sizes(model), seconds, report.status)
             print(f"| {' | '.join(map(str, row))} |", flush=True)

@@ -11,7 +11,7 @@ from functools import lru_cache
 from accordant.deadline import meter
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.frontend import compile_source
-from accordant.pipeline.proof.stages.of_spec import verify_with_found
+from accordant.pipeline.verify import run_stages
 from accordant.prove.options import VerifyOptions
 from accordant.syntax import parse, tree
 from accordant.typecheck import check
@@ -74,7 +74,7 @@ def prove(source: Source, seconds: float, seed: int) -> Run:
         seconds, seed=seed, search=False, instances=False, objects=False, vacuity=False
     )
     start, work = time.process_time(), meter().done
-    report = verify_with_found(one, options, lambda done, total, text: None, 0.0)
+    report = run_stages(one, options, inference=0.0)
     return Run(time.process_time() - start, 0.0, report.status, (), meter().done - work)
 
 

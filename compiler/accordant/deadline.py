@@ -74,6 +74,8 @@ def _exact(work: float) -> float:
 
 def spend(work: float) -> None:
     """Count some work. Other searches may take a turn before this returns."""
+    if (event := _polled.get()) is not None and event.is_set():
+        raise _Cancelled
     own = meter()
     own.done += _exact(work)
     if own.done >= own.due:
@@ -184,6 +186,7 @@ class _Cancelled(BaseException):
 
 
 _cancel: ContextVar[threading.Event | None] = ContextVar("cancel", default=None)
+_polled: ContextVar[threading.Event | None] = ContextVar("polled", default=None)
 _limit: ContextVar[Deadline | None] = ContextVar("limit", default=None)
 _watchdog: ContextVar[_Watchdog | None] = ContextVar("watchdog", default=None)
 _last_resort: ContextVar[Callable[[], None] | None] = ContextVar("last resort", default=None)
@@ -284,14 +287,21 @@ def detached(work: Callable[[], _Result]) -> _Result:
 def unless(event: threading.Event, work: Callable[[], _Result]) -> _Result | None:
     """Return the result of `work`, or interrupt it and return None once `event` is set.
 
-    The work is interrupted as by `limited`, and only inside one that has a limit.
+    The work is interrupted as by `limited`, inside one that has a limit. Elsewhere it ends when it
+    next spends work.
     """
     if (
         threading.current_thread() is not threading.main_thread()
         or not hasattr(signal, "pthread_kill")
         or not isinstance(signal.getsignal(signal.SIGVTALRM), _Watchdog)
     ):
-        return work()
+        token = _polled.set(event)
+        try:
+            return work()
+        except _Cancelled:
+            return None
+        finally:
+            _polled.reset(token)
     finished = threading.Event()
 
     def watch() -> None:

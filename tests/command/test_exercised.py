@@ -16,7 +16,7 @@ from accordant.modelcheck.liveness import probe
 from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.search import Search
 from accordant.native.build import NoCompiler, compiler
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.exercised import exercised
 from accordant.verdict import DeepBound, Inferred, Possible
 from msgspec.structs import replace
@@ -211,7 +211,7 @@ def test_an_instance_that_had_to_wait_is_explored_in_the_end():
 
 @pytest.mark.parametrize("keeps_proofs", [True, False])
 def test_a_proof_that_ran_out_of_time_may_hide_a_bug(keeps_proofs):
-    report = verify(model_of(PAIRS.replace("!= {}", "= {}")), VerifyOptions(search=False))
+    report = decide_claims(model_of(PAIRS.replace("!= {}", "= {}")), VerifyOptions(search=False))
     late = replace(report, inferred=Inferred(cut_short=True), keeps_proofs=keeps_proofs)
     advice = failure_of(late, "spec.accord").advice
     assert advice.startswith("The design may be wrong: there was no search for deep bugs.")

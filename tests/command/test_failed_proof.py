@@ -13,7 +13,7 @@ from accordant.frontend import compile_file
 from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
 from accordant.pipeline.proof import unfinished as inferred
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.declarations import extended
 from accordant.verdict import Explored, NotReached, Refuted, Skipped, Unknown
 from msgspec.structs import replace
@@ -82,7 +82,7 @@ def give_up(monkeypatch, reason, lemmas=(LEMMA,)):
 
     def find(*_):
         model = extended(compile_file(Path("spec.accord")), lemmas).model
-        report = verify(model, VerifyOptions(search=False))
+        report = decide_claims(model, VerifyOptions(search=False))
         result = next(r for r in report.obligations if isinstance(r.verdict, Refuted))
         step = replace(result.verdict.counterexample, after=None)
         return Found(lemmas, False, reason, result.obligation.name, step)
@@ -193,7 +193,7 @@ def test_infer_starts_with_the_summary_and_can_still_be_pasted(monkeypatch):
 
 
 def failed(text):
-    return verify(compile_file(Path(spec(text))).model, VerifyOptions(search=False))
+    return decide_claims(compile_file(Path(spec(text))).model, VerifyOptions(search=False))
 
 
 def test_the_largest_of_the_checked_instances_are_named():
@@ -246,7 +246,7 @@ def test_long_names_and_a_large_state_still_fit():
 
 def test_verdicts_that_were_held_back_are_printed_on_interrupt(monkeypatch):
     def interrupted(one, settings, pool, call, tell, reached, **_):
-        reached(verify(one.model, VerifyOptions()).properties[0])
+        reached(decide_claims(one.model, VerifyOptions()).properties[0])
         raise KeyboardInterrupt
 
     monkeypatch.setattr("accordant.pipeline.so_far.prove", interrupted)

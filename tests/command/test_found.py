@@ -14,7 +14,7 @@ from accordant.inference.search.loop import Search
 from accordant.model.system import Possibility
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import keep, remembered
-from accordant.pipeline.proof.stages.of_spec import verify_with_found
+from accordant.pipeline.verify import run_stages
 from accordant.verdict import PossibilityResult, Proved, Unknown
 
 from tests.command.running import run
@@ -76,7 +76,7 @@ safety asked: forall a: Applicant, h: Handle: h in a.handles implies requested R
     monkeypatch.setattr(Search, "run", first_alone)
     monkeypatch.setattr("accordant.inference.schedule._kinds", lambda *_: ([General], []))
     one, options = compile_file(written(tmp_path, text)), VerifyOptions(search=False)
-    report = verify_with_found(one, options, lambda done, total, text: None, 300.0)
+    report = run_stages(one, options, inference=300.0)
     verdicts = {result.property.name: result.status for result in report.properties}
     assert verdicts == {"one_owner": "proved", "asked": "unknown"}
     assert report.properties[0].found
@@ -102,7 +102,7 @@ def test_liveness_gets_only_a_first_look_before_inference(
         monkeypatch.setattr("accordant.pipeline.proof.stages.inference._attempts", lambda *_: None)
     text = f"{REGISTRATION}\npossible served: exists a: Applicant: a.handles != {{}}\n"
     one, options = compile_file(written(tmp_path, text)), VerifyOptions(timeout=3000.0)
-    report = verify_with_found(one, options, lambda done, total, text: None, 300.0)
+    report = run_stages(one, options, inference=300.0)
     assert given == [10.0, 120.0]
     assert [result.verdict for result in report.possibilities] == [Unknown("look 2")]
     assert all(result.status == "proved" for result in report.properties) == is_inferred

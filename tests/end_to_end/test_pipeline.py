@@ -13,7 +13,7 @@ from random import Random
 import pytest
 from accordant.cache import Cache
 from accordant.deadline import Deadline
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.assumed import work_of
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.prover import Prover, Theory
@@ -36,7 +36,7 @@ def go_through(
     """Take a spec through everything; return how many of its properties are proved."""
     built = build(text)
     assert built is not None, "the checker refuses it"
-    report = verify(built.model, replace(options, cache=cache))
+    report = decide_claims(built.model, replace(options, cache=cache))
     proved = {p.property.name for p in report.properties if p.status == "proved"}
     assert not proved & observe(built, runs).broken
     return len(proved)

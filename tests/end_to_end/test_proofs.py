@@ -18,7 +18,7 @@ from accordant.model.system import Model, Property
 from accordant.model.term import BOOL
 from accordant.modelcheck.replay import is_initial
 from accordant.modelcheck.replay import replay as take_again
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable, Refuted, Report
 from accordant_runtime.simulation.replay import replay as run
@@ -114,7 +114,7 @@ def _about_all_values(model: Model, property_: Property) -> bool:
 def check_proofs(first: int, count: int, limit: int) -> None:
     for seed, text in islice(specs(first, asserts=True), count):
         model = built_from(seed, text).model
-        report = verify(
+        report = decide_claims(
             model, VerifyOptions(timeout=20.0, search=False, counterexample_seconds=1.0)
         )
         try:
@@ -129,7 +129,7 @@ def check_executions(first: int, count: int) -> int:
     for seed, text in islice(specs(first), count):
         built = built_from(seed, text)
         options = VerifyOptions(timeout=20.0, search_seconds=1.0, counterexample_seconds=0.5)
-        report = verify(built.model, options)
+        report = decide_claims(built.model, options)
         try:
             ran += executions_run(built, report)
         except AssertionError as error:
@@ -160,7 +160,7 @@ def test_executions_run_on_the_code() -> None:
     assert check_executions(0, 3)
     # Most random properties fail in the initial state, where there is no step to run.
     built = built_from(0, RELAY)
-    assert executions_run(built, verify(built.model)) == 1
+    assert executions_run(built, decide_claims(built.model)) == 1
 
 
 @pytest.mark.soak("test_what_is_proved_holds")

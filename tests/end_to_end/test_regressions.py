@@ -6,7 +6,7 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.verdict import Report
 
 from tests.end_to_end.compiling import Built, build
@@ -20,7 +20,7 @@ def built(text: str) -> Built:
 
 def report_on(text: str) -> Report:
     options = VerifyOptions(timeout=600.0, search_seconds=120.0, counterexample_seconds=60.0)
-    return verify(built(text).model, options)
+    return decide_claims(built(text).model, options)
 
 
 def status(report: Report, name: str) -> str:

@@ -11,14 +11,14 @@ from accordant.finite.evaluate import carrier, evaluate, table_rows
 from accordant.finite.slicing import slice_of
 from accordant.finite.successors import apply
 from accordant.model.term import BOOL
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_spec, compile_text
 
 
 def failures(model):
-    for result in verify(model, VerifyOptions(search=False, instances=False)).obligations:
+    for result in decide_claims(model, VerifyOptions(search=False, instances=False)).obligations:
         if isinstance(result.verdict, Refuted):
             yield result.obligation, result.verdict.counterexample
 

@@ -10,7 +10,7 @@ from accordant.conformance import Monitor
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.modelcheck.search import Search, SearchOptions
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import PropertyResult, Reachable
 from accordant_runtime.schedule import dumps, loads
@@ -29,7 +29,7 @@ def result_on(model: Model, name: str, proofs: Path) -> PropertyResult:
     only = tuple(p.name for p in model.properties if p.name not in others)
     for seconds in (20.0, 600.0):  # each search takes a share of the time, so a long limit is slow
         options = VerifyOptions(1200.0, only=only, cache=Cache(proofs), search_seconds=seconds)
-        report = verify(model, options)
+        report = decide_claims(model, options)
         if any(r.property.name == name and r.status == "refuted" for r in report.properties):
             break
     assert report.status == "refuted"
@@ -38,7 +38,7 @@ def result_on(model: Model, name: str, proofs: Path) -> PropertyResult:
 
 def blocked(model: Model, case: Case) -> Reachable:
     """Verify a liveness or linearizability property; return the execution that refutes it."""
-    report = verify(model, VerifyOptions(only=(case.breaks,)))
+    report = decide_claims(model, VerifyOptions(only=(case.breaks,)))
     assert report.status == "refuted"
     (execution,) = report.executions
     return execution

@@ -11,7 +11,7 @@ from accordant.inference.sampling.evidence import Evidence, is_finite
 from accordant.inference.sampling.table import library
 from accordant.inference.source import Options, Problem
 from accordant.model.term import Equal, Or, Var
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 
 from tests.compiling import compile_spec, compile_text
@@ -32,7 +32,7 @@ def searched(name, old="", new=""):
 def test_it_is_proved_from_safety_alone(name):
     one, source = searched(f"backward/{name}")
     assert not source.reason
-    assert verify(extended(one, source.proof()).model, CHECK).status == "proved"
+    assert decide_claims(extended(one, source.proof()).model, CHECK).status == "proved"
 
 
 @pytest.mark.slow
@@ -48,7 +48,7 @@ def test_a_finite_spec_is_proved_with_compiled_samples():
     one, source = searched("protocols/exactly_once")
     assert is_finite(one.model)
     assert not source.reason
-    assert verify(extended(one, source.proof()).model, CHECK).status == "proved"
+    assert decide_claims(extended(one, source.proof()).model, CHECK).status == "proved"
 
 
 @pytest.mark.slow
@@ -58,7 +58,7 @@ def test_a_log_that_is_fenced_and_compacted_is_proved():
     one = compile_spec("tests/inference/fenced_log.accord")
     found = infer(one.model)
     assert found.complete, found.reason
-    assert verify(extended(one, found.invariants).model, CHECK).status == "proved"
+    assert decide_claims(extended(one, found.invariants).model, CHECK).status == "proved"
 
 
 def test_a_literal_with_too_many_variables_for_a_table_finds_no_state():

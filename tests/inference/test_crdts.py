@@ -9,7 +9,7 @@ from accordant.inference.numeric.templates import Templates
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
 from accordant.model.sorts import SetSort
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 
 from benchmarks.infer import bare
@@ -33,7 +33,7 @@ def compiled(name, old="", new=""):
 def assert_proved(one):
     found = infer(one.model.with_marks)
     assert found.complete, found.reason
-    report = verify(extended(one, found.invariants).model, CHECK)
+    report = decide_claims(extended(one, found.invariants).model, CHECK)
     assert {result.status for result in (*report.properties, *report.linearizabilities)} == {
         "proved"
     }

@@ -7,7 +7,7 @@ from accordant.deadline import OutOfTime
 from accordant.inference.find import Found, Options, find
 from accordant.inference.quorum_facts import missing_facts
 from accordant.inference.search.loop import Search, Stuck
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from msgspec.structs import replace
 
 from tests.compiling import compile_spec
@@ -20,7 +20,7 @@ def found(text: str, native: bool = True) -> Found:
 
 def proved(text: str) -> bool:
     options = VerifyOptions(search=False, instances=False)
-    return all(p.status == "proved" for p in verify(registration(text), options).properties)
+    return all(p.status == "proved" for p in decide_claims(registration(text), options).properties)
 
 
 @pytest.mark.parametrize("native", [True, False])

@@ -7,7 +7,7 @@ from accordant.cache import Cache
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.declaration import Declaration, text_of
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 from accordant.prove.engines import Engines
 from accordant.verdict import Proved
@@ -44,25 +44,25 @@ def test_each_obligation_is_proved_from_its_hint(one, invariants, monkeypatch):
         return attempt(engines, task, hypotheses, *rest)
 
     monkeypatch.setattr(Engines, "run", noted)
-    assert statuses(verify(extended(one, invariants).model, CHECK)) == {"proved"}
+    assert statuses(decide_claims(extended(one, invariants).model, CHECK)) == {"proved"}
     assert left_out
 
 
 def test_wrong_hints_lose_no_proof(one, invariants):
     wrong = [replace(d, supports=(("nothing", "nowhere"),)) for d in invariants]
-    assert statuses(verify(extended(one, wrong).model, CHECK)) == {"proved"}
+    assert statuses(decide_claims(extended(one, wrong).model, CHECK)) == {"proved"}
 
 
 def test_a_hint_at_a_false_invariant_proves_nothing(one):
     uses = tuple((p.name, a.name) for p in one.model.properties for a in one.model.actions)
     false = Declaration("absurd", "invariant absurd: false\n", uses)
-    assert "proved" not in statuses(verify(extended(one, [false]).model, CHECK))
+    assert "proved" not in statuses(decide_claims(extended(one, [false]).model, CHECK))
 
 
 def test_the_written_spec_finds_the_proofs_in_the_cache(one, invariants, tmp_path):
     options = replace(CHECK, cache=Cache(tmp_path))
-    verify(extended(one, invariants).model, options)
+    decide_claims(extended(one, invariants).model, options)
     written = compile_source(Source("written.accord", f"{one.source.text}\n{text_of(invariants)}"))
-    verdicts = {result.verdict for result in verify(written.model, options).obligations}
+    verdicts = {result.verdict for result in decide_claims(written.model, options).obligations}
     assert Proved("cache") in verdicts
     assert Proved("solver") not in verdicts

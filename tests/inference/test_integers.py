@@ -24,7 +24,7 @@ from accordant.inference.printing.grouping import meanings
 from accordant.inference.sampling.walks import Walks
 from accordant.model.term import INT, Apply, Arithmetic, Sort, Sum, Symbol, Var, conjunction
 from accordant.model.validate import validate
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 
 from tests.compiling import ROOT
@@ -47,7 +47,7 @@ def compiled(text):
 
 def statuses(one, found, only=()):
     options = replace(CHECK, only=only)
-    report = verify(extended(one, found.invariants).model, options)
+    report = decide_claims(extended(one, found.invariants).model, options)
     return {result.status for result in report.properties}
 
 

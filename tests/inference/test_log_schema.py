@@ -18,7 +18,7 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.table import library
 from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.sparse import SparseTransition, wide_messages
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.declarations import extended
 from accordant.verdict import Obligation
 
@@ -133,7 +133,7 @@ def test_the_advisor_names_a_minimal_set_of_hypotheses():
 
 def statuses(text):
     model = compile_source(Source("rounds.accord", text)).model
-    report = verify(model, VerifyOptions(instances=False, advisor=needs))
+    report = decide_claims(model, VerifyOptions(instances=False, advisor=needs))
     return {result.property.name: result for result in report.properties}
 
 

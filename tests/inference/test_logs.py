@@ -22,7 +22,7 @@ from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.sampling.table import library
 from accordant.inference.search.cti_solver import StepSolver
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 
 from benchmarks.infer import bare, verdict
 from tests.compiling import ROOT, compile_spec
@@ -120,5 +120,5 @@ def test_written_out_invariants_are_proved_without_the_hints_of_inference():
     written = compile_source(
         Source("fetch.accord", f"{one.source.text}\n{text_of(found.invariants)}")
     )
-    report = verify(written.model, replace(CHECK, advisor=needs, timeout=900.0))
+    report = decide_claims(written.model, replace(CHECK, advisor=needs, timeout=900.0))
     assert {result.status for result in report.properties} == {"proved"}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 
 from benchmarks.infer import bare, verdict
@@ -34,7 +34,7 @@ def test_it_is_proved_from_safety_alone(name: str) -> None:
     one = compile_spec(f"tests/inference/protocols/{name}.accord")
     found = infer(one.model)
     assert found.complete, found.reason
-    report = verify(extended(one, found.invariants).model, CHECK)
+    report = decide_claims(extended(one, found.invariants).model, CHECK)
     assert {result.status for result in report.properties} == {"proved"}
 
 

@@ -13,7 +13,7 @@ from accordant.inference.declaration import text_of
 from accordant.inference.logs.lists import appended_lists
 from accordant.inference.logs.shape import recognise
 from accordant.inference.printing.formulas import FormulaPrinter
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 
 from benchmarks.proofless import without_proof
@@ -68,7 +68,7 @@ def proved_from_safety_alone(path: Path, *, also_with_hints: bool):
     if also_with_hints:
         models.append(extended(one, found.invariants).model)
     for model in models:
-        assert {result.status for result in verify(model, CHECK).properties} == {"proved"}
+        assert {result.status for result in decide_claims(model, CHECK).properties} == {"proved"}
     return found.invariants
 
 
@@ -83,7 +83,7 @@ def test_logs_are_proved_from_safety_alone(path):
 def test_the_inferred_proof_does_not_hold_of_a_broken_protocol():
     invariants = proved_from_safety_alone(WHOLE_LOGS, also_with_hints=True)
     broken = bare(WHOLE_LOGS, " and log[length - 1].term = term", "")
-    report = verify(extended(broken, invariants).model, replace(CHECK, timeout=150.0))
+    report = decide_claims(extended(broken, invariants).model, replace(CHECK, timeout=150.0))
     assert report.status == "not inductive"
     assert (report.properties[0].property.name, report.properties[0].status) == (
         "agreement",

@@ -8,7 +8,7 @@ from accordant.inference.logs.shape import find_log
 from accordant.inference.simplify import simplifications
 from accordant.model.slicing import Slice, weakened
 from accordant.model.validate import validate
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 from accordant.prove.assumed import work_of
 from accordant.prove.counted import with_quorum_tests
@@ -70,7 +70,8 @@ def counted(test):
 def is_proved(one):
     found = infer(one.model)
     return (
-        found.complete and verify(extended(one, found.invariants).model, CHECK).status == "proved"
+        found.complete
+        and decide_claims(extended(one, found.invariants).model, CHECK).status == "proved"
     )
 
 
@@ -201,7 +202,7 @@ def test_half_of_the_votes_do_not_elect_one_leader():
         sizes = (f"2 * size({node}.votes) {relation} total Node" for node in "ab")
         text = ELECTION.partition("safety")[0] + fact
         text += claim.format(*sizes, "n in a.votes and n in b.votes")
-        return verify(rewritten(text).model, CHECK).properties[0].status
+        return decide_claims(rewritten(text).model, CHECK).properties[0].status
 
     assert status(">") == "proved"
     assert status(">=") != "proved"
@@ -258,7 +259,7 @@ invariant real: forall q: Some, n, m: Node: m in q and m in n.echoes implies sen
 
 @pytest.mark.ci
 def test_a_proof_that_compares_two_thresholds_keeps_its_arithmetic():
-    assert verify(rewritten(THRESHOLDS).model, CHECK).status == "proved"
+    assert decide_claims(rewritten(THRESHOLDS).model, CHECK).status == "proved"
 
 
 @pytest.mark.slow
@@ -372,7 +373,7 @@ def test_a_size_that_equals_a_majority_is_not_any_quorum(claim, holds):
         (ELECTION.splitlines()[-1], f"safety claim: forall n: Node: {claim}"),
     ).model
     assert with_quorum_tests(model) is not model
-    assert (verify(model, CHECK).status == "proved") == holds
+    assert (decide_claims(model, CHECK).status == "proved") == holds
 
 
 def test_the_prover_reads_sizes_as_quorums_in_a_spec_with_lists():

@@ -7,7 +7,7 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.interpreter import Machine, Spec, search
 from accordant.pipeline.interpreted import interpret, replay, spec_of
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.prove.options import VerifyOptions
 from msgspec.structs import replace
 
@@ -102,7 +102,7 @@ def source(text):
 
 def verified(text):
     compiled = compile_source(source(text))
-    return compiled, verify(compiled.model, VerifyOptions(search_seconds=120, vacuity=False))
+    return compiled, decide_claims(compiled.model, VerifyOptions(search_seconds=120, vacuity=False))
 
 
 @pytest.mark.parametrize("name", HOLDS)

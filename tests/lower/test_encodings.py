@@ -18,7 +18,7 @@ from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, begin, explore
 from accordant.modelcheck.scope import Scope
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.declarations import extended
 from accordant.verdict import Refuted
 
@@ -93,7 +93,7 @@ role Node:
 safety s: forall n: Node: n.done implies output O({each("n.b{}")}) at n
 """)
     assert max(sizes(model)) < 2000
-    assert verify(model).status == "proved"
+    assert decide_claims(model).status == "proved"
 
 
 def test_grounding_does_not_enumerate_shared_subterms():
@@ -124,8 +124,8 @@ def test_a_shared_subterm_is_relevant_only_to_what_uses_it():
 @pytest.mark.slow_cases("options-if f0-if f1")
 def test_large_specs_are_proved_and_their_bugs_found(kind, right, wrong):
     text = spec(kind, 12)
-    assert verify(model_of(text)).status == "proved"
-    assert verify(model_of(text.replace(right, wrong))).status == "refuted"
+    assert decide_claims(model_of(text)).status == "proved"
+    assert decide_claims(model_of(text.replace(right, wrong))).status == "refuted"
 
 
 def test_sharing_keeps_the_successors_of_random_specs(monkeypatch):
@@ -162,11 +162,11 @@ def test_code_and_proofs_agree_with_the_encodings(forced):
 def test_a_tagged_field_is_some_or_none(forced):
     claim = "sent M(_, _) iff (sent M(none, _) or exists v: V: sent M(some v, _))"
     text = RELAY.partition("safety")[0] + f"invariant cases: {claim}\n"
-    assert verify(model_of(text)).status == "proved"
+    assert decide_claims(model_of(text)).status == "proved"
 
 
 def test_counterexamples_show_tagged_fields_as_options(forced):
-    report = verify(model_of(RELAY), VerifyOptions(search=False))
+    report = decide_claims(model_of(RELAY), VerifyOptions(search=False))
     (failed,) = (r.verdict for r in report.obligations if isinstance(r.verdict, Refuted))
     assert "sent M(none, " in counterexample_text(report.model, failed.counterexample)
 
@@ -175,7 +175,7 @@ def test_invariants_are_inferred_over_tagged_fields(forced):
     one = compile_source(Source("relay.accord", RELAY))
     found = find(one.model, Options(states=2000))
     assert any("sent M(none, " in invariant.text for invariant in found.invariants)
-    assert verify(extended(one, found.invariants).model).status == "proved"
+    assert decide_claims(extended(one, found.invariants).model).status == "proved"
 
 
 def test_a_shared_formula_that_fails_only_in_an_instance_refutes_nothing(forced):
@@ -189,7 +189,7 @@ role Node:
         assert below
 """)
     assert model.actions[0].definitions
-    assert verify(model, VerifyOptions(search_seconds=0.5)).status == "not inductive"
+    assert decide_claims(model, VerifyOptions(search_seconds=0.5)).status == "not inductive"
 
 
 @pytest.mark.parametrize(
@@ -202,4 +202,4 @@ role Node:
 )
 def test_a_tagged_field_is_compared_with_a_variable(forced, claim, status):
     text = RELAY.partition("safety")[0] + f"safety kept: forall n: Node: {claim}\n"
-    assert verify(model_of(text)).status == status
+    assert decide_claims(model_of(text)).status == status

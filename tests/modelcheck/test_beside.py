@@ -19,7 +19,7 @@ from accordant.modelcheck.search import Search
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.stages import budget, of_spec
 from accordant.pipeline.proof.stages import inference as found
-from accordant.pipeline.proof.stages.of_spec import verify_with_found
+from accordant.pipeline.verify import run_stages
 from accordant.verdict import NotReached, Reachable
 
 from tests.compiling import compile_spec, compile_text
@@ -59,7 +59,7 @@ def test_an_execution_ends_the_search_for_invariants(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(budget, "LEAST_SECONDS", 0.0)
     one = compile_spec(SPEC)
     plain = replace(one, model=one.model.without_scenarios)
-    report = verify_with_found(plain, VerifyOptions(), lambda *told: None, 60.0)
+    report = run_stages(plain, VerifyOptions(), inference=60.0)
     (agreement,) = (r for r in report.properties if r.property.name == "agreement")
     assert agreement.status == "refuted"
     assert report.inferred.notes == ()
@@ -78,7 +78,7 @@ def test_the_search_for_invariants_is_in_the_time_that_is_told(
     monkeypatch.setattr(found, "_find", slow)
     monkeypatch.setattr(of_spec, "time", SimpleNamespace(monotonic=lambda: clock[0]))
     one = compile_text(ALARM)
-    report = verify_with_found(one, VerifyOptions(), lambda *told: None, 60.0)
+    report = run_stages(one, VerifyOptions(), inference=60.0)
     assert (report.status, report.seconds) == ("proved", 100.0)
 
 

@@ -20,7 +20,7 @@ from accordant.modelcheck.needs import (
 )
 from accordant.modelcheck.scope import uniform_scopes, with_parameters
 from accordant.modelcheck.search import Search
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.turns import interleave
 from msgspec.structs import replace
 
@@ -126,7 +126,7 @@ def test_a_counterexample_to_induction_gives_sizes_that_the_formula_does_not():
     assert claim_needs(model) == {"claim": {}}
     assert is_inductive(model, scope_of(model, Item=2), None, 600) is True
     assert is_inductive(model, scope_of(model, Item=3), None, 600) is False
-    report = verify(model, VerifyOptions(counterexample_seconds=120))
+    report = decide_claims(model, VerifyOptions(counterexample_seconds=120))
     assert [sizes["Item"] for sizes in counterexample_sizes(model, report.obligations)] == [3]
     assert report.status == "refuted"
 

@@ -13,7 +13,7 @@ from accordant.modelcheck.scenarios.search import decide
 from accordant.modelcheck.search import Search
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.stages import inference
-from accordant.pipeline.proof.stages.of_spec import verify_with_found
+from accordant.pipeline.verify import run_stages
 from accordant.verdict import Impossible, NotReached, Reachable, ScenarioResult, Unknown
 
 from tests.compiling import compile_text, model_of
@@ -111,7 +111,7 @@ def test_an_undecided_scenario_continues_beside_the_search(monkeypatch: pytest.M
     monkeypatch.setattr(inference, "Beside", beside)
     one = compile_text(spec(ALL.format(1, "true"), "violation of stays"))
     options = VerifyOptions(timeout=3600, skipped=frozenset({"deep-search", "small-instances"}))
-    report = verify_with_found(one, options, lambda *told: None, 200.0)
+    report = run_stages(one, options, inference=200.0)
     assert events == [10, "search", 50]
     assert [result.status for result in report.properties] == ["refuted"]
     assert isinstance(report.scenarios[0].verdict, Reachable)

@@ -7,7 +7,7 @@ from accordant.deadline import OutOfTime
 from accordant.modelcheck.scenarios import search as scenarios
 from accordant.modelcheck.scenarios.search import decide, shown
 from accordant.modelcheck.scenarios.stages import ScenarioVisit
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.verdict import Impossible, Reachable, ScenarioResult, Step, Unknown
 
 from tests.compiling import model_of
@@ -272,18 +272,20 @@ role Node:
     expect WHAT
 """
     claim = "safety dark: forall n: Node: not n.lit\n"
-    happens = verify(model_of(head + tail.replace("WHAT", "n.lit")))
+    happens = decide_claims(model_of(head + tail.replace("WHAT", "n.lit")))
     assert (happens.status, happens.scenarios[0].status) == ("as expected", "happens")
-    fails = verify(model_of(head + tail.replace("WHAT", "not n.lit")))
+    fails = decide_claims(model_of(head + tail.replace("WHAT", "not n.lit")))
     assert (fails.status, fails.scenarios[0].status) == ("refuted", "does not happen")
 
     # The execution of a scenario is the answer to the property that it breaks.
-    broken = verify(model_of(head + claim + tail.replace("WHAT", "violation of dark")))
+    broken = decide_claims(model_of(head + claim + tail.replace("WHAT", "violation of dark")))
     assert broken.status == "refuted"
     assert broken.properties[0].execution is broken.scenarios[0].verdict
 
     # Without a search the verdict on the spec is the same.
-    built = verify(model_of(head + tail.replace("WHAT", "not n.lit")), VerifyOptions(search=False))
+    built = decide_claims(
+        model_of(head + tail.replace("WHAT", "not n.lit")), VerifyOptions(search=False)
+    )
     assert (built.status, built.scenarios[0].status) == ("refuted", "does not happen")
 
 

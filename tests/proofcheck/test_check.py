@@ -9,7 +9,7 @@ from functools import reduce
 
 import pytest
 from accordant.certify.writing import certify
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.proofcheck import counting, subjects
 from accordant.proofcheck.certificate import (
     FORMAT,
@@ -145,7 +145,9 @@ def options(solver=None):
 
 def certified(text, solver=None):
     spec = compile_text(text)
-    return spec, *certify(spec, verify(spec.model, VerifyOptions(search=False)), options(solver))
+    return spec, *certify(
+        spec, decide_claims(spec.model, VerifyOptions(search=False)), options(solver)
+    )
 
 
 def statuses(text, proof, declarations="", solver=None):

@@ -12,7 +12,7 @@ from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.modelcheck.scenarios.search import decide
 from accordant.modelcheck.search import Search, SearchOptions
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted, Impossible, Reachable
 
@@ -63,7 +63,7 @@ def model(
 
 
 def test_whoever_is_faulty(tmp_path: Path) -> None:
-    report = verify(model(tmp_path, "size > f").without_scenarios, VerifyOptions())
+    report = decide_claims(model(tmp_path, "size > f").without_scenarios, VerifyOptions())
     assert report.status == "proved"
     assert report.findings == ()
 

@@ -13,7 +13,7 @@ from accordant.model.term import Apply, Symbol, Term, Var, equal, free_variables
 from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.scope import uniform_scopes
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.assumed import work_of
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.verdict import Obligation, Proved
@@ -45,7 +45,7 @@ def test_it_is_proved(name: str) -> None:
 
 @pytest.mark.slow
 def test_log_matching_with_batches_is_proved() -> None:
-    report = verify(_model("log_matching"), VerifyOptions(search=False))
+    report = decide_claims(_model("log_matching"), VerifyOptions(search=False))
     assert {result.status for result in report.properties} == {"proved"}
 
 

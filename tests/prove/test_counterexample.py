@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 from accordant.model.system import Model
 from accordant.model.term import Sort
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.counterexample import Context, CounterexampleFinder, refutes
 from accordant.verdict import Counterexample, Obligation, Refuted
 
@@ -128,7 +128,7 @@ def test_other_sizes_are_tried_before_an_obligation_is_left_open(full, sizes) ->
     model = model_of(SHELF.replace("FULL", full))
     obligation = preserved(model, "room", "Node.on_request_put")
     assert CounterexampleFinder(context_without(model)).find(obligation) is None
-    report = verify(model, VerifyOptions(search=False))
+    report = decide_claims(model, VerifyOptions(search=False))
     (found,) = (
         r.verdict.counterexample for r in report.obligations if isinstance(r.verdict, Refuted)
     )

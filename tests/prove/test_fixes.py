@@ -5,7 +5,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.frontend import compile_file
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 
 FIXES = Path(__file__).parent / "fixes"
 
@@ -13,7 +13,7 @@ FIXES = Path(__file__).parent / "fixes"
 @pytest.mark.slow
 @pytest.mark.parametrize("path", sorted(FIXES.glob("*.accord")), ids=lambda path: path.stem)
 def test_the_written_invariants_prove_the_fix(path):
-    report = verify(compile_file(path).model, VerifyOptions(search=False))
+    report = decide_claims(compile_file(path).model, VerifyOptions(search=False))
     assert report.status == "proved"
 
 

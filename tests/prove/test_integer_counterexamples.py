@@ -12,7 +12,7 @@ from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.constants import fitting
 from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.replay import is_initial, replay, violations
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.counterexample import Context, CounterexampleFinder, refutes
 from accordant.verdict import Obligation, Reachable, Refuted, Report, Step
 
@@ -31,7 +31,7 @@ def search(model: Model, steps: int) -> SymbolicSearch:
 
 
 def verified(text: str) -> Report:
-    return verify(model_of(text), VerifyOptions(timeout=120, search_seconds=20))
+    return decide_claims(model_of(text), VerifyOptions(timeout=120, search_seconds=20))
 
 
 def integers(step: Step) -> list[object]:
@@ -60,7 +60,7 @@ def test_a_correct_spec_has_no_violating_execution(name: str) -> None:
 @pytest.mark.ci
 def test_a_bug_that_needs_a_large_amount_is_found_with_the_least_one() -> None:
     model = LARGE_AMOUNT.model
-    report = verify(model, VerifyOptions(timeout=120, only=("conserved",)))
+    report = decide_claims(model, VerifyOptions(timeout=120, only=("conserved",)))
     (execution,) = [p.execution for p in report.properties if p.property.name == "conserved"]
     assert isinstance(execution, Reachable)
     trace = execution.trace

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.model.system import Model
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.assumed import work_of
 from accordant.prove.fragment import alternation_cycles
 from accordant.prove.prover import Effort
@@ -104,7 +104,7 @@ def test_the_fragment_report_names_sums_and_arithmetic() -> None:
 
 def statuses(text: str) -> dict[str, str]:
     options = VerifyOptions(timeout=120, search=False)
-    return {p.property.name: p.status for p in verify(model_of(text), options).properties}
+    return {p.property.name: p.status for p in decide_claims(model_of(text), options).properties}
 
 
 @pytest.mark.slow

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 from accordant.cache import Cache, RunCache
 from accordant.deadline import Deadline, spend
-from accordant.pipeline.proof.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.prove import light_solver
 from accordant.prove.assumed import work_of
 from accordant.prove.attempts import LARGE, MEDIUM
@@ -153,7 +153,7 @@ def test_no_obligation_is_proved_twice_in_a_run(monkeypatch):
 
     monkeypatch.setattr(light_solver.LightSolver, "check", noting)
     one = compile_text(shop("safety c: forall s: Shop: s.taken >= 0"))
-    report = verify_with_derived(one, VerifyOptions(search=False, vacuity=False))
+    report = prove_without_inference(one, VerifyOptions(search=False, vacuity=False))
     assert report.status == "proved"
     assert report.inferred.derived
     # The selection may try a goal again to shrink its core. Each stage has a solver of its own.

@@ -13,7 +13,7 @@ from accordant.frontend import abstracted
 from accordant.lower.payloads import abstract
 from accordant.model.term import INT
 from accordant.modelcheck.search import Search
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.proofcheck.certificate import Refused, parse
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import check_certificate
@@ -60,7 +60,7 @@ def verified(text, **options):
     one = compile_text(text)
     opaque = abstracted(one.protocol, one.model)
     assert opaque is not None
-    return one, verify(one.model, VerifyOptions(**options), abstract=opaque)
+    return one, decide_claims(one.model, VerifyOptions(**options), abstract=opaque)
 
 
 def proof_of(text):
@@ -175,7 +175,7 @@ def test_a_proof_that_needs_the_payload_falls_back_and_cannot_be_certified_witho
 
 def test_a_certificate_cannot_make_up_a_payload():
     one = compile_text(relay("Key"))
-    report = verify(one.model, VerifyOptions(search=False, vacuity=False))
+    report = decide_claims(one.model, VerifyOptions(search=False, vacuity=False))
     certificate, _ = certify(one, report, checking())
     assert "abstracted" not in certificate.text()
     with pytest.raises(Refused, match="the spec has none"):

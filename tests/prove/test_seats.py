@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 
 from tests.compiling import ROOT
 from tests.runtime.building import model_of
@@ -11,5 +11,7 @@ from tests.runtime.building import model_of
 
 @pytest.mark.parametrize("name", ["seats", "seats_in_one_step"])
 def test_it_is_proved(name: str) -> None:
-    report = verify(model_of(ROOT / f"tests/specs/{name}.accord"), VerifyOptions(timeout=300.0))
+    report = decide_claims(
+        model_of(ROOT / f"tests/specs/{name}.accord"), VerifyOptions(timeout=300.0)
+    )
     assert report.status == "proved"

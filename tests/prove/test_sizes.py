@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from accordant.diagnostics import Code, SpecError
 from accordant.model.term import is_larger
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.verdict import Reachable
 
 from tests.compiling import model_of
@@ -40,9 +40,9 @@ scenario it_is_told:
 def test_messages_may_have_many_fields() -> None:
     number = 24
     model = model_of(with_fields(number, f"known += f{number - 1}"))
-    assert verify(model, VerifyOptions()).status == "proved"
+    assert decide_claims(model, VerifyOptions()).status == "proved"
     model = model_of(with_fields(number, "known += f0"))
-    (result,) = verify(model, VerifyOptions()).properties
+    (result,) = decide_claims(model, VerifyOptions()).properties
     assert result.status == "refuted"
     assert isinstance(result.execution, Reachable)
 

@@ -11,7 +11,7 @@ from accordant.finite.listed import listed
 from accordant.finite.structure import Structure
 from accordant.finite.successors import initial_structure, machine, rigid_structure, sized_carriers
 from accordant.model.system import Model
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted, FactResult, Obligation, Unknown
@@ -115,12 +115,12 @@ safety one_will_do: exists q: Enough: exists c in q: {c} includes Enough
 
 
 def test_no_more_is_sold_than_there_is() -> None:
-    assert verify(built(STOCK).model, VerifyOptions(timeout=60.0)).status == "proved"
+    assert decide_claims(built(STOCK).model, VerifyOptions(timeout=60.0)).status == "proved"
 
 
 def test_a_proof_does_not_take_it_that_there_are_enough() -> None:
     text = STOCK + "safety some_left:\n    exists many: TooMany: forall o: Order: o = o\n"
-    report = verify(built(text).model, VerifyOptions(timeout=60.0, search_seconds=60.0))
+    report = decide_claims(built(text).model, VerifyOptions(timeout=60.0, search_seconds=60.0))
     assert [p.status for p in report.properties] == ["proved", "refuted"]
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.deadline import OutOfTime
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer
 from accordant.prove.solve import solve as solve_
@@ -37,7 +37,7 @@ role Node:
 
 
 def report_on(text: str, **options: object) -> Report:
-    return verify(model_of(text), VerifyOptions(**options))  # type: ignore[arg-type]
+    return decide_claims(model_of(text), VerifyOptions(**options))  # type: ignore[arg-type]
 
 
 def statuses(report: Report) -> dict[str, str]:

@@ -3,7 +3,7 @@
 import pytest
 from accordant.describe.failure import failure_of
 from accordant.describe.outline_advice import already_excluded
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_text
@@ -52,7 +52,7 @@ def test_an_outline_that_is_too_weak_is_to_be_strengthened():
 
 def test_an_outline_that_the_step_itself_violates_is_to_be_proved_first():
     text = edited(READS, ("invariant value = chosen", "invariant not output Seen(not value)"))
-    report = verify(compile_text(text).model, PROOF_ONLY)
+    report = decide_claims(compile_text(text).model, PROOF_ONLY)
     found = next(
         one.verdict
         for one in report.obligations

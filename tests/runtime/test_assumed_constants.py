@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant_runtime.constants import broken_assumptions, draw_constants
 from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.membership import ClusterError, make_cluster
@@ -141,7 +141,7 @@ def test_a_cluster_that_breaks_it_is_refused(tmp_path: Path) -> None:
 
 
 def test_it_is_proved_with() -> None:
-    report = verify(model_of(SPEC), VerifyOptions(timeout=300.0))
+    report = decide_claims(model_of(SPEC), VerifyOptions(timeout=300.0))
     assert report.status == "proved"
     assert {span.text.split(":")[0] for span in report.model.assumed} == {
         "assume identities",

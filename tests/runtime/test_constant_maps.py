@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.codec import Codec, CodecError
@@ -60,7 +60,7 @@ def test_an_execution_of_the_model_runs_on_the_code(tmp_path: Path) -> None:
         "safety none_yet: forall n: Node, i: Item: i not in n.items\n"
     )
     model, module = model_of(spec), module_of(spec)
-    (found,) = (result.execution for result in verify(model).properties)
+    (found,) = (result.execution for result in decide_claims(model).properties)
     assert isinstance(found, Reachable)
     schedule = schedule_of(model, found.trace, module)
     assert schedule is not None

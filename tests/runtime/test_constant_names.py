@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.codec import Codec, CodecError
@@ -42,7 +42,7 @@ def spec(tmp_path: Path) -> Path:
 
 def test_an_execution_of_the_model_runs_on_the_code(spec: Path) -> None:
     model, module = model_of(spec), module_of(spec)
-    (found,) = (result.execution for result in verify(model).properties)
+    (found,) = (result.execution for result in decide_claims(model).properties)
     assert isinstance(found, Reachable)
     schedule = schedule_of(model, found.trace, module)
     assert schedule is not None

@@ -11,7 +11,7 @@ from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.simplify import simplifications
 from accordant.model.term import INT
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 
 from tests.compiling import compile_text, model_of
@@ -102,5 +102,5 @@ def test_safety_is_proved_with_no_written_invariant(name):
     one = compile_text(text_of(name))
     found = infer(one.model)
     assert found.complete
-    report = verify(extended(one, found.invariants).model.without_instances, CHECK)
+    report = decide_claims(extended(one, found.invariants).model.without_instances, CHECK)
     assert {result.status for result in report.properties} == {"proved"}

@@ -13,7 +13,7 @@ from accordant.editor.names import hover
 from accordant.editor.text import Text
 from accordant.frontend import compile_source
 from accordant.interpreter import Machine, Spec, search
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.prove.options import VerifyOptions
 from accordant.typecheck.builtins import BUILTINS, NAMES
 from lsprotocol import types
@@ -48,7 +48,9 @@ def source(claims: str) -> Source:
 
 
 def test_the_examples_are_proved() -> None:
-    report = verify(compile_source(source(EXAMPLES + LEMMAS)).model, VerifyOptions(vacuity=False))
+    report = decide_claims(
+        compile_source(source(EXAMPLES + LEMMAS)).model, VerifyOptions(vacuity=False)
+    )
     assert {r.name: r.status for r in report.properties if r.status != "proved"} == {}
     assert len(report.properties) >= len(BUILTINS)
 

@@ -89,10 +89,10 @@ def verify(
     - `InternalError` if the recheck of `check` or `certificate` contradicts a verdict.
     """
     settings = VerifySettings.of(locals())
-    return verify_all([_spec(spec)], settings, progress)[0]
+    return results_of_verify([_spec(spec)], settings, progress)[0]
 
 
-def verify_all(
+def results_of_verify(
     paths: Sequence[Path], settings: VerifySettings, progress: Callback | None = None
 ) -> list[VerifyResult]:
     """Verify several specs. If the cache has all results, the pipeline is not even imported."""
@@ -100,9 +100,9 @@ def verify_all(
         cache = ResultCache(settings, paths)
         stored = [result for path in paths if (result := cache.find(path)) is not None]
         if len(stored) < len(paths):
-            from accordant.pipeline.verify import verify as pipeline
+            from accordant.pipeline.verify import verify_specs
 
-            pipeline(paths, settings, call, cache.store)
+            verify_specs(paths, settings, call, cache.store)
         else:
             for result in stored:
                 call.begin(result.protocol, result.warnings)

@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from accordant_common.errors import without_passwords
 
 from accordant.api.calls import run
-from accordant.api.functions import verify_all
+from accordant.api.functions import results_of_verify
 from accordant.command.arguments import settings_of
 from accordant.command.output import output
 from accordant.deadline import budget
@@ -45,7 +45,7 @@ def _whole_command(options: Namespace) -> AbstractContextManager[object]:
 def verify(options: Namespace) -> int:
     """Run `accordant verify`."""
     with output(options, "verify") as shown, interruptible(), _whole_command(options):
-        verify_all(options.files, settings_of(settings.VerifySettings, options), shown)
+        results_of_verify(options.files, settings_of(settings.VerifySettings, options), shown)
     return shown.exit_code
 
 

@@ -27,7 +27,7 @@ from accordant.editor.documents import Analyst, Document
 from accordant.editor.outline import outline
 from accordant.editor.text import UTF_16, Shift, Text
 from accordant.editor.verdicts import Data, Verdict, claims, latest_verdicts, whole
-from accordant.editor.verification import VerificationError, verify
+from accordant.editor.verification import VerificationError, verified
 from accordant.emit.scans import Note
 from accordant.typecheck.imports import imported
 
@@ -354,7 +354,7 @@ class Session:
             self._refresh()
 
         for quick in (True, False):  # the quick answer is shown while the rest is tried
-            report = await verify(self._file(uri), _bytes(text), page, imports, quick, show_news)
+            report = await verified(self._file(uri), _bytes(text), page, imports, quick, show_news)
             self.unfinished.pop(uri, None)
             if uri in self.documents:
                 self.reports[uri] = (version, report)

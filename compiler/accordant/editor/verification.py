@@ -34,7 +34,7 @@ class VerificationError(Exception):
     """There is no report; the message says why."""
 
 
-async def verify(
+async def verified(
     file: Path,
     content: bytes,
     page: Path,

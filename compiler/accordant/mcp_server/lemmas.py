@@ -17,7 +17,8 @@ from accordant.frontend import Compiled, compile_source, compile_within
 from accordant.mcp_server.reach import assumed
 from accordant.mcp_server.tools import Answer, TryLemmas
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.proof.finishing import prove
+from accordant.pipeline.verify import report_on
+from accordant.prove.observer import Observer
 from accordant.report.text.counterexample import short_lines
 from accordant.report.text.obligations import violation
 
@@ -54,7 +55,9 @@ def try_lemmas(spec: Path, job: TryLemmas, jobs: int | None, progress: Callback)
             jobs=jobs,
         )
         with calling(progress, jobs=jobs) as call:
-            document = verification(prove(whole, settings, None, call), str(spec))
+            document = verification(
+                report_on(whole, settings, None, Observer(call.advance)), str(spec)
+            )
         reach = [_REACH, *assumed(document)]
         verdicts |= {name: _verdict(document, name) for name in candidates}
         statuses = {verdicts[name].status for name in candidates}

@@ -6,6 +6,7 @@ import os
 import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -352,12 +353,15 @@ def _proof(
     one: Compiled, plan: Plan | None, settings: VerifySettings, pool: WorkerPool | None, call: Call
 ) -> _Proof:
     """Verify a spec, and the upgrade to it if there is one."""
-    from accordant.pipeline.proof.finishing import prove
+    from accordant.pipeline.verify import report_on
+    from accordant.prove.observer import Observer
 
     call.begin(one.model.name)
     if plan is not None:
         return _upgrade(plan, settings, pool, call)
-    report = prove(one, settings, pool, call, search=False)
+    report = report_on(
+        one, settings, pool, Observer(call.advance, announce=call.warn), search=False
+    )
     document = verification(report, one.source.path, one.warnings)
     call.report(document, Extras(one.source, Warnings.of(one.warnings)))
     return _Proof(report, (), None if _may_build(report) else _refusal(one, report))
@@ -369,9 +373,13 @@ def _may_build(report: Report) -> bool:
 
 def _upgrade(plan: Plan, settings: VerifySettings, pool: WorkerPool | None, call: Call) -> _Proof:
     from accordant.pipeline.upgrade_modes import check_upgrade, upgrade_document
+    from accordant.pipeline.verify import report_on, run_stages
+    from accordant.prove.observer import Observer
     from accordant.upgrade.deployment import limits
 
-    checked = check_upgrade(plan, settings, pool, call, search=False)
+    observer = Observer(call.advance, announce=call.warn)
+    first = partial(report_on, plan.new, observer=observer, search=False)
+    checked = check_upgrade(plan, settings, pool, call, first, run_stages)
     call.warn(Warnings.of(tuple(checked.warnings)))
     call.report(
         upgrade_document(checked), Extras(plan.new.source, Warnings.of(checked.all_warnings))

@@ -28,9 +28,10 @@ from accordant.mutation.outputs import unclaimed_outputs
 from accordant.options.settings import CoverageSettings, VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
 from accordant.pipeline.proof.declarations import claim_names, lemmas_of
-from accordant.pipeline.proof.finishing import prove
 from accordant.pipeline.proof.induction import unproved_in
 from accordant.pipeline.proof.mutants import Proof, begin
+from accordant.pipeline.verify import report_on
+from accordant.prove.observer import Observer
 from accordant.syntax import parse
 from accordant.verdict import TIME_RAN_OUT, EditResult, Report
 
@@ -85,7 +86,7 @@ def _passed(one: Compiled, settings: CoverageSettings, cache: Path, call: Call) 
     """Return the report of `verify`, without upgrades. Raises `UsageError` unless it passes."""
     seconds = VerifySettings.timeout if settings.timeout is None else time_left()
     chosen = VerifySettings(timeout=seconds, jobs=settings.jobs, cache=cache)
-    report = prove(one, chosen, None, call)
+    report = report_on(one, chosen, None, Observer(call.advance, announce=call.warn))
     path = one.source.path
     if report.status == "nothing claimed":
         raise UsageError(f"{path} has no claims, so any edit would pass; add a `safety` property")

@@ -31,6 +31,7 @@ from accordant.pipeline.proof.outlining.selection import outlined, with_outlines
 from accordant.pipeline.proof.stages.of_infer import invariants_of, without_derived
 from accordant.pipeline.proof.unfinished import attempt_with, unfinished
 from accordant.pipeline.spec_file import replace_text
+from accordant.prove.observer import Observer
 from accordant.verdict import Report
 
 _REPORT_SECONDS = 10.0
@@ -91,7 +92,7 @@ def infer(spec: PathLike, settings: InferSettings, call: Call) -> Inference:
 
 def _failed(one: Compiled, found: Found, options: VerifyOptions, call: Call) -> Report:
     """Return the report on a spec with invariants that do not suffice."""
-    attempt = attempt_with(one, found, options, call.advance)
+    attempt = attempt_with(one, found, options, Observer(call.advance))
     inferred = unfinished(one, found, attempt, options, call.advance)
     return with_likely_step(structs.replace(attempt, inferred=inferred), options, call.advance)
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import cache, partial
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -16,8 +15,8 @@ from accordant.model.claims import assertions_of, names_of
 from accordant.model.system import Model
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.proof.finishing import prove
 from accordant.pipeline.proof.time_limit import name_of
+from accordant.prove.observer import Observer
 from accordant.report.text.failure import claim_name
 from accordant.report.text.verify import is_held_back
 from accordant.verdict import (
@@ -25,13 +24,9 @@ from accordant.verdict import (
     FactResult,
     ObligationResult,
     PropertyResult,
-    Report,
     Result,
     report_so_far,
 )
-
-if TYPE_CHECKING:
-    from accordant_common.workers.pool import WorkerPool
 
 _Step = Callable[[], ProvisionalStep]
 """A failing step is described only if someone looks at it."""
@@ -48,6 +43,7 @@ class Stream:
     def __init__(self, one: Compiled, settings: VerifySettings, call: Call) -> None:
         self.details = settings.details or settings.profile
         self.ended = False
+        self.observer = Observer(call.advance, self._add, self._reach, self._fail, call.warn)
         self._one = one
         self._call = call
         self._only = settings.only
@@ -59,14 +55,6 @@ class Stream:
         self._document = self._empty = replace(empty, status=UNFINISHED)
         actions = {action.name for action in one.model.actions}
         self._claims = [*dict.fromkeys(n for n in names_of(one.model) if n not in actions)]
-
-    def prove(self, settings: VerifySettings, pool: WorkerPool | None) -> Report:
-        """Return the report."""
-        report = prove(
-            self._one, settings, pool, self._call, self._add, self._reach, on_step=self._fail
-        )
-        self._call.preview(None)
-        return report
 
     def stop(self, upgrade: bool) -> None:
         """Report all that was reached before an interrupt, and the claims without a verdict."""

@@ -143,7 +143,8 @@ class Stepper:
 
 def _counterexample(one: Compiled, size: str, claim: str, call: Call) -> Reachable:
     """Return the first execution that `verify` finds against a claim, or for a scenario."""
-    from accordant.pipeline.proof.finishing import prove
+    from accordant.pipeline.verify import report_on
+    from accordant.prove.observer import Observer
 
     if claim and claim not in names_of(one.model):
         raise UsageError(f"--counterexample: {one.model.name} has no claim or scenario `{claim}`")
@@ -158,7 +159,7 @@ def _counterexample(one: Compiled, size: str, claim: str, call: Call) -> Reachab
             raise _Found(found)
 
     try:
-        report = prove(one, settings, None, call, stop_at_execution)
+        report = report_on(one, settings, None, Observer(call.advance, stop_at_execution))
     except _Found as stopped:
         return stopped.execution
     raise UsageError(f"--counterexample: none was found; the verdict is `{report.status}`")

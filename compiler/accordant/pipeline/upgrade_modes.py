@@ -29,13 +29,13 @@ from accordant.pipeline.proof.declarations import with_those_that_compile
 from accordant.pipeline.proof.finishing import (
     infer_seconds,
     options_of,
-    prove,
 )
-from accordant.pipeline.proof.stages.of_spec import verify_with_found
+from accordant.pipeline.proof.stages.last_run import continuing
 from accordant.pipeline.proof.stages.of_upgrade import attempt
 from accordant.pipeline.sizes import checked_sizes
 from accordant.pipeline.upgrade_plan import Plan
 from accordant.pipeline.upgrade_verdicts import Checked
+from accordant.prove.observer import Observer
 from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import timed
 from accordant.upgrade import Incompatible, check_compatible, compose
@@ -46,6 +46,8 @@ from accordant.verdict import Reachable, Report
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
+Stages = Callable[[Compiled, VerifyOptions, Observer, float], Report]
+
 _ROLLING_SHARE = 0.7
 """How much of the time goes into rolling, when a full stop may have to be checked afterwards."""
 
@@ -55,15 +57,11 @@ def check_upgrade(
     settings: VerifySettings,
     pool: WorkerPool | None,
     call: Call,
-    *,
-    search: bool = True,
-    first: Callable[[VerifySettings, WorkerPool | None], Report] | None = None,
+    first: Callable[[VerifySettings, WorkerPool | None], Report],
+    stages: Stages,
 ) -> Checked:
-    """Verify an upgrade. Without `search`, no counterexample to the new version is looked for.
-
-    `first` verifies the new version by itself, in place of `prove`.
-    """
-    start, first = time.monotonic(), first or partial(prove, plan.new, call=call, search=search)
+    """Verify an upgrade. `first` verifies the new version by itself, and `stages` each old one."""
+    start = time.monotonic()
     with _with_cache(settings) as cached, interruptible(give_up=None), budget(settings.timeout):
         with suppress(OutOfTime):  # the proofs report it
             limited(None, partial(check_compatible, plan.old, plan.new, plan.mode or "stop"))
@@ -74,7 +72,7 @@ def check_upgrade(
         status, sizes = checked.new.status, checked_sizes(plan.new.model, settings)
         if status == "nothing claimed" or not EXIT_CODES[status] or checked.new.open_claims:
             options = replace(options_of(cached, pool), instances=False, sizes=sizes)
-            _check(checked, cached, options, call)
+            _check(checked, cached, options, call, stages)
     checked.seconds = time.monotonic() - start
     return checked
 
@@ -89,20 +87,22 @@ def _with_cache(settings: VerifySettings) -> Iterator[VerifySettings]:
         yield replace(settings, cache=Path(directory))
 
 
-def _check(checked: Checked, settings: VerifySettings, options: VerifyOptions, call: Call) -> None:
+def _check(
+    checked: Checked, settings: VerifySettings, options: VerifyOptions, call: Call, stages: Stages
+) -> None:
     plan, seconds = checked.plan, infer_seconds(settings)
     for index, one in enumerate(plan.old):
         marked = any(claim.marks for claim in one.model.linearizabilities)  # lemmas may need them
         # It may violate a claim that the new version has dropped, and its lemmas are still needed.
         alone = replace(options, objects=marked, vacuity=False, sizes=(), stops_at_bugs=False)
         with timed("old versions"):
-            checked.old.append(verify_with_found(one, alone, call.advance, seconds))
+            checked.old.append(stages(one, continuing(one, alone), Observer(call.advance), seconds))
         if (execution := _forbidden(checked.old[-1], checked.new)) is not None:
             checked.unsafe = index, execution
             return
     old = [_with_inferred(one, report) for one, report in zip(plan.old, checked.old, strict=True)]
     new = _with_inferred(plan.new, checked.new)
-    if options.quick:
+    if not options.policy.has_slow_stages:
         seconds = 0.0
 
     def rolls(index: int) -> bool:

@@ -1,10 +1,13 @@
 """`verify`: compile, prove, search, infer, check.
 
-`proof.py` has the three steps in the middle, and `upgrade_modes.py` applies them to an upgrade.
+`verify_specs` is the command. `report_on` proves one spec, for `build` and `coverage` too, and
+`run_stages` is its loop. `upgrade_modes.py` does the same for an upgrade.
 """
 
 from __future__ import annotations
 
+import dataclasses
+import time
 from collections.abc import Callable, Iterator, Sequence
 from difflib import get_close_matches
 from functools import partial
@@ -14,20 +17,30 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from accordant.deadline import Account, phase
+from accordant.deadline import Account, OutOfTime, budget, limited, phase, reporting
 from accordant.describe.verify import verification
 from accordant.document.proofs import Verification
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within, demanding
-from accordant.interrupts import on_interrupt
+from accordant.interrupts import interruptible, on_interrupt
 from accordant.model.claims import names_of, outline_claims, selected
+from accordant.model.system import Model
+from accordant.modelcheck.search import Search
 from accordant.mutation.outputs import unaccepted_outputs
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
+from accordant.pipeline.proof.finishing import finished, infer_seconds, options_of, with_more
+from accordant.pipeline.proof.linearizable import with_objects
+from accordant.pipeline.proof.stages.last_run import continuing
+from accordant.pipeline.proof.stages.of_spec import STAGES, final_report, first_state, report_so_far
+from accordant.pipeline.proof.stages.state import run
+from accordant.pipeline.proof.time_limit import EarlyLiveness, TimeLimit, out_of_time
 from accordant.pipeline.saved_executions import save_executions
-from accordant.pipeline.sizes import sized_for
+from accordant.pipeline.sizes import checked_sizes, sized_for
 from accordant.pipeline.so_far import Stream
 from accordant.pipeline.upgrade_plan import Plan, plan_of
+from accordant.prove.observer import NOBODY, Observer
+from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import Times, recording, timed
 from accordant.verdict import (
     NotReached,
@@ -45,7 +58,7 @@ Keep = Callable[[Verification, Extras], None]
 """Takes a result that more time would not change, as the next run would give it."""
 
 
-def verify(
+def verify_specs(
     paths: Sequence[Path], settings: VerifySettings, call: Call, keep: Keep
 ) -> list[Verification]:
     """Verify specs. With `only`, those that have none of the names are left out."""
@@ -81,11 +94,11 @@ def verify(
                 stream = Stream(one, own, call)
                 stop = partial(stream.stop, upgrade=plan is not None)
                 with account.running(), on_interrupt(stop), recording(times):
-                    documents.append(_verify(one, plan, own, pool, call, keep, stream, times))
+                    documents.append(_document(one, plan, own, pool, call, keep, stream, times))
     return documents
 
 
-def _verify(
+def _document(
     one: Compiled,
     plan: Plan | None,
     settings: VerifySettings,
@@ -97,16 +110,25 @@ def _verify(
 ) -> Verification:
     # Prove; for what remains open, search for counterexamples and infer invariants.
     upgrade, warnings = None, one.warnings
+
+    def alone(settings: VerifySettings, pool: WorkerPool | None) -> Report:
+        report = report_on(one, settings, pool, stream.observer)
+        call.preview(None)
+        return report
+
     if plan is None:
-        report = stream.prove(settings, pool)
+        report = alone(settings, pool)
         document = verification(report, one.source.path, warnings)
     else:
         from accordant.pipeline.upgrade_modes import check_upgrade, upgrade_document
 
         declared = not settings.previous  # `--from` omits the verdicts on the spec by itself
-        upgrade = check_upgrade(
-            plan, settings, pool, call, first=stream.prove if declared else None
+        first = (
+            alone
+            if declared
+            else partial(report_on, one, observer=Observer(call.advance, announce=call.warn))
         )
+        upgrade = check_upgrade(plan, settings, pool, call, first, run_stages)
         report, warnings = upgrade.new, upgrade.all_warnings
         document = upgrade_document(upgrade, declared)
         if settings.quick and upgrade.old and not upgrade.is_settled:
@@ -136,6 +158,61 @@ def _verify(
         keep(replace(document, obligations=cached, cached=True), extras)
     _save(settings, one, report, upgrade, call)
     return document
+
+
+def report_on(
+    one: Compiled,
+    settings: VerifySettings,
+    pool: WorkerPool | None,
+    observer: Observer,
+    *,
+    search: bool = True,
+) -> Report:
+    """Verify one spec. Without `search`, no counterexamples are looked for."""
+    options = options_of(settings, pool, selected(one.model, settings.only), search)
+    options = continuing(
+        one, dataclasses.replace(options, sizes=checked_sizes(one.model, settings))
+    )
+    liveness = EarlyLiveness(observer)
+    limit = TimeLimit(liveness.observer)
+    with interruptible(give_up=None):
+        with budget(settings.timeout) as deadline, reporting(limit.observer.progress) as advance:
+            inner = dataclasses.replace(limit.observer, progress=advance)
+            report = run_stages(one, options, inner, infer_seconds(settings))
+            eventualities = tuple(map(liveness.restored, report.eventualities))
+            report = replace(report, eventualities=eventualities)
+            report = finished(report, one, settings, options, advance)
+        is_late = report.status == "unknown" and deadline.remaining <= 0
+        if is_late and all(finding.kind != "out_of_time" for finding in report.findings):
+            report = out_of_time(report, limit.phase)
+        report = with_more(report, settings, options, partial(observer.progress, 0, 1))
+        observer.progress(1, 1, "writing the report")
+        return report
+
+
+def run_stages(
+    one: Compiled, options: VerifyOptions, observer: Observer = NOBODY, inference: float = 0.0
+) -> Report:
+    """Take a spec through the stages of a proof. `inference` may take so many seconds."""
+
+    def decide(model: Model, options: VerifyOptions, observer: Observer) -> Report:
+        start = time.monotonic()
+        limit = TimeLimit(observer)
+        state = first_state(
+            dataclasses.replace(one, model=model), options, limit.observer, inference
+        )
+        try:
+            limited(options.timeout, partial(run, STAGES, state))
+        except OutOfTime:
+            report = limit.interrupted(model, options.only, report_so_far(state))
+        else:
+            report = final_report(state)
+        search = state.findings.search
+        deep = search.deep.bound if isinstance(search, Search) else None
+        return replace(report, seconds=time.monotonic() - start, deep=deep)
+
+    # Claims of linearizability enter the stages as safety claims about their marks.
+    return with_objects(one.model, options, observer, decide)
 
 
 def _check_selection(settings: VerifySettings, compiled: list[Compiled]) -> None:

@@ -104,8 +104,8 @@ class ClaimChecks:
         # includes the present.
         added = {invariant_name(symbol.name) for symbol in model.symbols}
         written = {one.name for one in model.properties} - added
-        helpers = tuple(one for one in self._work.properties if one.name not in written)
-        alone = replace(consequence(self._work, claim.name), properties=helpers, light=self._light)
+        helpers = self._work.names.difference(written)
+        alone = replace(consequence(self._work, claim.name).assuming(helpers), light=self._light)
         (answer,) = solve(
             alone,
             timeout=max(time_left(), GRACE),

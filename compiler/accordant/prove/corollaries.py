@@ -49,10 +49,10 @@ class Corollaries:
         """
         model, found = self._work.model, dict[Goal, Answer]()
         invariants = {p.name for p in model.properties if p.kind == "invariant"}
-        premises = tuple(p for p in self._work.properties if p.name in invariants - self._derived)
+        premises = invariants - self._derived
         names = dict.fromkeys(goal.obligation.name for goal in goals if has_histories(model))
         for name in (p.name for p in model.properties if p.kind == "safety" and p.name in names):
-            work = replace(consequence(self._work, name), properties=premises)
+            work = consequence(self._work, name).assuming(premises)
             (proof,) = self._solve(work, "normal")
             if advise is not None and not isinstance(proof.outcome, Proved):
                 (proof,) = self._solve(advise(work), "normal")
@@ -65,14 +65,12 @@ class Corollaries:
     def derive(self, answers: list[Answer], refuted: Set[str], effort: Effort) -> None:
         """Replace, in place, the open answers of each property that follows from the others."""
         unproved = {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
-        premises = tuple(p for p in self._work.properties if p.name not in unproved | self._derived)
-        for name in (p.name for p in self._work.properties if p.name in unproved - refuted):
-            attempt = (name, frozenset(p.name for p in premises), effort)
+        premises = self._work.names - unproved - self._derived
+        for name in (p.name for p in self._work.premises if p.name in unproved - refuted):
+            attempt = (name, premises, effort)
             if attempt in self._tried:
                 continue
-            (proof,) = self._solve(
-                replace(consequence(self._work, name), properties=premises), effort
-            )
+            (proof,) = self._solve(consequence(self._work, name).assuming(premises), effort)
             if not isinstance(proof.outcome, Proved):
                 self._tried.add(attempt)
                 continue

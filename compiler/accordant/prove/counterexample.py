@@ -180,8 +180,12 @@ class CounterexampleFinder:
 
     def assuming(self, hypothesis: Property) -> CounterexampleFinder:
         """Return a finder with one more hypothesis, which shares the instances of this one."""
+        return self.with_hypotheses((*self.context.hypotheses, hypothesis))
+
+    def with_hypotheses(self, hypotheses: tuple[Property, ...]) -> CounterexampleFinder:
+        """Return a finder with other hypotheses, which shares the instances of this one."""
         other = copy(self)
-        other.context = replace(self.context, hypotheses=(*self.context.hypotheses, hypothesis))
+        other.context = replace(self.context, hypotheses=hypotheses)
         return other
 
     def find(self, obligation: Obligation, seconds: float = 10.0) -> Counterexample | None:

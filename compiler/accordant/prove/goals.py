@@ -27,6 +27,19 @@ class Hypothesis:
     """The formula before it was encoded, in a model with lists."""
 
 
+@dataclass(frozen=True, eq=False)
+class Premise:
+    """A property that may be used, before it is encoded. Most proofs need only its `name`."""
+
+    name: str
+    encode: Callable[[], Hypothesis] = field(repr=False)
+
+    @cached_property
+    def hypothesis(self) -> Hypothesis:
+        """The property for the engines other than `light`, which is costly to make."""
+        return self.encode()
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class Question:
     """An obligation in the terms of the model itself, for `light` and `direct`.

@@ -17,7 +17,8 @@ from accordant.prove.facts import prove_facts, usable
 from accordant.prove.fixpoint import Fixpoint
 from accordant.prove.goals import Goal
 from accordant.prove.obligations import Obligations, exclusion
-from accordant.prove.options import Progress, VerifyOptions
+from accordant.prove.observer import Progress
+from accordant.prove.options import VerifyOptions
 from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
 from accordant.prove.theory import Effort
 from accordant.verdict import Obligation, ObligationResult, Proved
@@ -49,13 +50,14 @@ class Houdini(Fixpoint[str, Goal]):
         candidates: Set[str],
         options: VerifyOptions,
         progress: Progress,
-        before_effort: Callable[[], object] = lambda: None,
+        is_refuted: Callable[[], bool] = lambda: False,
     ) -> None:
-        """`before_effort` is called before the solver's slower attempts, and it may raise.
+        """`is_refuted` is asked before the solver's slower attempts. If it is true, they all fail.
 
         For a required claim, these include the look for a counterexample to induction.
         """
-        self._before_effort = before_effort
+        self._is_refuted = is_refuted
+        self._has_given_up = False
         self._model, self._candidates = model, frozenset(candidates)
         self._options, self._progress = options, progress
         progress(0, 1, "generating proof obligations")
@@ -87,6 +89,8 @@ class Houdini(Fixpoint[str, Goal]):
                 if index == len(parts):
                     parts.append(self._part(*others[index - 1]))
                 parts[index]._filter(finish)
+                if parts[index]._has_given_up:
+                    return Filtered(frozenset(), tuple(failed.values()), 0)
         count = sum(len(part._answers) for part in parts)
         proofs = tuple(
             ObligationResult(a.obligation, a.outcome, a.seconds, a.depends_on)
@@ -97,7 +101,7 @@ class Houdini(Fixpoint[str, Goal]):
         return Filtered(self._candidates - self._dropped, tuple(failed.values()), count, proofs)
 
     def _part(self, model: Model, is_goal: Callable[[str], bool]) -> Houdini:
-        part = Houdini(model, self._candidates, self._options, self._progress, self._before_effort)
+        part = Houdini(model, self._candidates, self._options, self._progress, self._is_refuted)
         part._dropped = self._dropped
         part._failed = self._failed
         part._answers = {
@@ -110,7 +114,11 @@ class Houdini(Fixpoint[str, Goal]):
 
     def _filter(self, finish: bool) -> None:
         """Solve until each obligation is dropped, has failed, or follows from what is left."""
-        self._settle(self._remaining, self._attempt, lambda: bool(self._failed) and not finish)
+
+        def is_stopped() -> bool:
+            return self._has_given_up or (bool(self._failed) and not finish)
+
+        self._settle(self._remaining, self._attempt, is_stopped)
 
     def _remaining(self) -> list[str]:
         """Forget the answers about dropped claims, and return the claims that have not failed."""
@@ -137,7 +145,7 @@ class Houdini(Fixpoint[str, Goal]):
         return claim in self._dropped
 
     def _give_up(self, claim: str, goal: Goal) -> None:
-        if claim in self._candidates:
+        if claim in self._candidates and not self._has_given_up:
             self._dropped.add(claim)
         else:
             self._failed[claim] = goal.obligation
@@ -164,8 +172,10 @@ class Houdini(Fixpoint[str, Goal]):
         ]
         if false or not open_:
             return false
-        if any(goal.obligation.name not in self._candidates for goal in open_):
-            self._before_effort()
+        is_required = any(goal.obligation.name not in self._candidates for goal in open_)
+        if is_required and self._is_refuted():
+            self._has_given_up = True
+            return [*open_]
         properties = tuple(p for p in self._model.properties if p.name not in self._dropped)
         finder = CounterexampleFinder(Context(self._model, properties, self._axioms))
         declared = {p.name for p in properties}
@@ -177,7 +187,9 @@ class Houdini(Fixpoint[str, Goal]):
                 false.append(goal)
         efforts: tuple[Effort, ...] = () if false else ("high only", "highest only")
         for effort in efforts:
-            self._before_effort()
+            if open_ and self._is_refuted():
+                self._has_given_up = True
+                return [*open_]
             found = self._solve([answers[goal] for goal in open_], effort)
             for goal, answer in zip(open_, found, strict=True):
                 answers[goal] = answer
@@ -191,8 +203,7 @@ class Houdini(Fixpoint[str, Goal]):
         return false
 
     def _current(self) -> Obligations:
-        kept = tuple(p for p in self._work.properties if p.name not in self._dropped)
-        return replace(self._work, properties=kept)
+        return self._work.assuming(self._work.names - self._dropped)
 
     def _solve(self, earlier: Sequence[Answer], effort: Effort) -> list[Answer]:
         done, options = 0, self._options

@@ -1,4 +1,4 @@
-"""The counterexamples to induction of earlier quick rounds.
+"""The counterexamples to induction of a quick round, and of earlier ones.
 
 An author who repairs one claim sees the same failing steps for the others, without another search
 or minimization. A stored step is only a guess. It is replayed on the present model, and counts if
@@ -11,7 +11,7 @@ import pickle
 
 from msgspec import structs
 
-from accordant.cache import Cache
+from accordant.cache import Cache, RunCache
 from accordant.cache.keys import Keys
 from accordant.deadline import time_left
 from accordant.prove.counterexample import (
@@ -28,8 +28,9 @@ from accordant.verdict import Counterexample, Obligation, Step
 class KnownSteps:
     """The steps in a cache, and the searches that have found none."""
 
-    def __init__(self, cache: Cache) -> None:
-        self._cache = cache
+    def __init__(self, cache: Cache | None) -> None:
+        self._cache = cache or RunCache(None)
+        self._found: dict[str, bytes] = {}
         self._keys = Keys()
 
     def find(
@@ -48,7 +49,8 @@ class KnownSteps:
         if found is not None:
             # States hold arbitrary values. The cache is the user's own, and has compiled code too.
             arguments = {} if found.step is None else dict(found.step.arguments)
-            self._cache.put(key, pickle.dumps((found.before, arguments, found.real)))
+            self._found[key] = pickle.dumps((found.before, arguments, found.real))
+            self._cache.put(key, self._found[key])
         elif time_left() > 0:
             self._cache.put(missed, work)
         return found
@@ -63,7 +65,7 @@ class KnownSteps:
     def _recalled(
         self, key: str, context: Context, obligation: Obligation
     ) -> Counterexample | None:
-        if (stored := self._cache.get(key, bytes)) is None:
+        if (stored := self._found.get(key) or self._cache.get(key, bytes)) is None:
             return None
         before, arguments, real = pickle.loads(stored)
         step = None if obligation.action is None else Step(obligation.action, arguments)

@@ -100,6 +100,8 @@ class LightSolver:
         self._steps = count
         if answer == z3.Z3_L_FALSE and self._size is not None:
             return Answer("unknown")
+        if answer == z3.Z3_L_FALSE and not switched:
+            return Answer("unsat")
         if answer == z3.Z3_L_FALSE:
             core = {switch.get_id() for switch in solver.unsat_core()}
             used = (n for n, (switch, _) in enumerate(switched) if switch.get_id() in core)

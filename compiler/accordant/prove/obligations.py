@@ -49,7 +49,7 @@ from accordant.model.forms import (
 )
 from accordant.model.membership import mentioned
 from accordant.model.sorts import IntegerSort, ListSort
-from accordant.model.system import Action, Axiom, Model, Update
+from accordant.model.system import Action, Axiom, Model, Property, Update
 from accordant.model.tags import padding_invariants
 from accordant.model.term import (
     BOOL,
@@ -85,7 +85,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.prove.goals import Goal, Hypothesis, Question, Task
+from accordant.prove.goals import Goal, Hypothesis, Premise, Question, Task
 from accordant.prove.light import Light
 from accordant.prove.size_axioms import axioms_about_totals, with_known_bases
 from accordant.verdict import Obligation
@@ -117,20 +117,34 @@ class Source:
 class Obligations:
     """All that must be shown of a model: `goals` by a solver, `untouched` not.
 
-    `model` is the encoded model, whose symbols the formulas use. `axioms` and `properties` are the
+    `model` is the encoded model, whose symbols the formulas use. `axioms` and `premises` are the
     hypotheses. `total` are the relations of it that relate all that there is to something: those
     that stand for a function of the original model, and a counter's values to the next ones.
     """
 
     model: Model
     axioms: tuple[Hypothesis, ...]
-    properties: tuple[Hypothesis, ...]
+    premises: tuple[Premise, ...]
     goals: tuple[Goal, ...]
     untouched: tuple[Obligation, ...]
     total: tuple[Symbol, ...]
     members: Mapping[Sort, tuple[Element, ...]] = field(repr=False)
     source: Source = field(repr=False)
     light: Light = field(repr=False)
+
+    @property
+    def names(self) -> frozenset[str]:
+        """The names of the premises."""
+        return frozenset(premise.name for premise in self.premises)
+
+    @property
+    def properties(self) -> tuple[Hypothesis, ...]:
+        """The premises, encoded."""
+        return tuple(premise.hypothesis for premise in self.premises)
+
+    def assuming(self, names: Container[str]) -> Obligations:
+        """Return the same goals with only some of the premises."""
+        return replace(self, premises=tuple(one for one in self.premises if one.name in names))
 
     @property
     def tasks(self) -> tuple[Task, ...]:
@@ -185,14 +199,12 @@ class Generator:
         axioms = tuple(hypothesis(axiom.name, axiom.formula, enums) for axiom in (*given, *totals))
         if model.clocks is not None:  # true in every reachable state, whatever the handlers do
             axioms += tuple(hypothesis(*named, enums) for named in model.clocks.invariants())
-        properties = tuple(hypothesis(p.name, p.formula, enums) for p in encoded.properties)
-        if self._direct is not None:
-            properties = tuple(map(self._direct.hypothesis, properties))
+        premises = tuple(Premise(p.name, partial(self._hypothesis, p)) for p in encoded.properties)
         graphs = zip(forms.columns.symbols, encoded.symbols, strict=True)
         total = (*model.counters.values(), *(after for before, after in graphs if before != after))
         source = Source(forms.source, encoded)
         light = Light(source.model, axioms, source.properties)
-        self._common = Obligations(encoded, axioms, properties, (), (), total, enums, source, light)
+        self._common = Obligations(encoded, axioms, premises, (), (), total, enums, source, light)
 
     def __call__(self, only: Container[str] | None) -> Obligations:
         """Return the obligations of all assertions, and of some properties; None: of all."""
@@ -229,6 +241,10 @@ class Generator:
                 encode = partial(self._after, obligation, action, claim.formula, given)
                 goals.append(Goal(obligation, question, True, given, encode))
         return replace(self._common, goals=tuple(goals), untouched=tuple(untouched))
+
+    def _hypothesis(self, claim: Property) -> Hypothesis:
+        encoded = hypothesis(claim.name, claim.formula, self._enums)
+        return encoded if self._direct is None else self._direct.hypothesis(encoded)
 
     def _step(self, action: Action | None, given: int) -> Transition:
         """Return the start, or an action with so many of its first assertions given."""
@@ -309,13 +325,14 @@ def consequence(work: Obligations, name: str) -> Obligations:
         formula = next(p.formula for p in work.model.properties if p.name == name)
         step = Transition(None, (), work.members)
         task = replace(step.task(obligation, step.before(formula)), inductive=True)
-        if (source := next(p.source for p in work.properties if p.name == name)) is not None:
+        if (
+            source := next(p.hypothesis.source for p in work.premises if p.name == name)
+        ) is not None:
             task = replace(task, question=Question(None, (), source))
         return task
 
     goal = Goal(obligation, Question(None, (), work.source.properties[name]), True, (), encode)
-    others = tuple(p for p in work.properties if p.name != name)
-    return replace(work, properties=others, goals=(goal,), untouched=())
+    return replace(work.assuming(work.names - {name}), goals=(goal,), untouched=())
 
 
 def contradiction(work: Obligations) -> Obligations:

@@ -7,6 +7,12 @@ The work goes breadth first, by `Pass`. No obligation enters a pass while anothe
 earlier one. So within a second or two, each obligation of the claims is known to hold if some
 candidates do, to fail with all of them, or to be hard.
 
+Within a pass, what is most likely to fail comes first: the claims, then the doubtful candidates,
+then the reliable ones. When a claim fails, the caller looks for the state that shows it. Only
+a candidate that is false in that state can help, so only those are taken from the *reserve*. If
+there is none, the failure is final. A hurried run then tries the doubtful lemmas of the claims that
+this blocks for a moment longer, since they may show further failures, and postpones the rest.
+
 The result is no verdict. The proofs go into the cache, where the verification of the model with the
 needed candidates finds them.
 """
@@ -24,20 +30,25 @@ from accordant.deadline import Deadline, meter
 from accordant.model.system import Axiom, Model
 from accordant.prove.assumed import generator_of
 from accordant.prove.cache_keys import Seals
-from accordant.prove.fixpoint import Fixpoint
+from accordant.prove.findings import Findings
+from accordant.prove.fixpoint import Fixpoint, reached
 from accordant.prove.goals import Goal
 from accordant.prove.obligations import total_digest
 from accordant.prove.options import VerifyOptions
-from accordant.prove.quick_round import QUICK_PATIENCE
+from accordant.prove.policy import QUICK_PATIENCE
 from accordant.prove.theory import Effort, Theory
 from accordant.stopwatch import note_proof
-from accordant.verdict import Obligation
+from accordant.verdict import Key, Obligation
 
 if TYPE_CHECKING:
     from accordant.prove.prover import Prover
 
 Offers = Callable[[Obligation], Iterable[Set[str]]]
 """Gives the candidates for an obligation, in groups: the most reliable ones first."""
+
+Examine: TypeAlias = Callable[[Obligation, Set[str]], Set[str] | None]
+"""Looks for a step that breaks an obligation although some properties hold before it. It gives the
+candidates that are false in that state, or None if it has found no step."""
 
 _Attempt: TypeAlias = Callable[[Set[str]], frozenset[str] | None]
 """Tries one goal with some candidates. It gives the names of what a proof uses, or None."""
@@ -51,12 +62,11 @@ _MANY: Final = 100
 _FEW_CLAIMS: Final = 6
 """A quick round that is stuck still gives so many hard claims to the prover."""
 
-_AFTER_FAILURE: Final = 4.0
-"""Once a required claim has failed, the prover's further failures may take as much work as was done
-before, and at least this. Light attempts cost so little that they all take place."""
+_AFTER_STEP: Final = 1.5
+"""In a hurried run with a final failure, the work for the doubtful lemmas of blocked claims."""
 
-_QUICK_RESERVE: Final = 0.5
-"""The same in a large quick round, in place of both."""
+_WRONG_GUESSES: Final = 1.5
+"""In a hurried run, the work for candidates from the reserve that fail. Then no others are taken."""
 
 
 class Pass(IntEnum):
@@ -81,9 +91,24 @@ class OnDemand(Fixpoint[str, Goal]):
         candidates: Sequence[str],
         offers: Offers,
         options: VerifyOptions,
+        findings: Findings | None = None,
         restated: Mapping[str, Sequence[str]] = {},
+        reserve: Set[str] = frozenset(),
     ) -> None:
-        """`restated` has the claims that a candidate says again, such as for a delayed call."""
+        """`restated` has the claims that a candidate says again, such as for a delayed call.
+
+        The candidates in `reserve` are not offered to the claims until a state shows their use.
+        """
+        self._further = frozenset(reserve)
+        self.reserve = {*reserve}
+        self._with_reserve: set[Goal] = set()
+        """The goals of claims that may use all of it, since no state is known for them."""
+        self._refuted: set[str] = set()
+        """The claims with a failing step that no candidate excludes."""
+        self._after_step = _AFTER_STEP
+        self._wrong_guesses = _WRONG_GUESSES
+        self._dropped_at: set[Key] = set()
+        """The obligations at which candidates were dropped, here or in the `resume`d selection."""
         self._restated = restated
         self._broken_by: dict[str, str | None] = {}
         """The action that has broken each such candidate."""
@@ -95,14 +120,11 @@ class OnDemand(Fixpoint[str, Goal]):
         self._offers = offers
         self._cache = options.cache or RunCache(None)
         self._seed = options.seed
-        self._first = options.first
-        self._options = options
-        self._round = options.round
-        if self._round is not None:
-            self._light.join_round(self._round.failed_queries)
-        self._patience = options.patience
-        self._is_quick = options.quick
-        self._properties = frozenset(one.name for one in self._work.properties)
+        self._findings = findings or Findings()
+        self._policy = options.policy
+        self._policy.share_failures(self._light)
+        self._patience = self._policy.patience
+        self._properties = self._work.names
         self._claims = frozenset(one.name for one in model.properties)
         """The same without the invariants of the prover's encoding, which it always gets."""
         self._goals: dict[str, list[Goal]] = {}
@@ -114,21 +136,33 @@ class OnDemand(Fixpoint[str, Goal]):
         self._ended = False
         self.dropped: set[str] = set()
         self.failed: list[Obligation] = []
+        self.postponed: set[str] = set()
+        """The needed candidates that are not proved, since all claims that use them are blocked."""
+
+    def resume(self, earlier: OnDemand) -> None:
+        """Take over the proofs of a selection for the same claims with fewer candidates."""
+        failed = {obligation.key for obligation in earlier.failed}
+        proofs = {goal.obligation.key: uses for goal, uses in earlier._uses.items()}
+        for goal in self._work.goals:
+            key = goal.obligation.key
+            if key in proofs and key not in failed and self._properties.issuperset(proofs[key]):
+                self._uses[goal] = proofs[key]
+        self._dropped_at = {*earlier._dropped_at}
 
     def select(
         self,
         roots: Sequence[str],
         deadline: Deadline,
         progress: Callable[[str], None],
-        on_failure: Callable[[], None] = lambda: None,
+        examine: Examine = lambda obligation, assumed: None,
     ) -> set[str]:
         """Prove some claims as far as possible; return the needed candidates.
 
-        They are proved from each other and the claims, unless they are `blamed`. `on_failure` is
-        called after each of the `failed` obligations. Its work counts against no budget here.
+        They are proved from each other and the claims, unless they are `blamed` or `postponed`. The
+        work of `examine` counts against no budget here. If it finds a bug, the selection ends.
         """
         start = meter().done
-        self._patience = max(self._options.patience, QUICK_PATIENCE)
+        self._patience = max(self._policy.patience, QUICK_PATIENCE)
         is_stopped = False
 
         def attempt(claims: Sequence[str]) -> Iterator[tuple[str, Goal]]:
@@ -151,25 +185,56 @@ class OnDemand(Fixpoint[str, Goal]):
                     note_proof(goal.obligation.key, time.process_time() - seconds)
                     self._uses[goal] = sorted(result)
                     needed |= result
+                    self.reserve -= result
+                    if self._is_postponing and name in self._candidates and self._after_step > 0:
+                        self._after_step -= meter().done - begun
+                        if self._after_step <= 0:
+                            return
                 elif deadline.remaining <= 0:  # it was cut short, so its failure means nothing
                     is_stopped = True
                     return
-                elif result == "open":
+                elif result == "open" and not self._is_spared(goal, Pass(due + 1)):
                     self._passes[goal] = Pass(due + 1)
-                else:
+                elif name in self._candidates:
                     yield name, goal
-                    if name not in self._candidates:
-                        self._patience = min(self._patience, self._after_failure(due, start))
-                        paused = meter().done
-                        on_failure()
-                        start += meter().done - paused
-                    elif due is not Pass.LIGHT:
-                        return  # the claims that used it come first
+                    if name in self._further and self._policy.is_hurried:
+                        self._count_wrong_guess(meter().done - begun, roots)
+                    return  # the claims that used it come first
+                else:
+                    paused = meter().done
+                    is_final = not self._takes_from_reserve(goal, examine)
+                    start += meter().done - paused
+                    if is_final:
+                        yield name, goal
+                        left = self._policy.patience_after_failure(
+                            meter().done - start, is_light=due is Pass.LIGHT
+                        )
+                        self._patience = min(self._patience, left)
+                    if self._findings.has_violation:
+                        is_stopped = True
+                        return
 
-        self._ended = self._settle(lambda: self._needed_for(roots), attempt, lambda: is_stopped)
+        self._ended = self._settle(partial(self._agenda, roots), attempt, lambda: is_stopped)
         used = {*self._needed_for(roots)}
-        proved = self._inductive(used & self._candidates.keys(), used - self._candidates.keys())
-        return {*proved} | (used & self.blamed.keys())
+        self.postponed = {name for name, _ in self._open_goals(used - {*self._agenda(roots)})}
+        given = (used - self._candidates.keys()) | self.postponed
+        proved = self._inductive(used & self._candidates.keys(), given)
+        return {*proved} | self.postponed | (used & self.blamed.keys())
+
+    def _takes_from_reserve(self, goal: Goal, examine: Examine) -> bool:
+        """Give a claim's failed goal further candidates, if there are any that can help."""
+        if (false := examine(goal.obligation, self._usable(goal))) is None:
+            relevant = self._light.relevant(goal, self._properties - self.dropped)
+            if goal in self._with_reserve or relevant.isdisjoint(self.reserve):
+                return False
+            self._with_reserve.add(goal)
+        elif (self.reserve - self.dropped).isdisjoint(false):
+            self._refuted.add(goal.obligation.name)
+            return False
+        else:
+            self.reserve -= false
+        self._reopen([goal])
+        return True
 
     def require(self, names: Set[str]) -> None:
         """Treat some dropped candidates as claims that have to be proved, and that may be used."""
@@ -180,6 +245,7 @@ class OnDemand(Fixpoint[str, Goal]):
         again = [goal for goal in goals if not names.isdisjoint(self._relevant(goal))]
         self._reopen(again)
         self.failed = [goal.obligation for goal in goals if goal not in again]
+        self._refuted &= {obligation.name for obligation in self.failed}
 
     @property
     def has_ended(self) -> bool:
@@ -212,39 +278,50 @@ class OnDemand(Fixpoint[str, Goal]):
     def _count(self, goal: Goal, due: Pass, result: _Result, work: float) -> None:
         """Count the work of an attempt against the patience."""
         if isinstance(result, frozenset):
-            if self._round is not None:
-                self._round.refund(goal.obligation.key)
-                if not self.failed:
-                    self._patience = max(self._patience, self._round.patience)
+            self._policy.refund(goal.obligation.key)
+            if not self.failed:
+                self._patience = max(self._patience, self._policy.patience)
         elif due is not Pass.LIGHT:
             self._patience -= work
-            if self._round is not None:
-                is_final = due is Pass.NORMAL and goal.obligation.name not in self._candidates
-                self._round.charge(goal.obligation.key, work, is_long=is_final)
-                if due is Pass.NORMAL and self._options.is_hurried:
-                    self._round.too_hard.add(self._light.label(goal))
+            is_final = due is Pass.NORMAL and goal.obligation.name not in self._candidates
+            self._policy.charge(goal.obligation.key, work, is_long=is_final)
+            if due is Pass.NORMAL:
+                self._policy.note_too_hard(self._light.label(goal))
 
-    def _after_failure(self, due: Pass, start: float) -> float:
-        """Return the most patience that is left when a required claim has failed in some pass."""
-        if not self._options.is_hurried:
-            return max(_AFTER_FAILURE, meter().done - start)
-        return _QUICK_RESERVE if due is Pass.LIGHT else 0.0
+    def _count_wrong_guess(self, work: float, roots: Sequence[str]) -> None:
+        """Count the work of a further candidate that has failed. At the limit, close the reserve."""
+        self._wrong_guesses -= work
+        if self._wrong_guesses <= 0:
+            self.dropped |= self._further.difference(self._needed_for(roots))
+
+    @property
+    def _is_postponing(self) -> bool:
+        return bool(self._refuted) and self._policy.is_hurried
 
     def _is_stuck(self, goals: Sequence[Goal]) -> bool:
         """Whether a quick round is stuck, with too many hard claims to end in a proof."""
         claims = {goal.obligation.name for goal in goals} - self._candidates.keys()
-        return self._round is not None and self._round.is_stuck and len(claims) > _FEW_CLAIMS
+        return self._policy.is_stuck and len(claims) > _FEW_CLAIMS
 
-    def _was_too_hard(self, goal: Goal) -> bool:
-        return self._round is not None and self._light.label(goal) in self._round.too_hard
+    def _is_spared(self, goal: Goal, due: Pass) -> bool:
+        """Whether a goal fails without the prover. The reserve has too many guesses to try it."""
+        if self._policy.is_hurried and goal.obligation.name in self._further:
+            return True
+        is_too_hard = due is Pass.NORMAL and self._policy.is_too_hard(self._light.label(goal))
+        return is_too_hard or self._may_fail_unconfirmed(goal)
 
     def _may_fail_unconfirmed(self, goal: Goal) -> bool:
         """Whether a goal may fail without the search for a model, or without the prover.
 
         That is so in a large quick round that can no longer end in a proof. The first failure of
         each claim is still confirmed, since the report shows it, and so is a reliable candidate's.
+        A candidate that was dropped before the reserve came gets no second confirmation either.
         """
-        if not (self._options.is_hurried and self.failed):
+        if not self._policy.is_hurried:
+            return False
+        if goal.obligation.key in self._dropped_at:
+            return True
+        if not self.failed:
             return False
         name = goal.obligation.name
         if name in self._candidates:
@@ -267,10 +344,29 @@ class OnDemand(Fixpoint[str, Goal]):
     def _is_dropped(self, claim: str) -> bool:
         return claim in self.dropped
 
+    def _agenda(self, roots: Sequence[str]) -> list[str]:
+        """Return the needed claims and candidates, without those that can be postponed."""
+        needed = self._needed_for(roots)
+        if not self._is_postponing:
+            return needed
+        uses = {name: self._used(name) for name in needed}
+        users: dict[str, list[str]] = {name: [] for name in needed}
+        for name, used in uses.items():
+            for other in used:
+                users[other].append(name)
+        blocked = {*reached(self._refuted & uses.keys(), users.__getitem__)}
+        hopeful = {*reached((root for root in roots if root not in blocked), self._used)}
+        return [name for name in needed if name in hopeful or not self._can_wait(name)]
+
+    def _can_wait(self, name: str) -> bool:
+        """Whether a property is a candidate that is not worth trying for blocked claims."""
+        is_doubtful = any(map(self._is_guess, self._goals_of(name)[:1]))
+        return name in self._candidates and not (is_doubtful and self._after_step > 0)
+
     def _due(self, needed: Iterable[str]) -> tuple[Pass, list[Goal]]:
         """Return the earliest pass for which goals of some claims wait, and these goals.
 
-        The claims get their brief attempts first. In the last pass the candidates come first, the
+        The claims get their first attempts first. In the last pass the candidates come first, the
         latest ones leading: a long proof of a claim is wasted if a lemma in it is dropped.
         """
         goals = [goal for _, goal in self._open_goals(needed)]
@@ -279,11 +375,13 @@ class OnDemand(Fixpoint[str, Goal]):
         lemmas = [goal for goal in goals if goal.obligation.name in self._candidates]
         claims = [goal for goal in goals if goal.obligation.name not in self._candidates]
         # A quick round may have only one long attempt that fails, so new goals go first there.
-        is_reversed = due is Pass.NORMAL and self._round is not None
-        claims.sort(key=lambda goal: goal.obligation.key not in self._first, reverse=is_reversed)
+        is_reversed = due is Pass.NORMAL and self._policy.is_rationed
+        suspects = self._findings.suspects
+        claims.sort(key=lambda goal: goal.obligation.key not in suspects, reverse=is_reversed)
         if due is Pass.NORMAL:
             return due, (lemmas[::-1] or claims)[:1]
-        return due, claims or lemmas
+        again = [goal for goal in lemmas if goal.obligation.key in self._dropped_at]
+        return due, claims or again or [*filter(self._is_guess, lemmas)] or lemmas
 
     def _give_up(self, claim: str, goal: Goal) -> None:
         if claim not in self._candidates:
@@ -291,6 +389,7 @@ class OnDemand(Fixpoint[str, Goal]):
             self.failed.append(goal.obligation)
         else:
             self.dropped.add(claim)
+            self._dropped_at.add(goal.obligation.key)
             self._reopen([user for user, uses in self._uses.items() if claim in uses])
             if self._restated.get(claim):
                 self._broken_by[claim] = _step(goal.obligation)
@@ -327,29 +426,36 @@ class OnDemand(Fixpoint[str, Goal]):
             result = self._lightly(goal, given, end)
         elif (stored := self._stored(goal, given)) is not None:
             result = stored
-        elif self._may_fail_unconfirmed(goal) or (due is Pass.NORMAL and self._was_too_hard(goal)):
+        elif self._is_spared(goal, due):
             result = "fails"
         else:
             result = self._by_prover(goal, given, due, end)
         if isinstance(result, frozenset):
             return (result & self._properties).union(goal.given)
         is_cut = self._may_fail_unconfirmed(goal) or (
-            due is Pass.NORMAL and self._options.is_hurried
+            due is not Pass.LIGHT and self._policy.is_hurried
         )
         if result == "fails" and end.remaining > 0 and not is_cut:
             self._light.note_failure(goal, self._relevant(goal), self._cache, self._way(goal))
         return result
 
+    def _usable(self, goal: Goal) -> frozenset[str]:
+        """Return the claims and remaining candidates that a goal may use."""
+        remaining = self._properties - self.dropped
+        if goal.obligation.name in self._candidates or goal in self._with_reserve:
+            return remaining
+        return remaining - self.reserve
+
     def _relevant(self, goal: Goal) -> frozenset[str]:
-        """Return the claims and remaining candidates that can matter to a goal."""
-        return self._light.relevant(goal, self._properties - self.dropped)
+        """Return those of them that can matter to it."""
+        return self._light.relevant(goal, self._usable(goal))
 
     def _way(self, goal: Goal) -> str:
         """Return what decides how hard a goal is tried. A later run that agrees repeats no failure.
 
         A failure is only a hint: the verification still tries each goal of a claim itself.
         """
-        return f"{self._seed} {self._is_quick} {goal.obligation.name in self._candidates}"
+        return f"{self._seed} {self._policy.name} {goal.obligation.name in self._candidates}"
 
     def _lightly(self, goal: Goal, given: Set[str], end: Deadline) -> _Result:
         light, cache = self._light, self._cache
@@ -377,8 +483,7 @@ class OnDemand(Fixpoint[str, Goal]):
             core = self._with_fewest(goal, given, attempt)
         if core is None:
             status, core = light.prove(goal, usable, end)
-            # A claim gets the benefit of the doubt, unless the run is quick.
-            is_dispensable = goal.obligation.name in self._candidates or self._is_quick
+            is_dispensable = goal.obligation.name in self._candidates or self._policy.trusts_models
             is_false = status == "probably sat" and is_dispensable
             if status != "unsat":
                 return "fails" if status == "sat" or is_false else "open"
@@ -404,7 +509,7 @@ class OnDemand(Fixpoint[str, Goal]):
             core = self._with_fewest(goal, given, briefly)
         else:
             live = self._candidates.keys() & self._relevant(goal)
-            was_hard = self._round is not None and self._round.was_too_hard(self._light.label(goal))
+            was_hard = self._policy.was_too_hard(self._light.label(goal))
             if (core := attempt("low" if was_hard else "normal", live)) is not None:
                 core = self._shrunk(goal, core, given, live - given, briefly)
         if core is None:

@@ -34,11 +34,11 @@ def profile(
     seconds: float,
     seed: int = 0,
     *,
-    quick: bool = False,
+    only_proved: bool = False,
 ) -> Profile:
     """Return where the time of the obligations of `model` went. Nothing is taken from a cache.
 
-    `seconds`: how long all that is proved again may take. After a `quick` run that is only what
+    `seconds`: how long all that is proved again may take. With `only_proved` that is only what
     it has proved, since the others would get the long attempts that it has left out.
     """
     deadline = time.monotonic() + seconds
@@ -47,7 +47,7 @@ def profile(
     work = work_of(model, usable(model, prove_facts(model, None)), counted=True)
     theory = Theory.of(work)
     goals = {goal.obligation.key: goal for goal in work.goals}
-    wanted = (result for result in timed if not quick or isinstance(result.verdict, Proved))
+    wanted = (result for result in timed if not only_proved or isinstance(result.verdict, Proved))
     slowest = [result for result in wanted if result.obligation.key in goals][:_PROFILED]
     again = [  # the slowest last, which has all the time that the others leave
         _again(model, theory, goals[result.obligation.key].task, result, seed, deadline)

@@ -35,13 +35,13 @@ from accordant.deadline import Deadline, meter
 from accordant.prove.cache_keys import Seals
 from accordant.prove.goals import Goal
 from accordant.prove.obligations import Obligations, total_digest
+from accordant.prove.policy import FULL, Policy
 from accordant.prove.theory import Effort, Failures, Finding, Theory
 from accordant.stopwatch import note_proof
 from accordant.verdict import Key, Obligation, Proved, Unknown
 
 if TYPE_CHECKING:
     from accordant.prove.prover import Prover
-    from accordant.prove.quick_round import QuickRound
     from accordant.prove.worker import Question
 
 _FEW = 6  # goals that are not worth starting processes for
@@ -75,9 +75,6 @@ LEFT_FOR_LATER: Final = Unknown("it had only the briefest attempt; the next run 
 
 _BRIEF_WORK: Final = 0.15
 """The work after which no further attempt at a goal begins in the third pass."""
-
-_SHARED_WORK: Final = 0.6
-"""The same for the last pass of a quick round in which several claims are open."""
 
 _MOMENT: Final = "the third pass"
 """Stands among the failed attempts at a task that this pass has not decided."""
@@ -155,7 +152,8 @@ def solve(
     first: Container[Key] = (),
     light: bool = True,
     suspects: bool = False,
-    quick: QuickRound | None = None,
+    policy: Policy = FULL,
+    is_ended: Callable[[], bool] = lambda: False,
 ) -> list[Answer]:
     """Prove the goals of `work`; return an answer for each, in their order.
 
@@ -174,15 +172,16 @@ def solve(
     - `fails_once`: once a goal has failed, the others of its property are not asked.
     - `patience`: once the failed goals have used so much work, the fourth pass ends.
     - `most`: the work after which this process begins no further attempt.
-    - `quick`: once that round's patience is used up, the third pass leaves out the claims that have
-      an open goal already. The fourth pass ends when the round is stuck, whatever the `patience`.
+    - `policy`: if it is rationed and its patience is used up, the third pass leaves out the claims
+      that have an open goal already. The fourth pass ends when it is stuck, whatever `patience` is.
+    - `is_ended`: once this is true after an answer, no other goal is asked.
 
     The goals of `first` come first in each pass. Without `light`, the second pass is left out.
     With `suspects`, an answer may be `SUSPECTED`; that suits a caller who next looks for a state.
     """
     end = Deadline(timeout).after_work(most)
     run = _Run(
-        work, seed, jobs, pool, cache or RunCache(None), effort, end, patience, suspects, quick
+        work, seed, jobs, pool, cache or RunCache(None), effort, end, patience, suspects, policy
     )
     goals = sorted(work.goals, key=lambda goal: goal.obligation.key not in first)
     answers: dict[Goal, Answer] = {}
@@ -193,14 +192,13 @@ def solve(
                 on_result(answer)
             if isinstance(answer.outcome, Proved):
                 note_proof(answer.obligation.key, answer.seconds)
-                if quick is not None:
-                    quick.refund(answer.obligation.key)
+                policy.refund(answer.obligation.key)
             else:
                 run.open.add(answer.obligation.name)
                 spare -= spent
                 if fails_once:
                     run.given_up.add(answer.obligation.name)
-                if first_failure and spare <= 0:
+                if (first_failure and spare <= 0) or is_ended():
                     break
     return [answers.get(goal) or Answer(goal, NOT_ASKED, (), 0.0) for goal in work.goals]
 
@@ -223,12 +221,12 @@ class _Run:
         end: Deadline,
         patience: float,
         suspects: bool,
-        quick: QuickRound | None,
+        policy: Policy,
     ) -> None:
         self.given_up: set[str] = set()
         self.open: set[str] = set()
         """The claims with a goal that has been tried and is not proved."""
-        self._quick = quick
+        self._policy = policy
         self._left_out: dict[Goal, None] = {}
         self._work = work
         self._seed = seed
@@ -239,12 +237,18 @@ class _Run:
         self._end = end
         self._patience = patience
         self._suspects = suspects
-        self._usable = frozenset(one.name for one in work.properties)
-        self._names = {one.digest: one.name for one in (*work.properties, *work.axioms)}
+        self._usable = work.names
         self._initial = frozenset(axiom.digest for axiom in work.axioms).union(
             map(total_digest, work.total)
         )
-        self._inductive = self._initial.union(one.digest for one in work.properties)
+
+    @cached_property
+    def _inductive(self) -> frozenset[str]:
+        return self._initial.union(one.digest for one in self._work.properties)
+
+    @cached_property
+    def _names(self) -> dict[str, str]:
+        return {one.digest: one.name for one in (*self._work.properties, *self._work.axioms)}
 
     def answers(self, goals: Sequence[Goal], light: bool) -> _Answers:
         """Make all passes."""
@@ -311,11 +315,11 @@ class _Run:
     # --- the prover's passes ------------------------------------------------------------------
 
     def _by_prover(self, goals: Sequence[Goal]) -> _Answers:
-        is_alone = len(goals) == 1 and self._quick is None and self._patience > 0
+        is_alone = len(goals) == 1 and not self._policy.is_rationed and self._patience > 0
         brief = math.inf if is_alone else _BRIEF_WORK
         failed = {goal: self._cache.failures(goal.task.digest) for goal in goals}
         # One that has had its moment in an earlier stage waits for the last pass.
-        moment = _MOMENT if self._quick is None else f"{_MOMENT} {self._quick.claims}"
+        moment = f"{_MOMENT} {self._policy.claims}"
         postponed = {goal: 0.0 for goal in goals if moment in failed[goal]}
         self.open.update(goal.obligation.name for goal in postponed)
         waiting = deque(_Turn(goal, brief, failed[goal]) for goal in goals if goal not in postponed)
@@ -325,9 +329,9 @@ class _Run:
                 for turn, finding in findings:
                     is_brief = turn.work < math.inf
                     turn.failed.update(finding.failed)
-                    if finding.status != "unsat" and self._quick is not None:
+                    if finding.status != "unsat":
                         key = turn.goal.obligation.key
-                        self._quick.charge(key, finding.work, is_long=not is_brief)
+                        self._policy.charge(key, finding.work, is_long=not is_brief)
                         self.open.add(turn.goal.obligation.name)
                     if finding.status == "late" and is_brief and self._end.remaining > 0:
                         postponed[turn.goal] = finding.seconds
@@ -351,7 +355,7 @@ class _Run:
             self._work.light.note_hard(goal, self._cache)
         elif finding.status == "sat":
             outcome = Failed(finding.reason)
-        elif finding.status == "late" and self._quick is not None and self._end.remaining > 0:
+        elif finding.status == "late" and self._policy.is_rationed and self._end.remaining > 0:
             outcome = POSTPONED
         return Answer(goal, outcome, self._named(finding.core), seconds, work=finding.work)
 
@@ -361,12 +365,12 @@ class _Run:
             turn = waiting.popleft()
             if not self._is_wanted(turn.goal):
                 continue
-            quick = self._quick
+            policy = self._policy
             if turn.work == math.inf:
-                if self._patience > 0 if quick is None else not quick.is_stuck:
+                if not policy.is_stuck if policy.is_rationed else self._patience > 0:
                     self._left_out.pop(turn.goal, None)
                     yield turn
-            elif quick and quick.patience <= 0 and turn.goal.obligation.name in self.open:
+            elif policy.patience <= 0 and turn.goal.obligation.name in self.open:
                 self._left_out[turn.goal] = None
                 waiting.append(turn._replace(work=math.inf))
             else:
@@ -377,15 +381,9 @@ class _Run:
 
         task, left = turn.goal.task, self._end.seconds_left
         near = self._cache.near(task.digest)
-        effort = self._effort
-        work = turn.work
-        if self._quick is not None and effort == "normal":
-            if work < math.inf:
-                effort = "low"
-            elif len(self.open) > 1:  # a proof of this goal would not complete the round
-                work = _SHARED_WORK
+        effort, work = self._policy.turn(self._effort, turn.work, len(self.open))
         without: frozenset[str] = frozenset()
-        if self._quick is not None:
+        if self._policy.is_rationed:
             claims = frozenset(one.name for one in self._work.source.model.properties)
             without = claims - self._work.light.relevant(turn.goal, self._usable)
         return Question(number, task, effort, near, left, work, turn.failed, without)

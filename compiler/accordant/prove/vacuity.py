@@ -202,7 +202,7 @@ def vacuity_of_whole(
     shown: frozenset[str] = frozenset(),
     notes: bool = True,
     searched: bool = False,
-    quick: bool = False,
+    in_brief: bool = False,
 ) -> tuple[Finding, ...]:
     """Return what would make the proof of a model vacuous, and what a reader should know.
 
@@ -212,17 +212,17 @@ def vacuity_of_whole(
     good to know, and nothing is kept. `seconds` is a time limit.
 
     The long search for each action only avoids notes. It is left out for a proof that has failed
-    and in a `quick` run, which get none of these notes, and if the caller has `searched` and makes
+    and `in_brief`, which get none of these notes, and if the caller has `searched` and makes
     them itself.
     """
     model = search.model
     marked = _implied(model)
-    if (quick and not notes) or not proved:
+    if (in_brief and not notes) or not proved:
         marked |= _awaits(model)
     with budget(seconds) as limit:
         if not search.scopes:
             seen, looked = shown, ""
-        elif searched or quick or not proved:
+        elif searched or in_brief or not proved:
             wanted = frozenset(action.name for action in model.actions if not action.skips)
             seen = shown | search.walks.actions(wanted - shown - marked, _WALK_WORK)
             looked = "random executions"
@@ -241,7 +241,7 @@ def vacuity_of_whole(
         found = findings(model, search, evidence, inf)
     if proved and notes:
         remember(model, cache, found)
-    if quick or not proved:
+    if in_brief or not proved:
         return tuple(finding for finding in found if finding.kind != "unseen_action")
     return found
 
@@ -275,7 +275,7 @@ def vacuity_of_part(
     unproved = {property_.name for property_ in model.properties} - proved
     exclusions = replace(
         work,
-        properties=tuple(p for p in work.properties if p.name not in unproved),
+        premises=tuple(one for one in work.premises if one.name not in unproved),
         goals=tuple(exclusion(work, action) for action in unseen),
     )
     answers = solve(exclusions, timeout=max(0.5, seconds), effort=effort)
@@ -315,7 +315,7 @@ def _excluded(work: Obligations, name: str) -> bool:
     action = next(action for action in work.model.actions if action.name == name)
     goal = exclusion(work, action)
     if work.model.resumes(action):  # an `await` that is never reached is only a note
-        every = {one.name for one in work.properties}
+        every = work.names
         return work.light.prove(goal, every, allowance(_NOTE_WORK)).status == "unsat"
     return _holds(replace(work, goals=(goal,)))
 
@@ -349,7 +349,7 @@ def _followers(
     statuses: dict[str, str] = {}
     for name in names:
         implied = consequence(work, name)
-        others = {one.name for one in implied.properties}
+        others = implied.names
         statuses[name] = work.light.prove(implied.goals[0], others, deadline).status
     found = {name for name, status in statuses.items() if status == "unsat"}
     if not (open_ := [name for name, status in statuses.items() if status == "unknown"]):

@@ -16,7 +16,7 @@ from typing import Any, TypeAlias
 
 import pytest
 
-from accordant.api.functions import verify_all
+from accordant.api.functions import results_of_verify
 from accordant.api.results import outcomes_of, part_of
 from accordant.command.arguments import settings_of
 from accordant.command.options import command_line
@@ -73,7 +73,7 @@ class SpecFile(pytest.File):
                 # The options are shared by all specs, which have different sizes.
                 settings = settings_of(VerifySettings, options)
                 size = tuple(pair for pair in settings.size if pair[0] in self._sizes)
-                (result,) = verify_all(options.files, replace(settings, size=size))
+                (result,) = results_of_verify(options.files, replace(settings, size=size))
                 page.end(partial(part_of, result))
         except UsageError as error:
             raise Refused(f"accordant_options: {error}") from None

@@ -4,7 +4,7 @@ import pytest
 from accordant.inference.find import Options, find
 from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
 from accordant.model.term import Quantified, Sort, Var, at_most
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.declarations import extended
 
 from tests.compiling import ROOT, compile_text
@@ -14,7 +14,7 @@ from tests.features.clocks.variants import NAMES, variant
 def assert_inferred(one):
     found = find(one.model, Options(seconds=300.0))
     assert found.complete, found.reason
-    report = verify(extended(one, found.invariants).model, VerifyOptions(search=False))
+    report = decide_claims(extended(one, found.invariants).model, VerifyOptions(search=False))
     assert report.status == "proved"
 
 

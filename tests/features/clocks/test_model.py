@@ -3,7 +3,7 @@
 import pytest
 from accordant.model.system import Ticked
 from accordant.model.validate import validate
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.verdict import Refuted
 
 from tests.compiling import model_of
@@ -36,7 +36,7 @@ role Node:
 def failing(model):
     """Return the refuted obligations, as the names of their claims and actions."""
     assert validate(model) == []
-    report = verify(model, VerifyOptions(search=False, instances=False))
+    report = decide_claims(model, VerifyOptions(search=False, instances=False))
     refuted = [r.obligation for r in report.obligations if isinstance(r.verdict, Refuted)]
     assert refuted or all(result.status == "proved" for result in report.properties)
     return {(o.name.split()[0], o.action and o.action.handler) for o in refuted}
@@ -156,6 +156,6 @@ def test_the_handler_of_a_timer_that_is_never_armed_is_dead():
     on timeout t: open := false
 invariant idle: forall n: Node: deadline(n.t) = none
 """
-    report = verify(model_of(TIMERS + text), VerifyOptions(search=False))
+    report = decide_claims(model_of(TIMERS + text), VerifyOptions(search=False))
     dead = [f.name for f in report.findings if f.kind == "dead_action"]
     assert (report.status, dead) == ("unreachable handler", ["Node.on_timeout_t"])

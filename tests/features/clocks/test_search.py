@@ -5,7 +5,7 @@ from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Ticked
 from accordant.modelcheck.replay import is_initial, violations
 from accordant.modelcheck.search import Search
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 
 from tests.compiling import model_of
 from tests.features.clocks.variants import FOLDER, variant
@@ -23,7 +23,7 @@ def starts(model, trace):
 
 def test_a_lease_that_ignores_drift_is_refuted():
     model = variant("lease", "9800", "9900").model
-    report = verify(model)
+    report = decide_claims(model)
     (execution,) = report.executions
     assert report.status == "refuted"
     assert len(execution.trace.steps) == 7

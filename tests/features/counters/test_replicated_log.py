@@ -9,7 +9,7 @@ from accordant.conformance import Monitor
 from accordant.emit import emit
 from accordant.model.term import Sort
 from accordant.pipeline.modules import module_of
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.schedules import schedule_of
 from accordant.testing.campaign import Plan, run_campaign
 from accordant.verdict import Reachable
@@ -31,7 +31,7 @@ def changed(old: str, new: str) -> str:
 
 
 def test_it_is_proved() -> None:
-    report = verify(model_of(TEXT), VerifyOptions())
+    report = decide_claims(model_of(TEXT), VerifyOptions())
     assert {result.property.name: result.status for result in report.properties} == {
         "same_log": "proved",
         "no_gaps": "proved",
@@ -55,7 +55,7 @@ def test_a_wrong_twin_is_refuted_by_an_execution_of_its_code(
 ) -> None:
     spec = compile_text(changed(old, new))
     model, code = spec.model, module_of(spec.protocol)
-    report = verify(model, VerifyOptions(search_seconds=60.0))
+    report = decide_claims(model, VerifyOptions(search_seconds=60.0))
     result = next(r for r in report.properties if r.property.name == breaks)
     assert isinstance(result.execution, Reachable)
     schedule = schedule_of(model, result.execution.trace, code)

@@ -15,7 +15,7 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.pipeline.modules import emitted
 from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.testing.campaign import Plan, simulate_seed, stable_runs
 from accordant_runtime.load import load
 
@@ -251,5 +251,5 @@ def test_a_mutant_is_not_proved(spec, name, old, new, step):
     assert failures(model, claim, number)
     if model.calls:  # that step needs additions anyway, so the whole proof has to be tried
         options = VerifyOptions(jobs=1, only=(name,), search=False, search_seconds=1.0)
-        (result,) = verify_with_derived(mutant, options).eventualities
+        (result,) = prove_without_inference(mutant, options).eventualities
         assert result.proof.failed

@@ -8,7 +8,7 @@ from accordant.finite.rigid import rigid_structure, sized_carriers
 from accordant.model.sorts import IntegerSort, SetSort
 from accordant.model.system import Model
 from accordant.model.validate import validate
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.prove.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted
 
@@ -118,4 +118,4 @@ role Node:
     ready: bool = true
 safety founded: exists q: Majority of founders: forall n in q: n.ready
 """)
-    assert verify(model).status == status
+    assert decide_claims(model).status == status

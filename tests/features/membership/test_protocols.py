@@ -12,7 +12,7 @@ from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.quorum_facts import missing_facts
 from accordant.model.forms import numbered, rename
 from accordant.model.term import forall
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pytest_plugin.fixtures import Runner
 from accordant.verdict import Reachable
 from accordant_runtime.cluster import Driver
@@ -25,7 +25,7 @@ SINGLE = (SPECS / "single_change.accord").read_text()
 
 
 def test_joint_consensus_is_proved() -> None:
-    assert verify(model_of(JOINT), VerifyOptions()).status == "proved"
+    assert decide_claims(model_of(JOINT), VerifyOptions()).status == "proved"
 
 
 @pytest.mark.slow
@@ -33,14 +33,14 @@ def test_joint_consensus_is_proved() -> None:
 def test_a_fact_about_the_size_of_a_set_applies_to_a_variable(sign: str, status: str) -> None:
     text = (SPECS / "large_enough.accord").read_text()
     text = text.replace("size(founders) >", f"size(founders) {sign}")
-    assert verify(model_of(text), VerifyOptions()).status == status
+    assert decide_claims(model_of(text), VerifyOptions()).status == status
 
 
 def test_an_initial_value_can_name_the_node() -> None:
     text = (SPECS / "first_holder.accord").read_text()
-    assert verify(model_of(text), VerifyOptions()).status == "proved"
+    assert decide_claims(model_of(text), VerifyOptions()).status == "proved"
     wrong = text.replace("{self, first}", "{first}")
-    assert verify(model_of(wrong), VerifyOptions()).status == "refuted"
+    assert decide_claims(model_of(wrong), VerifyOptions()).status == "refuted"
 
 
 @pytest.mark.ci
@@ -48,7 +48,7 @@ def test_switching_at_once_is_refuted_by_an_execution() -> None:
     joint = "before and (not joint or votes includes Majority of after)"
     assert joint in JOINT
     text = JOINT[: JOINT.index("invariant")].replace(joint, "(after if joint else before)")
-    (result,) = verify(model_of(text), VerifyOptions()).properties
+    (result,) = decide_claims(model_of(text), VerifyOptions()).properties
     assert isinstance(result.execution, Reachable)
 
 

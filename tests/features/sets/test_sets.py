@@ -17,7 +17,7 @@ from accordant.model.system import Model
 from accordant.model.term import TRUE, Sort
 from accordant.modelcheck.liveness.possible import decide
 from accordant.pipeline.modules import module_of
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.schedules import schedule_of
 from accordant.verdict import Possible, Reachable, Unknown
 from accordant_runtime.codec import Codec
@@ -48,7 +48,7 @@ def start(model: Model, sizes: dict[str, int]) -> Structure:
 
 
 def test_it_is_proved() -> None:
-    report = verify(model_of(TEXT), VerifyOptions())
+    report = decide_claims(model_of(TEXT), VerifyOptions())
     assert {result.property.name: result.status for result in report.properties} == {
         "nothing_is_made_up": "proved",
         "heard_is_told": "proved",
@@ -87,7 +87,7 @@ def test_a_mistake_is_refuted_by_an_execution_of_the_code(old: str, new: str, br
         "    timer tell", "    const favourite: Rumour\n    timer tell"
     )
     model = model_of(text)
-    report = verify(model, VerifyOptions(only=(breaks,)))
+    report = decide_claims(model, VerifyOptions(only=(breaks,)))
     result = next(r for r in report.properties if r.property.name == breaks)
     assert isinstance(result.execution, Reachable)
     module = module_of(compile_text(text).protocol)
@@ -100,7 +100,7 @@ def test_a_mistake_is_refuted_by_an_execution_of_the_code(old: str, new: str, br
 
 def test_a_story_tells_sets_by_what_is_in_them() -> None:
     text = changed("output Heard(rumours)", "output Heard(known)")
-    report = verify(model_of(text), VerifyOptions(only=("heard_is_told",)))
+    report = decide_claims(model_of(text), VerifyOptions(only=("heard_is_told",)))
     (result,) = report.properties
     assert isinstance(result.execution, Reachable)
     told = trace_text(model_of(text), result.execution.trace)

@@ -10,7 +10,7 @@ from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import keep, remembered, with_those_that_compile
 from accordant.pipeline.proof.sent_outlines import of_messages
 from accordant.pipeline.proof.stages import selection
-from accordant.pipeline.proof.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_text
@@ -48,7 +48,7 @@ def is_proved(report):
 
 
 def derived(text):
-    return verify_with_derived(compile_text(text), PROOF_ONLY)
+    return prove_without_inference(compile_text(text), PROOF_ONLY)
 
 
 @pytest.mark.parametrize("name", CASES)

@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 
 from tests.compiling import compile_text
 from tests.manual import blocks
@@ -48,7 +48,7 @@ GUARDS = {
 
 
 def is_proved(text):
-    report = verify_with_derived(compile_text(text), PROOF_ONLY)
+    report = prove_without_inference(compile_text(text), PROOF_ONLY)
     return all(result.status == "proved" for result in report.properties)
 
 

@@ -6,7 +6,7 @@ import pytest
 from accordant.describe.failure import failure_of
 from accordant.describe.spellings.advice import obstacles, spelling_advice
 from accordant.inference.find import Found
-from accordant.pipeline.proof.claims import VerifyOptions, verify
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.declarations import extended
 from accordant.pipeline.proof.unfinished import unfinished
 from msgspec.structs import replace
@@ -66,7 +66,7 @@ def test_spellings_that_inference_reads_get_no_advice():
 def test_the_advice_is_reported_only_when_inference_has_failed():
     one = compile_text(COUNTED)
     options = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)
-    report = verify(one.model, options)
+    report = decide_claims(one.model, options)
     assert "counts messages" not in failure_of(report, "a.accord").advice
     inferred = unfinished(
         one, Found((), False, "time ran out"), report, options, lambda *told: None
@@ -80,7 +80,7 @@ def test_a_comparison_of_the_sets_themselves_is_inferred():
     one = compile_text(edited(TWO_SIZES, ("size(replies) = size(asked)", "replies = asked")))
     found = infer(one.model)
     assert found.complete
-    report = verify(extended(one, found.invariants).model, CHECK)
+    report = decide_claims(extended(one, found.invariants).model, CHECK)
     assert all(result.status == "proved" for result in report.properties)
 
 

@@ -12,7 +12,7 @@ from accordant.inference.derived.derivation import candidates
 from accordant.inference.derived.stating import declarations
 from accordant.inference.set_comparisons import with_set_comparisons
 from accordant.inference.simplify import simplifications
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
 from accordant.pipeline.proof.sent_outlines import of_messages
 from accordant.prove.obligations import has_sums, uses_sums
@@ -70,7 +70,7 @@ def test_each_spelling_is_inferred(name):
     one = compile_text(edited(INTEGERS, *SPELLINGS[name]))
     found = infer(one.model)
     assert found.complete
-    report = verify(extended(one, found.invariants).model, CHECK)
+    report = decide_claims(extended(one, found.invariants).model, CHECK)
     assert all(result.status == "proved" for result in report.properties)
 
 

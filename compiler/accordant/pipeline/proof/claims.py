@@ -12,32 +12,30 @@ machine's load. Shares of the time limit only end a part that would leave none f
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import replace
 from functools import cached_property
 
 from msgspec import structs
 
-from accordant.deadline import budget, meter, time_left
+from accordant.deadline import OutOfTime, budget, limited, meter, time_left
 from accordant.model.claims import assertions_of, has_claims
 from accordant.model.claims import names_of as names_of
 from accordant.model.system import Model, Property
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
-from accordant.pipeline.proof.induction import Induction, unproved_in
+from accordant.pipeline.proof.induction import Induction, Obstacle, unproved_in
 from accordant.pipeline.proof.linearizable import with_objects
 from accordant.pipeline.proof.liveness_claims import FIRST_CHECK as FIRST_CHECK
 from accordant.pipeline.proof.liveness_claims import Liveness
-from accordant.pipeline.proof.stopped_checks import (
-    BY_QUICK,
-    cut_short,
-)
-from accordant.pipeline.proof.time_limit import report_in_time
+from accordant.pipeline.proof.time_limit import TimeLimit
 from accordant.prove.assumed import assumptions
 from accordant.prove.claim_checks import ClaimChecks
 from accordant.prove.facts import contradictory
-from accordant.prove.options import Progress as Progress
+from accordant.prove.findings import DerivedLemmas, Findings
+from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions as VerifyOptions
+from accordant.prove.policy import Until
 from accordant.prove.solve import Answer, closure
 from accordant.prove.vacuity import remember, remembered, vacuity_of_part, vacuity_of_whole
 from accordant.stopwatch import timed
@@ -56,7 +54,6 @@ from accordant.verdict import (
     Reachable,
     Refuted,
     Report,
-    Result,
     ScenarioResult,
 )
 
@@ -70,43 +67,68 @@ _SCENARIO_SHARE = 1 / 3
 """Of the time that is left, so much may go into one scenario while a claim is not proved."""
 
 
-def verify(
+def decide_claims(
     model: Model,
     options: VerifyOptions | None = None,
-    progress: Progress = lambda done, total, text: None,
-    on_verdict: Callable[[Result], None] = lambda result: None,
-    abstract: Model | None = None,
+    observer: Observer = NOBODY,
+    findings: Findings | None = None,
 ) -> Report:
     """Return the verdict on everything that `model` claims.
 
-    `on_verdict` is called with each verdict as soon as it is known, in the order of the report.
-    `abstract` is what `frontend.abstracted` makes of the model; it is not used for `objects`.
     Raises `ReplayError` if a solver's refutation does not hold in the evaluator, which is an
     error of this program.
     """
-    chosen = options or VerifyOptions()
-    if model.linearizabilities and chosen.objects:
-        return with_objects(model, chosen, progress, on_verdict, verify)
-    chosen = replace(chosen, timeout=min(chosen.timeout, time_left()))
+
+    def others(of: Model, chosen: VerifyOptions, observer: Observer) -> Report:
+        report = try_claims(of, chosen, observer, findings, None)
+        assert isinstance(report, Report)
+        return report
+
+    return with_objects(model, options or VerifyOptions(), observer, others)
+
+
+def try_claims(
+    model: Model,
+    options: VerifyOptions,
+    observer: Observer,
+    findings: Findings | None,
+    until: Until | None,
+    *,
+    lemmas: DerivedLemmas | None = None,
+    abstract: Model | None = None,
+) -> Report | Obstacle:
+    """Decide all claims but those of `objects`, unless the obligations meet an obstacle first.
+
+    `abstract` is what `frontend.abstracted` makes of the model.
+    """
+    options = replace(options, timeout=min(options.timeout, time_left()))
+    limit = TimeLimit(observer)
     answered: dict[Key, ObligationResult] = {}
 
-    def work(progress: Progress, on_verdict: Callable[[Result], None]) -> Report:
-        induction = Induction(model, chosen, progress, answered)
-        return _Verification(induction, on_verdict).report(abstract)
+    def work() -> Report | Obstacle:
+        induction = Induction(
+            model, options, limit.observer, findings, lemmas=lemmas, until=until, answered=answered
+        )
+        return _Verification(induction).report(abstract)
 
-    report = report_in_time(model, chosen.timeout, chosen.only, progress, on_verdict, work)
-    return structs.replace(report, obligations=report.obligations or tuple(answered.values()))
+    try:
+        return limited(options.timeout, work)
+    except OutOfTime:
+        report = limit.interrupted(model, options.only)
+        return structs.replace(report, obligations=tuple(answered.values()))
 
 
 class _Verification:
-    def __init__(self, induction: Induction, on_verdict: Callable[[Result], None]) -> None:
+    def __init__(self, induction: Induction) -> None:
         self.induction = induction
         self.model = induction.model
         self.options = induction.options
+        self.policy = induction.policy
+        self.known = induction.findings
+        self.observer = induction.observer
         self.progress = induction.progress
-        self.on_verdict = on_verdict
         # The search that has found the known executions has looked at the other claims too.
-        self.after_refutation = 0.0 if self.options.executions else _AFTER_REFUTATION
+        self.after_refutation = 0.0 if self.known.executions else _AFTER_REFUTATION
 
     @property
     def left(self) -> float:
@@ -120,8 +142,8 @@ class _Verification:
 
         found, only = [], self.options.only
         unproved = self.options.search and unproved_in(self.induction.answered.values())
-        known = {result.scenario.name: result for result in self.options.scenarios}
-        if not (self.options.has_violation or (unproved and self.options.before_inference)):
+        known = {result.scenario.name: result for result in self.known.scenarios}
+        if not (self.known.has_violation or (unproved and self.options.before_inference)):
             known.clear()  # they get more work than the first look had
         for scenario in self.model.scenarios:
             if scenario.name in known:
@@ -145,14 +167,16 @@ class _Verification:
 
         return shown(self.model, self.scenarios)
 
-    def report(self, abstract: Model | None = None) -> Report:
+    def report(self, abstract: Model | None = None) -> Report | Obstacle:
         """Decide everything."""
         induction = self.induction
         facts = tuple(fact for fact in induction.facts if self._is_reported(fact))
         for fact in facts:
-            self.on_verdict(fact)
+            self.observer.verdict(fact)
         self._tell_violations()
         answers, results, depends, covered = induction.decided(abstract)
+        if induction.obstacle is not None:
+            return induction.obstacle
         with timed("searches for executions"):
             properties = self._properties(depends, results, covered)
         with timed("vacuity"):
@@ -161,19 +185,18 @@ class _Verification:
         eventualities: tuple[EventualityResult, ...] = ()
         scenarios: tuple[ScenarioResult, ...] = ()
         if self.options.instances and (self.options.search or not unproved_in(results)):
-            liveness = Liveness(induction, properties, self.on_verdict)
+            liveness = Liveness(induction, properties)
             with timed("liveness and scenarios"):
                 possibilities = tuple(liveness.possibilities())
                 eventualities = tuple(liveness.eventualities(results, is_whole=covered is None))
                 scenarios = self.scenarios
-        if self.options.quick:
-            scenarios = tuple(
-                structs.replace(one, verdict=cut_short(one.verdict, one.scenario.name, BY_QUICK))
-                for one in scenarios
-            )
+        scenarios = tuple(
+            structs.replace(one, verdict=self.policy.stopped(one.verdict, one.scenario.name))
+            for one in scenarios
+        )
         findings = _without_seen(findings, (*possibilities, *eventualities))
         for result in scenarios:
-            self.on_verdict(result)
+            self.observer.verdict(result)
         proved_ones = {result.property.name for result in properties if result.status == "proved"}
         for result in scenarios:
             expectation = result.scenario.expectation
@@ -184,11 +207,13 @@ class _Verification:
             for obligation in (induction.abstraction or induction).work.untouched
             if covered is None or obligation.name in covered
         )
+        # The lemmas that were postponed are `unknown`, and have nothing to show.
+        tried = (one for one in results if one.obligation.name not in induction.lemmas.postponed)
         return Report(
             model=self.model,
             axioms=(*self.model.axioms, *induction.axioms),
             facts=facts,
-            obligations=(*results, *untouched),
+            obligations=(*tried, *untouched),
             properties=properties,
             findings=findings,
             selected=self.options.only,
@@ -203,8 +228,8 @@ class _Verification:
     def _tell_violations(self) -> None:
         """Report the known executions ahead of their turn."""
         claims = {claim.name: claim for claim in self._claims()}
-        for execution in self.options.executions:
-            self.options.on_early(PropertyResult(claims[execution.name], "refuted", execution))
+        for execution in self.known.executions:
+            self.observer.early(PropertyResult(claims[execution.name], "refuted", execution))
 
     def _findings(
         self, results: Sequence[ObligationResult], covered: Set[str] | None
@@ -213,7 +238,7 @@ class _Verification:
         proved = all(isinstance(result.verdict, Proved) for result in results)
         if contradictory(self.model):
             return (_no_numbers(self.model),)
-        is_hurried = self.options.is_hurried
+        is_hurried = self.policy.is_hurried
         unwanted = not proved and (covered is not None or not self.options.search or is_hurried)
         if unwanted or not self.options.vacuity:
             return ()
@@ -240,7 +265,7 @@ class _Verification:
         real = self.induction
         of = real.abstraction or real
         cache = self.options.cache
-        is_hurried = self.options.is_hurried  # only errors are then looked for
+        is_hurried = self.policy.is_hurried  # only errors are then looked for
         notes = self.options.search and not is_hurried
         shown = self._shown() if covered is None else frozenset[str]()
         self.progress(1, 1, _VACUITY)  # again, after the scenarios
@@ -266,7 +291,7 @@ class _Verification:
                 shown,
                 notes,
                 searched,
-                is_hurried or (self.options.quick and not searched),
+                is_hurried or not (self.policy.has_slow_stages or searched),
             )
         else:
             found = vacuity_of_part(of.work, of.search, covered, self.left, shown)
@@ -317,8 +342,9 @@ class _Verification:
         claims = [p for p in self._claims() if covered is None or p.name in covered]
         reached = {claim.name: closure({claim.name}, depends) for claim in claims}
         # A derived lemma that fails stands for the claims that need it.
-        hopes = failing & self.options.derived
-        suspects = failing.union(name for name, used in depends.items() if hopes & used) - hopes
+        tried = failing - self.induction.lemmas.postponed
+        hopes = tried & self.induction.lemmas.names
+        suspects = tried.union(name for name, used in depends.items() if hopes & used) - hopes
         asked = [
             claim.name
             for claim in claims
@@ -329,10 +355,10 @@ class _Verification:
         for claim in claims:
             if asked and met and failing.isdisjoint(reached[claim.name]):
                 places = assumptions(self.model, reached[claim.name])
-                self.options.on_early(PropertyResult(claim, "proved", None, places))
-        if not self.options.executions:
+                self.observer.early(PropertyResult(claim, "proved", None, places))
+        if not self.known.executions:
             self._look(asked)
-        violated = {execution.name for execution in self.options.executions}
+        violated = {execution.name for execution in self.known.executions}
         is_unsafe = any(claim.kind == "safety" and claim.name in violated for claim in claims)
         stated = (claim.name for claim in claims if claim.kind != "assertion")
         proved = frozenset(name for name in stated if failing.isdisjoint(reached[name]))
@@ -360,12 +386,12 @@ class _Verification:
                     property_,
                     "refuted" if isinstance(execution, Reachable) else "unknown",
                     execution,
-                    fails=name in failing,
+                    fails=name in tried,
                 )
             used_first = depends.get(name, frozenset()) - {name}
             result = structs.replace(result, depends_on=tuple(n for n in order if n in used_first))
             found.append(result)
-            self.on_verdict(result)
+            self.observer.verdict(result)
         return tuple(found)
 
     def _checked(self, result: PropertyResult, checks: ClaimChecks) -> PropertyResult:
@@ -381,7 +407,7 @@ class _Verification:
     @cached_property
     def _led_to(self) -> dict[str, Reachable]:
         """The known executions, by the claim that they break. Those of scenarios come first."""
-        return {execution.name: execution for execution in self.options.executions} | {
+        return {execution.name: execution for execution in self.known.executions} | {
             result.scenario.expectation: result.verdict
             for result in reversed(self.scenarios)
             if isinstance(result.scenario.expectation, str)
@@ -390,17 +416,14 @@ class _Verification:
 
     @property
     def _claim_search(self) -> float:
-        """The most work for one claim.
-
-        In a large quick round, only a new failing step earns it, and the open claims share it.
-        """
-        quick = self.options.round
-        if quick is not None and quick.spare <= 0 and self.options.begun is not None:
-            results = self.induction.answered.values()
-            if quick.is_repeated or not any(isinstance(one.verdict, Refuted) for one in results):
-                return 0.0
-            return self.options.claim_search_seconds / len(unproved_in(results))
-        return self.options.claim_search_seconds
+        """The most work for one claim."""
+        work = self.options.claim_search_seconds
+        if self.known.search is None:
+            return work
+        results = self.induction.answered.values()
+        has_step = any(isinstance(one.verdict, Refuted) for one in results)
+        open_ = unproved_in(results) - self.induction.lemmas.postponed
+        return self.policy.claim_search(work, len(open_), has_step=has_step)
 
     def _look(self, names: Sequence[str]) -> None:
         """Have a first look for executions that break several claims at once."""
@@ -418,12 +441,10 @@ class _Verification:
         # needs, and than what is only left unproved since it depends on something else.
         share = 1.0 if fails and property_.kind != "invariant" else 0.25
         work = min(self.options.search_seconds * share, self._claim_search)
-        earlier = self.options.begun
-        if self.options.quick and work <= 0 and earlier is not None:
-            searched = earlier.walks.bound if earlier.walks.number else "a few short executions"
-            if (quick := self.options.round) and quick.has_searched_code and quick.is_repeated:
-                searched += " in an earlier run"
-            return NotReached(searched, shallow=True)
+        if work <= 0 and (earlier := self.known.search) is not None:
+            bound = earlier.walks.bound if earlier.walks.number else "a few short executions"
+            if (searched := self.policy.earlier_search(bound)) is not None:
+                return NotReached(searched, shallow=True)
         if not refuted:
             return self.induction.search.find_violation(property_.name, work)
         begun, left = meter().done, max(0.0, self.after_refutation) if fails else 0.0

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from msgspec import structs
@@ -13,15 +12,16 @@ from accordant.describe.failure import lacks_fact
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled, abstracted
 from accordant.inference.declaration import Declaration, claims, text_of
-from accordant.pipeline.proof.claims import Progress, VerifyOptions, verify
+from accordant.pipeline.proof.claims import decide_claims, try_claims
 from accordant.pipeline.proof.declarations import claim_names, extended, terms_of
-from accordant.pipeline.proof.linearizable import Tell
+from accordant.pipeline.proof.induction import Obstacle
 from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
+from accordant.prove.findings import DerivedLemmas, Findings
+from accordant.prove.observer import NOBODY, Observer
+from accordant.prove.options import VerifyOptions
+from accordant.prove.policy import Until
 from accordant.verdict import (
-    FactProved,
-    FactResult,
     Inferred,
-    ObligationResult,
     PropertyResult,
     Proved,
     Report,
@@ -32,15 +32,20 @@ _FACT_SECONDS = 30.0
 """Seconds at most for finding out which quorum facts a proof lacks."""
 
 
-def verify_with(
+def decide_with_inferred(
     one: Compiled,
     invariants: Sequence[Declaration],
     options: VerifyOptions,
-    progress: Progress,
-    reached: Tell = lambda result: None,
+    observer: Observer = NOBODY,
+    findings: Findings | None = None,
 ) -> Report:
-    """Verify a spec with some invariants more, like any other."""
-    report = verify(extended(one, invariants).model, options, progress, reached)
+    """Decide the claims of a spec with some invariants more, like those of any other."""
+    report = decide_claims(extended(one, invariants).model, options, observer, findings)
+    return with_inferred(report, invariants)
+
+
+def with_inferred(report: Report, invariants: Sequence[Declaration]) -> Report:
+    """Return a report that says which of its model's invariants were inferred."""
     names = tuple(declaration.name for declaration in claims(invariants))
     number = sum(property_.name in names for property_ in report.model.properties)
     there = {property_.name for property_ in report.model.properties}
@@ -57,67 +62,51 @@ def verify_with(
     return structs.replace(report, properties=properties, inferred=inferred)
 
 
-def verify_derived(
+def decide_with_derived(
     spec: Compiled,
     lemmas: Sequence[Declaration],
     options: VerifyOptions,
-    progress: Progress,
-    on_verdict: Tell,
+    observer: Observer = NOBODY,
+    findings: Findings | None = None,
+    known: DerivedLemmas | None = None,
 ) -> Report:
-    """Verify a spec that has been compiled with some lemmas, which `on_verdict` does not get."""
+    """Decide the claims of a spec that has some derived lemmas. The observer gets none of these."""
+    report = try_with_derived(spec, lemmas, options, observer, findings, None, known)
+    assert isinstance(report, Report)
+    return report
+
+
+def try_with_derived(
+    spec: Compiled,
+    lemmas: Sequence[Declaration],
+    options: VerifyOptions,
+    observer: Observer,
+    findings: Findings | None,
+    until: Until | None,
+    known: DerivedLemmas | None = None,
+) -> Report | Obstacle:
+    """Do the same, unless the obligations meet an obstacle first."""
     names = tuple(lemma.name for lemma in lemmas)
-    options = replace(options, derived=frozenset(names))
 
     def tell(result: Result) -> None:
         if not (isinstance(result, PropertyResult) and result.property.name in names):
-            on_verdict(result)
+            observer.verdict(result)
 
-    report = verify(spec.model, options, progress, tell, abstracted(spec.protocol, spec.model))
+    report = try_claims(
+        spec.model,
+        options,
+        replace(observer, verdict=tell),
+        findings,
+        until,
+        lemmas=replace(known or DerivedLemmas(), names=frozenset(names)),
+        abstract=abstracted(spec.protocol, spec.model),
+    )
+    if isinstance(report, Obstacle):
+        return report
     inferred = Inferred(
         names, text=text_of(lemmas), lemmas=named(lemmas), derived=names, terms=terms_of(lemmas)
     )
     return structs.replace(report, inferred=inferred)
-
-
-class Failed(Exception):
-    """A proof does not suffice. The `result` has a counterexample to induction, if one is known."""
-
-    def __init__(self, result: ObligationResult | None = None) -> None:
-        super().__init__()
-        self.result = result
-
-
-def fail(result: ObligationResult | None = None) -> None:
-    """End a verification; this is for `on_failure` and `on_hard` of `VerifyOptions`."""
-    raise Failed(result)
-
-
-def if_proved(
-    lemmas: Sequence[Declaration],
-    options: VerifyOptions,
-    reached: Tell,
-    attempt: Callable[[VerifyOptions, Tell], Report],
-) -> Report | None:
-    """Return the report of an attempt with lemmas that are only a guess, if it proves everything.
-
-    It ends as soon as a property, or a fact among the lemmas, is seen not to be proved.
-    """
-    guessed = claim_names(lemmas)
-
-    def watch(result: Result) -> None:
-        if isinstance(result, PropertyResult) and result.status != "proved":
-            raise Failed
-        match result:
-            case FactResult(name=name, verdict=verdict) if name in guessed:
-                if not isinstance(verdict, FactProved):
-                    raise Failed
-        reached(result)
-
-    with suppress(Failed):
-        report = attempt(replace(options, on_failure=fail), watch)
-        if all(result.status == "proved" for result in report.properties):
-            return report
-    return None
 
 
 def is_proved(report: Report) -> bool:
@@ -157,7 +146,7 @@ def missing_facts_of(
             model = extended(one, (*lemmas, *new)).model
         except SpecError:  # the language has no such fact about these quorums
             continue
-        again = verify(model, replace(chosen, timeout=seconds / 2))
+        again = decide_claims(model, replace(chosen, timeout=seconds / 2))
         closed = [
             result
             for result in again.obligations

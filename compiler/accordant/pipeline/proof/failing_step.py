@@ -19,15 +19,10 @@ from accordant.finite.structure import Structure
 from accordant.finite.successors import machine
 from accordant.model.system import Model, Property
 from accordant.model.term import symbols_of
-from accordant.pipeline.proof.claims import Progress, VerifyOptions
 from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.prove.observer import Progress
+from accordant.prove.options import VerifyOptions
 from accordant.verdict import Counterexample, Obligation, ObligationResult, Refuted, Report
-
-_WORK = 6.0
-"""The work for a state that satisfies more of the likely lemmas."""
-
-_QUICK_WORK = 1.0
-"""The same in a quick run."""
 
 _ATTEMPTS = 6
 """The work suffices for at least so many attempts."""
@@ -63,7 +58,7 @@ def with_likely_step(report: Report, options: VerifyOptions, progress: Progress)
             likely += (Property("invariant", "a sampled fact", formula) for formula in facts)
         symbols = {*attempt.model.symbols}
         usable = [lemma for lemma in likely if symbols.issuperset(symbols_of(lemma.formula))]
-        search.improve(usable, _QUICK_WORK if options.quick else _WORK)
+        search.improve(usable, options.policy.plausible_step_work)
 
     with suppress(OutOfTime):
         limited(time_left() / 2, improve)

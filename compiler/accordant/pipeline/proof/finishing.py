@@ -1,8 +1,7 @@
-"""The report on one spec: its proof with inference and searches, then what the options add."""
+"""The options for a spec's proof, and what is added to its report after the last stage."""
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
@@ -11,21 +10,20 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from accordant.cache import Cache, default_directory
-from accordant.deadline import OutOfTime, budget, limited, reporting, time_left
+from accordant.deadline import OutOfTime, limited, time_left
 from accordant.describe.graph import results_of
 from accordant.frontend import Compiled
-from accordant.interrupts import interruptible
-from accordant.model.claims import selected, selects_all
-from accordant.model.system import Model
+from accordant.model.claims import selects_all
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.calls import Call, processes
-from accordant.pipeline.proof.claims import VerifyOptions
+from accordant.pipeline.calls import processes
 from accordant.pipeline.proof.delays import with_delays
-from accordant.pipeline.proof.stages.of_spec import verify_with_found, with_plausible_step
-from accordant.pipeline.proof.time_limit import EarlyLiveness, first_phase, out_of_time
-from accordant.pipeline.sizes import checked_sizes
-from accordant.stopwatch import proof_seconds
-from accordant.verdict import EventualityResult, ObligationResult, Possible, Report, Result, Unknown
+from accordant.pipeline.proof.stages.of_spec import advice
+from accordant.pipeline.proof.time_limit import out_of_time
+from accordant.prove.observer import Progress
+from accordant.prove.options import VerifyOptions
+from accordant.prove.policy import FULL, QUICK
+from accordant.stopwatch import proof_seconds, timed
+from accordant.verdict import Possible, Report, Unknown
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
@@ -33,73 +31,35 @@ if TYPE_CHECKING:
 _PROFILE_SECONDS = 20.0
 """How long proving the slowest obligations again may take, however little time is left."""
 
-_QUICK_SEARCH = 3.0
-"""The work for each search with `quick`, unless `search` is given."""
 
-
-def prove(
+def finished(
+    report: Report,
     one: Compiled,
     settings: VerifySettings,
-    pool: WorkerPool | None,
-    call: Call,
-    on_verdict: Callable[[Result], None] = lambda result: None,
-    reached: Callable[[Result], None] = lambda result: None,
-    *,
-    search: bool = True,
-    on_step: Callable[[Model, ObligationResult], None] | None = None,
+    options: VerifyOptions,
+    progress: Progress,
 ) -> Report:
-    """Verify one spec. Without `search`, no counterexamples are looked for.
+    """Return the report with a better failing step, and with notes on what was left out."""
+    policy = options.policy
+    policy.save(searched_in_vain=options.search and time_left() > 0 and not report.executions)
+    if report.status in ("not inductive", "unknown") and policy.plausible_step_work > 0:
+        from accordant.pipeline.proof.failing_step import with_likely_step
 
-    `reached` also gets the verdicts that `on_verdict` has to wait for. For `on_step`, see
-    `VerifyOptions`.
-    """
-    only = selected(one.model, settings.only)
-    options = options_of(settings, pool, only, search)
-    sizes = checked_sizes(one.model, settings)
-    failed = EarlyLiveness()
-
-    def early(result: Result) -> None:
-        failed.note(result)
-        reached(result)
-
-    def tell(result: Result) -> None:
-        on_verdict(failed.restored(result) if isinstance(result, EventualityResult) else result)
-
-    options = dataclasses.replace(options, sizes=sizes, on_step=on_step, on_early=early)
-    last_in_time = first_phase()
-
-    def show(done: int, total: int, text: str) -> None:
-        nonlocal last_in_time
-        if time_left() > 0:
-            last_in_time = text
-        call.advance(done, total, text)
-
-    with interruptible(give_up=None):
-        with budget(settings.timeout) as deadline, reporting(show) as advance:
-            seconds = infer_seconds(settings)
-            report = verify_with_found(one, options, advance, seconds, tell, call.warn, reached)
-            eventualities = tuple(map(failed.restored, report.eventualities))
-            report = replace(report, eventualities=eventualities)
-            if not options.quick:  # a quick round does so itself, if it has work to spare
-                report = with_plausible_step(report, options, advance)
-            if not options.only or report.rests_on:
-                report = with_delays(report, one, options.cache)
-        late = report.status == "unknown" and deadline.remaining <= 0
-        if late and all(finding.kind != "out_of_time" for finding in report.findings):
-            report = out_of_time(report, last_in_time)
-        partial_ = not selects_all(one.model, options.only)
-        if partial_ and settings.infer and report.status == "not inductive":
-            note = "Invariants are not inferred with --only; verify the whole spec to infer them."
-            report = replace(report, inferred=replace(report.inferred, notes=(note,)))
-        if settings.quick:
-            can_infer = settings.infer and not partial_
-            report = replace(report, not_tried=tuple(_not_tried(report, settings, can_infer)))
-        report = _with_more(report, settings, partial(call.advance, 0, 1))
-        call.advance(1, 1, "writing the report")
-        return replace(report, keeps_proofs=options.cache is not None)
+        with timed("choosing a failing step"):
+            report = with_likely_step(report, options, progress)
+    if not options.only or report.rests_on:
+        report = with_delays(report, one, options.cache)
+    is_whole = selects_all(one.model, options.only)
+    if settings.infer and not is_whole and report.status == "not inductive":
+        note = "Invariants are not inferred with --only; verify the whole spec to infer them."
+        report = replace(report, inferred=replace(report.inferred, notes=(note,)))
+    if not policy.has_slow_stages:
+        not_tried = _not_tried(report, settings, can_infer=settings.infer and is_whole)
+        report = replace(report, not_tried=tuple(not_tried))
+    return replace(report, keeps_proofs=options.cache is not None)
 
 
-def _not_tried(report: Report, settings: VerifySettings, can_infer: bool) -> Iterator[str]:
+def _not_tried(report: Report, settings: VerifySettings, *, can_infer: bool) -> Iterator[str]:
     """Yield the work that `quick` has left out, and that could change the report."""
     is_open = any(result.status == "unknown" for result in results_of(report))
     is_open = is_open and report.status not in ("refuted", "vacuous")
@@ -127,6 +87,7 @@ def options_of(
     """Return the prover's options."""
     cached = settings.cache is not False and not settings.profile
     directory = default_directory() if isinstance(settings.cache, bool) else settings.cache
+    policy = QUICK if settings.quick else FULL
     return VerifyOptions(
         timeout=settings.timeout,
         jobs=processes(settings.jobs),
@@ -134,18 +95,24 @@ def options_of(
         only=only,
         cache=Cache(directory) if cached else None,
         search=search,
-        search_seconds=_search_seconds(settings),
+        search_seconds=settings.search or policy.search_work,
         endless=settings.search is None,
         pool=pool,
         liveness_states=settings.liveness_states,
-        quick=settings.quick,
+        policy=policy,
+        advisor=advice,
         skipped=frozenset(settings.skip),
     )
 
 
-def _with_more(report: Report, options: VerifySettings, progress: Callable[[str], None]) -> Report:
+def with_more(
+    report: Report,
+    settings: VerifySettings,
+    options: VerifyOptions,
+    progress: Callable[[str], None],
+) -> Report:
     """Return the report with a profile and further counterexamples, if they are asked for."""
-    if options.profile:
+    if settings.profile:
         from accordant.prove.profile import profile
 
         progress("profiling the slowest obligations")
@@ -157,24 +124,26 @@ def _with_more(report: Report, options: VerifySettings, progress: Callable[[str]
         left = max(_PROFILE_SECONDS, options.timeout - report.seconds)
         with suppress(OutOfTime):
             again = partial(
-                profile, report.model, report.obligations, left, options.seed, quick=options.quick
+                profile,
+                report.model,
+                report.obligations,
+                left,
+                options.seed,
+                only_proved=not options.policy.has_slow_stages,
             )
             report = replace(report, profile=limited(left, again))
-    if options.counterexamples > 1:
+    if settings.counterexamples > 1:
         from accordant.pipeline.proof.alternatives import with_others
 
         left = max(0.0, options.timeout - report.seconds)
-        work = _search_seconds(options)
         try:
-            others = partial(with_others, report, options.counterexamples, work, progress)
+            others = partial(
+                with_others, report, settings.counterexamples, options.search_seconds, progress
+            )
             report = limited(left, others)
         except OutOfTime:
             report = out_of_time(report, "looking for further counterexamples")
     return report
-
-
-def _search_seconds(settings: VerifySettings) -> float:
-    return settings.search or (_QUICK_SEARCH if settings.quick else VerifyOptions().search_seconds)
 
 
 def infer_seconds(settings: VerifySettings) -> float:

@@ -71,7 +71,7 @@ class Goals:
     def _briefly(self, goals: Sequence[Goal]) -> tuple[Goal | None, list[Goal]]:
         """Return a goal that fails, if one is seen to, and the goals that are still open."""
         light = self._work.light
-        every = {one.name for one in self._work.properties}
+        every = self._work.names
         hard = []
         for goal in (goal for goal in goals if light.cached(goal, every, self._cache) is None):
             if light.was_hard(goal, self._cache):  # the cache has the prover's proof

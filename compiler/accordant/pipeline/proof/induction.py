@@ -31,9 +31,12 @@ from accordant.prove.advice import advised, lacks_hints
 from accordant.prove.assumed import work_of
 from accordant.prove.corollaries import Corollaries
 from accordant.prove.facts import prove_facts, usable
+from accordant.prove.findings import DerivedLemmas, Findings
 from accordant.prove.goals import Goal
 from accordant.prove.obligations import Obligations, uses_sums
-from accordant.prove.options import Progress, VerifyOptions
+from accordant.prove.observer import NOBODY, Observer
+from accordant.prove.options import VerifyOptions
+from accordant.prove.policy import AFTER_VIOLATION, FULL, Until
 from accordant.prove.solve import (
     NOT_ASKED,
     POSTPONED,
@@ -60,7 +63,6 @@ from accordant.verdict import (
 if TYPE_CHECKING:
     from accordant.modelcheck.search import Search
     from accordant.prove.counterexample import CounterexampleFinder
-    from accordant.prove.known_steps import KnownSteps
 
 _Found = dict[int, Verdict]
 
@@ -68,11 +70,9 @@ _PROVING: Final = "proving the obligations"
 
 UNSETTLED: Final = Unknown("a derived lemma may prove it, but their selection did not end")
 
-_AFTER_VIOLATION: Final = 1.0
-"""If a bug is known before the proof, so much work goes into each of these: the attempts that fail,
-counterexamples to induction, and proofs that do without what has failed."""
+_POSTPONED_LEMMA: Final = Unknown("it was not tried, since all claims that need it are blocked")
 
-_FIRST_LOOK: Final = 2.0
+FIRST_LOOK: Final = 2.0
 """The work for a counterexample to what the first attempts leave open, before the solver gets more.
 Where one is not found the others wait until after that, since there may be proofs."""
 
@@ -81,18 +81,6 @@ _LONGER: Final = 6
 
 _AFTER_FAILURE: Final = 30.0
 """Once an obligation has a counterexample, the proof has failed. The others share so much work."""
-
-_QUICK_STEPS: Final = 1.0
-"""In a quick run, all that follows the first failing step of each claim shares so much work."""
-
-_GLANCE: Final = 1.0
-"""In a quick run, the looks that find no step for obligations that may be true share so much."""
-
-_ONE_GLANCE: Final = 0.5
-"""In a large quick round, one of these looks gets only so much, so that others get their turn."""
-
-_HURRIED_REPROOFS: Final = 0.3
-"""In a large quick round, the work for proofs that do without what has failed."""
 
 _FEW_CLAIMS: Final = 3
 """Up to so many open claims are tried as corollaries even if the patience is used up."""
@@ -120,8 +108,17 @@ class Decided(NamedTuple):
     covered: set[str] | None
 
 
+class Obstacle(NamedTuple):
+    """What has ended an attempt at a whole proof. It may have a counterexample to induction."""
+
+    step: ObligationResult | None = None
+
+
 class Induction:
-    """The obligations of one `model`. `abstraction` is set if opaque payloads prove them all."""
+    """The obligations of one `model`. `abstraction` is set if opaque payloads prove them all.
+
+    With `until`, the work ends at the first `obstacle` of that kind, and decides nothing.
+    """
 
     after_failure = _AFTER_FAILURE
 
@@ -129,28 +126,38 @@ class Induction:
         self,
         model: Model,
         options: VerifyOptions,
-        progress: Progress,
-        answered: dict[Key, ObligationResult],
+        observer: Observer = NOBODY,
+        findings: Findings | None = None,
+        *,
+        lemmas: DerivedLemmas | None = None,
+        until: Until | None = None,
+        answered: dict[Key, ObligationResult] | None = None,
     ) -> None:
         """`answered` follows the verdicts on obligations, in case a phase overruns the limit."""
         self.model = model
         self.options = options
-        self.progress = progress
-        self.answered = answered
+        self.policy = options.policy
+        self.observer = observer
+        self.progress = progress = observer.progress
+        self.findings = findings or Findings()
+        self.lemmas = lemmas or DerivedLemmas()
+        self.answered = {} if answered is None else answered
+        self.obstacle: Obstacle | None = None
+        self._until = until
+        self._ends_if_hard = until in (Until.HARD, Until.OPEN)
         self.start = time.monotonic()
         progress(0, 1, "proving facts about quorums")
         self.facts = prove_facts(model, options.cache)
         self.axioms = usable(model, self.facts)
         progress(0, 1, "generating proof obligations")
         self.work = work_of(model, self.axioms, counted=True)
-        if options.round is not None:
-            self.work.light.join_round(options.round.failed_queries)
+        self.policy.share_failures(self.work.light)
         self.abstraction: Induction | None = None
         self._corollaries = Corollaries(self.work, self.solve)
         self._limit = Deadline(options.timeout)
         """The limit for obligations that the first attempts leave open."""
-        self._patience = options.patience
-        self._first_look = min(_FIRST_LOOK, options.counterexample_seconds)
+        self._patience = self.policy.patience
+        self._first_look = min(FIRST_LOOK, options.counterexample_seconds)
         self._looked_at: set[Key] = set()  # for which a first look has found no counterexample
         self._searched: set[Key] = set()
         self._proofs: dict[Key, Answer] = {}  # of an abstraction that does not prove everything
@@ -164,7 +171,7 @@ class Induction:
     @property
     def helpers(self) -> set[str]:
         """The names of the invariants that the encoding adds."""
-        return {p.name for p in self.work.properties} - {p.name for p in self.model.properties}
+        return {*self.work.names} - {p.name for p in self.model.properties}
 
     @property
     def finder(self) -> CounterexampleFinder:
@@ -179,21 +186,24 @@ class Induction:
 
         hints = counterexample_sizes(self.model, self.answered.values())
         # With integers or lists, compiling one instance can take longer than all of a quick run.
-        compiles = not (self.options.quick and has_computed_values(self.model))
+        compiles = self.policy.has_slow_stages or not has_computed_values(self.model)
         options = SearchOptions(seed=self.options.seed, compiles=compiles)
-        if self.options.round is not None and self.options.round.is_repeated:
-            options = replace(options, unsearched="the last round's short search was not repeated")
-        return Search(self.model, options, hints, self.options.begun)
+        options = replace(options, unsearched=self.policy.unsearched or options.unsearched)
+        return Search(self.model, options, hints, self.findings.search)
 
     def decided(self, abstract: Model | None = None) -> Decided:
         """Decide the selected obligations, first in the `abstract` model if there is one."""
-        if abstract is None or self.options.has_violation:
+        if abstract is None or self.findings.has_violation:
             answers, results = self._answers()
         else:
             answers, results = self._answers_with(abstract)
+        if self._until is not None and unproved_in(results):
+            self.obstacle = self.obstacle or Obstacle()
         depends = dependencies(answers)
         covered = self._covered(depends)
         decided = Decided([], [], depends, covered)
+        if self.obstacle is not None:
+            return decided
         self.answered.clear()
         for answer, plain in zip(answers, results, strict=True):
             if covered is None or self._is_selected(answer.obligation, covered):
@@ -238,12 +248,13 @@ class Induction:
                 on_result=count,
                 effort=effort,
                 most=max(0.1, limit.work_left),
-                first_failure=self.options.has_violation,
-                spare=_AFTER_VIOLATION,
+                first_failure=self.findings.has_violation,
+                spare=AFTER_VIOLATION,
                 patience=self._patience,
-                first=self.options.first,
+                first=self.findings.suspects,
                 suspects=suspects,
-                quick=self.options.round if noted else None,
+                policy=self.policy if noted else FULL,
+                is_ended=lambda: self.obstacle is not None,
             )
         self._patience -= sum(one.work for one in answers if not isinstance(one.outcome, Proved))
         if noted and any(one.outcome is POSTPONED for one in answers):
@@ -262,17 +273,11 @@ class Induction:
 
     def _answers_with(self, abstract: Model) -> tuple[list[Answer], list[ObligationResult]]:
         """Return the answers for the abstraction if they are all proofs, and else the model's."""
-        options = replace(
-            self.options,
-            timeout=_ABSTRACT_SHARE * self.left,
-            likely=(),
-            unsettled=None,
-            on_failure=None,
-            on_step=None,
-        )
-        other = _Abstraction(abstract, options, self.progress, {})
-        other.concrete = self
+        other = _Abstraction(abstract, self)
         answers, results = other._answers()
+        self.obstacle = self.obstacle or other.obstacle
+        if self.obstacle is not None:
+            return [], []
         if unproved_in(results):
             self._proofs = other.reusable(answers)
             return self._answers()
@@ -296,16 +301,24 @@ class Induction:
                 return answers, results
             for goal in goals:
                 self._note(goal, Unknown("out of time"), 0.0)
-            found = self._first_attempts(goals)
+            postponed = self.lemmas.postponed
+            found = self._first_attempts([g for g in goals if g.obligation.name not in postponed])
             results += self._results(found)
+            if self.obstacle is not None:
+                return [], []
             answers += found
+            if self._until is not None and unproved_in(results):
+                return answers, results
             self._show_without_lemmas(answers, results)
             self._without_unproved(answers, results)
+            for goal in (goal for goal in goals if goal.obligation.name in postponed):
+                answers.append(Answer(goal, _POSTPONED_LEMMA, (), 0.0))
+                results.append(ObligationResult(goal.obligation, _POSTPONED_LEMMA, 0.0))
 
     def _first_attempts(self, goals: Sequence[Goal]) -> list[Answer]:
         """Return the first answers. Histories call for corollaries, and for hints."""
         advise = None
-        has_violation = self.options.has_violation
+        has_violation = self.findings.has_violation
         if (advisor := self.options.advisor) and lacks_hints(self.model) and not has_violation:
             model = structs.replace(self.model, axioms=(*self.model.axioms, *self.axioms))
             advise = partial(advised, model=model, advisor=advisor, seconds=self.left / 2)
@@ -318,12 +331,16 @@ class Induction:
         work = replace(self.work, goals=tuple(goal for goal in goals if goal not in solved))
         if advise is not None:
             solved |= {one.goal: one for one in self.solve(work, "minimal", noted=True)}
+            if self.obstacle is not None:
+                return []
             hard = tuple(g for g in work.goals if not isinstance(solved[g].outcome, Proved))
             work = advise(replace(work, goals=hard))
             self.work = replace(self.work, model=work.model)  # greater efforts follow them too
         solved |= {one.goal: one for one in self.solve(work, noted=True, suspects=True)}
+        if self.obstacle is not None:
+            return []
         if has_violation:
-            self._limit = self._limited(self._limit, _AFTER_VIOLATION, 0.5)
+            self._limit = self._limited(self._limit, AFTER_VIOLATION, 0.5)
         open_ = {g.obligation.key: g for g in goals if not isinstance(solved[g].outcome, Proved)}
         if open_ and uses_sums(self.model) and not uses_sums(self.work.model):
             # Sizes were read as quorums, which loses their arithmetic.
@@ -356,9 +373,10 @@ class Induction:
         work = self.options.counterexample_seconds
         self._derive(answers, found, "normal")
         self._first_steps(answers, found)
-        if self.options.quick:
-            self._limit = self._limit.after_work(_QUICK_STEPS)
-        if not self.options.is_hurried:
+        if self.obstacle is not None:
+            return []
+        self._limit = self._limit.after_work(self.policy.after_first_steps)
+        if not self.policy.is_hurried:
             self._refute(answers, found, self._first_look, None)
         else:
             self._refute(answers, found, 0.0, None)
@@ -366,14 +384,18 @@ class Induction:
         suspected = [i for i, answer in enumerate(answers) if answer.outcome is SUSPECTED]
         self._try(answers, found, "normal", suspected)
         self._derive(answers, found, "high")
+        if self.obstacle is not None:
+            return []
         hard = sorted({*range(len(answers))} - {*found}, key=lambda i: (_size(answers[i]), i))
         for group, longer in [(hard[:1], _LONGER), (hard[1:], 1)] if hard[3:] else [(hard, 1)]:
             self._try(answers, found, "high only", group)
             self._derive(answers, found, "high")
             is_hard = any(not isinstance(answers[i].outcome, Proved) for i in group)
-            if is_hard and self.options.on_hard is not None:
-                self.options.on_hard()
+            if is_hard and self._ends_if_hard:
+                self.obstacle = self.obstacle or Obstacle()
             self._refute(answers, found, work * longer, group)
+            if self.obstacle is not None:
+                return []
         self._try(answers, found, "highest only", hard)
         for i, answer in enumerate(answers):
             if i not in found:
@@ -382,13 +404,15 @@ class Induction:
 
     def _derive(self, answers: list[Answer], found: Mapping[int, Verdict], effort: Effort) -> None:
         """Prove corollaries in one state. Only with integers is that likely to be easier."""
-        # Without patience the attempts are brief, and only the first ones are made.
+        # Without patience the attempts are short, and only the first ones are made.
         open_ = {one.obligation.name for one in answers if not isinstance(one.outcome, Proved)}
-        is_cheap = effort == "normal" and len(open_) <= _FEW_CLAIMS and not self.options.brief
-        is_wanted = self._patience > 0 or is_cheap
-        if len(open_) > 1 and self.options.round is not None and self.options.round.is_stuck:
+        is_cheap = (
+            effort == "normal" and len(open_) <= _FEW_CLAIMS and self._until is not Until.OPEN
+        )
+        is_wanted = (self._patience > 0 or is_cheap) and self.obstacle is None
+        if len(open_) > 1 and self.policy.is_stuck:
             effort = "low"
-        if has_integers(self.model) and not self.options.has_violation and is_wanted:
+        if has_integers(self.model) and not self.findings.has_violation and is_wanted:
             refuted = {answers[i].obligation.name for i in found if isinstance(found[i], Refuted)}
             refuted.update(one.obligation.name for one in answers if one.outcome is SUSPECTED)
             self._corollaries.derive(answers, refuted, effort)
@@ -398,9 +422,9 @@ class Induction:
         hard = sorted(
             i for i in among if not (i in found or isinstance(answers[i].outcome, Proved))
         )
-        if effort != "normal" and self.options.round and self.options.round.is_repeated:
+        if self.obstacle is not None or not self.policy.allows(effort):
             return
-        if self.options.is_hurried:  # a claim with a failing step cannot be proved
+        if self.policy.is_hurried:  # a claim with a failing step cannot be proved
             refuted = {answers[i].obligation.name for i in found if isinstance(found[i], Refuted)}
             hard = [i for i in hard if answers[i].obligation.name not in refuted]
         if hard and self._limit.remaining > 0 and self._patience > 0:
@@ -408,7 +432,7 @@ class Induction:
             again = self.solve(replace(self.work, goals=goals), effort, noted=True)
             for i, answer in zip(hard, again, strict=True):
                 is_cut = answer.outcome == Unknown("out of time") and self._limit.seconds_left > 0
-                if not (is_cut and self.options.quick):  # it was the work that ran out
+                if not is_cut:  # it was the work that ran out
                     answers[i] = answer
 
     def _verdict(self, answer: Answer) -> Verdict:
@@ -426,13 +450,13 @@ class Induction:
     def _look_early(self, answer: Answer) -> None:
         """Take the first look for a counterexample at once, if the caller waits for a failure."""
         is_open = not isinstance(answer.outcome, Proved) and self._of_the_spec(answer.obligation)
-        is_due = self.options.on_failure is not None and is_open and not self._looked_at
-        is_worthwhile = isinstance(answer.outcome, Failed) or not self.options.brief
+        is_due = self._until is not None and is_open and not self._looked_at
+        is_worthwhile = isinstance(answer.outcome, Failed) or self._until is not Until.OPEN
         work = self._first_look if is_worthwhile else 0.0
         if is_due and self._counterexample(answer, work) is None:
             self._looked_at.add(answer.obligation.key)
-            if self.options.brief and self.options.on_hard is not None:
-                self.options.on_hard()  # no greater effort will follow that could prove it
+            if self._until is Until.OPEN:  # no greater effort will follow that could prove it
+                self.obstacle = self.obstacle or Obstacle()
 
     def _first_steps(self, answers: list[Answer], found: _Found) -> None:
         """Give each open claim one failing step, as long as these are easy to find."""
@@ -444,28 +468,23 @@ class Induction:
         shown: set[str] = set()
         missed = 0.0
         glanced = 0.0
-        for i in _claim_by_claim(answers, open_, self.options.first):
+        for i in _claim_by_claim(answers, open_, self.findings.suspects):
             answer = answers[i]
             if answer.obligation.name in shown:
                 continue
             is_failed = isinstance(answer.outcome, Failed)
-            is_glance = self.options.quick and not is_failed
-            if is_glance and glanced >= _GLANCE:
-                return
-            work = min(_GLANCE, self._first_look) if is_glance else self._first_look
-            if is_glance and self.options.is_hurried:
-                work = min(work, _ONE_GLANCE)
+            work = self._first_look if is_failed else min(self._first_look, self.policy.glance)
             if answer.obligation.key not in self._looked_at:
                 begun = meter().done
                 if self._settle(answer, found, i, work):
                     shown.add(answer.obligation.name)
                     continue
                 self._looked_at.add(answer.obligation.key)
-                if is_glance:
-                    glanced += meter().done - begun
-                else:
+                if is_failed:
                     missed += work
-            if missed >= _MISSES or not (is_failed or is_glance):
+                else:
+                    glanced += meter().done - begun
+            if missed >= _MISSES or (not is_failed and glanced >= self.policy.glances):
                 return
 
     def _settle(self, answer: Answer, found: _Found, position: int, work: float) -> bool:
@@ -490,53 +509,39 @@ class Induction:
                 found[i] = answer.outcome
         wanted = range(len(answers)) if among is None else sorted(among)
         open_ = [i for i in wanted if i not in found and self._of_the_spec(answers[i].obligation)]
-        for i in _claim_by_claim(answers, open_, self.options.first):
+        for i in _claim_by_claim(answers, open_, self.findings.suspects):
             is_new = among is not None or answers[i].obligation.key not in self._looked_at
             if not (is_new and self._settle(answers[i], found, i, work)) and among is None:
                 return
 
     def _show_step(self, result: ObligationResult) -> None:
         """Report a counterexample to induction, ahead of the searches for executions."""
-        if self.options.on_step is not None:
-            self.options.on_step(self.model, result)
+        if self._until is None:  # otherwise the caller gets it, and knows whether to show it
+            self.observer.step(self.model, result)
 
     def _counterexample(self, answer: Answer, work: float) -> Refuted | None:
-        if work <= 0 or self._limit.remaining <= 0:
+        if work <= 0 or self._limit.remaining <= 0 or self.obstacle is not None:
             return None
         obligation = answer.obligation
         self._searched.add(obligation.key)
         self.progress(0, 1, f"looking for a step that breaks {obligation.name}")
-        choices = [pending] if (pending := self._pending(obligation)) else [self.options.likely, ()]
+        choices = [pending] if (pending := self._pending(obligation)) else [self.lemmas.likely, ()]
         found: Counterexample | None = None
+        is_likely = isinstance(answer.outcome, Failed)
         begun = meter().done
         with timed("failing steps"):
             for lemmas in dict.fromkeys(choices):
-                found = self._find(lemmas, answer, min(work, self._limit.work_left))
-                if found is not None or (self.options.quick and meter().done - begun >= work):
+                finder = self._finder_with(lemmas)
+                most = min(work, self._limit.work_left)
+                found = self.policy.step(finder, obligation, most, is_likely=is_likely)
+                is_spent = meter().done - begun >= work and not self.policy.repeats_looks
+                if found is not None or is_spent:
                     break
         if found is None:
             return None
-        if self.options.on_failure is not None:
-            self.options.on_failure(ObligationResult(obligation, Refuted(found), 0.0))
+        if self._until is not None:
+            self.obstacle = Obstacle(ObligationResult(obligation, Refuted(found), 0.0))
         return Refuted(found)
-
-    def _find(
-        self, lemmas: tuple[Property, ...], answer: Answer, work: float
-    ) -> Counterexample | None:
-        obligation = answer.obligation
-        finder = self._finder_with(lemmas)
-        if self.options.is_hurried and not isinstance(answer.outcome, Failed):
-            finder = finder.shallow()
-        if self._known_steps is None:
-            return finder.find(obligation, work)
-        return self._known_steps.find(finder, obligation, work)
-
-    @cached_property
-    def _known_steps(self) -> KnownSteps | None:
-        from accordant.prove.known_steps import KnownSteps
-
-        cache = self.options.cache
-        return KnownSteps(cache) if self.options.quick and cache is not None else None
 
     def _larger_counterexample(self, answer: Answer, most: float) -> Refuted | None:
         """Try further sizes for an obligation that no small structure refutes."""
@@ -551,7 +556,7 @@ class Induction:
 
     def _pending(self, obligation: Obligation) -> tuple[Property, ...]:
         """Return the unsettled lemmas that the state before a failing step has to satisfy."""
-        unsettled = self.options.unsettled
+        unsettled = self.lemmas.unsettled
         if unsettled is None or obligation.action is None or obligation.key in unsettled.failed:
             return ()
         return unsettled.lemmas
@@ -564,9 +569,7 @@ class Induction:
             given = (*self.model.properties, *lemmas)
             model = structs.replace(self.model, properties=given) if lemmas else self.model
             context = Context(model, given, self.axioms)
-            self._finders[lemmas] = CounterexampleFinder(
-                context, is_hurried=self.options.is_hurried
-            )
+            self._finders[lemmas] = CounterexampleFinder(context, is_hurried=self.policy.is_hurried)
         return self._finders[lemmas]
 
     def _of_the_spec(self, obligation: Obligation) -> bool:
@@ -607,12 +610,7 @@ class Induction:
         2001). An answer that is not replaced still says what it depends on.
         """
         out = unproved_in(results)
-        is_hurried = self.options.has_violation or self.options.quick
-        most = _AFTER_VIOLATION if is_hurried else 2 * _AFTER_FAILURE
-        effort: Effort = "normal"
-        if self.options.is_hurried:
-            most = _HURRIED_REPROOFS
-            effort = "low"
+        effort, most = self.policy.reproofs(has_violation=self.findings.has_violation)
         until = self._limited(Deadline(None), most, _REPROOF_SHARE)
         while until.remaining > 0:
             again = [
@@ -625,8 +623,7 @@ class Induction:
             name = answers[again[0]].obligation.name
             self.progress(0, 1, f"checking whether {name} depends on a failed claim")
             work = replace(
-                self.work,
-                properties=tuple(p for p in self.work.properties if p.name not in out),
+                self.work.assuming(self.work.names - out),
                 goals=tuple(
                     goal if out.isdisjoint(goal.given) else self._plain_goals[goal.obligation.key]
                     for goal in (answers[i].goal for i in again)
@@ -655,7 +652,16 @@ class _Abstraction(Induction):
     """The obligations with opaque payloads. A counterexample to one only ends the attempt."""
 
     after_failure = 0.0
-    concrete: Induction
+
+    def __init__(self, abstract: Model, concrete: Induction) -> None:
+        options = replace(concrete.options, timeout=_ABSTRACT_SHARE * concrete.left)
+        lemmas = DerivedLemmas(concrete.lemmas.names, concrete.lemmas.postponed)
+        # Its steps are not the spec's, so only a hard obligation can end an attempt here.
+        super().__init__(
+            abstract, options, Observer(concrete.progress), concrete.findings, lemmas=lemmas
+        )
+        self._ends_if_hard = concrete._ends_if_hard
+        self.concrete = concrete
 
     def _look_early(self, answer: Answer) -> None:
         """Look in the spec's own model, so that a caller who waits for a failure gets it now."""
@@ -663,6 +669,7 @@ class _Abstraction(Induction):
             for goal in self.concrete.work.goals:
                 if goal.obligation.key == answer.obligation.key:
                     self.concrete._look_early(replace(answer, goal=goal))
+                    self.obstacle = self.concrete.obstacle
 
     def reusable(self, answers: Sequence[Answer]) -> dict[Key, Answer]:
         """Return the proofs that can stand beside those of the spec's own model.

@@ -20,29 +20,30 @@ from accordant.deadline import Deadline, OutOfTime, budget, limited, time_left
 from accordant.model.system import Linearizability, Model
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError
-from accordant.pipeline.proof.stopped_checks import BY_QUICK, cut_short
-from accordant.prove.options import Progress, VerifyOptions
+from accordant.prove.observer import Observer, Progress
+from accordant.prove.options import VerifyOptions
 from accordant.verdict import (
     LinearizabilityResult,
     PropertyResult,
     Reachable,
     Report,
-    Result,
     ScenarioResult,
     Unknown,
 )
 
-Tell: TypeAlias = Callable[[Result], None]
-Verifier: TypeAlias = Callable[[Model, VerifyOptions, Progress, Tell], Report]
+Verifier: TypeAlias = Callable[[Model, VerifyOptions, Observer], Report]
 
 _SHARE = 2.0
 """Model checking may take so many times the work of a search, as for liveness."""
 
 
 def with_objects(
-    model: Model, options: VerifyOptions, progress: Progress, tell: Tell, verify: Verifier
+    model: Model, options: VerifyOptions, observer: Observer, others: Verifier
 ) -> Report:
-    """Return the report on a model; `verify` decides everything but its objects."""
+    """Return the report on a model; `others` decides everything but its objects."""
+    if not (model.linearizabilities and options.objects):
+        return others(model, options, observer)
+    progress = observer.progress
     start, deadline = time.monotonic(), Deadline(min(options.timeout, time_left()))
     by_name = {claim.name: claim for claim in model.linearizabilities}
     own = [s for s in model.scenarios if s.expectation in by_name]
@@ -55,7 +56,7 @@ def with_objects(
     def verified(of: Model) -> Report:
         kept = min(options.search_seconds, deadline.remaining / 4) if claims else 0.0
         inner = dataclasses.replace(options, objects=False, timeout=deadline.remaining - kept)
-        return verify(of.with_marks, inner, progress, lambda result: None)
+        return others(of.with_marks, inner, observer.without_verdicts())
 
     report = verified(rest)
     shown = []
@@ -69,8 +70,8 @@ def with_objects(
                 deadline.remaining,
                 partial(decide_scenario, model, claim, scenario, options.search_seconds),
             )
-        if result is not None and options.quick:
-            result = replace(result, verdict=cut_short(result.verdict, scenario.name, BY_QUICK))
+        if result is not None:
+            result = replace(result, verdict=options.policy.stopped(result.verdict, scenario.name))
         shown.append(result or ScenarioResult(scenario, Unknown("out of time")))
 
     def result_of(claim: Linearizability) -> LinearizabilityResult:
@@ -100,7 +101,7 @@ def with_objects(
         seconds=time.monotonic() - start,
     )
     for known in report.results:
-        tell(known)
+        observer.verdict(known)
     return report
 
 
@@ -158,9 +159,7 @@ def _result(
         verdict = exercised(
             model, verdict, HandlerSizes(model, options.seed), again, dict(options.sizes)
         )
-    if options.quick:
-        verdict = cut_short(verdict, claim.name, BY_QUICK)
-    return LinearizabilityResult(claim, verdict, marks)
+    return LinearizabilityResult(claim, options.policy.stopped(verdict, claim.name), marks)
 
 
 def _searched(model: Model, marks: PropertyResult, work: float) -> PropertyResult:

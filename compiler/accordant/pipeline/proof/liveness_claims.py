@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
+from math import inf
 from typing import TypeVar
 
 from msgspec import structs
@@ -17,15 +18,14 @@ from accordant.modelcheck.handler_sizes import HandlerSizes
 from accordant.modelcheck.replay import ReplayError
 from accordant.pipeline.proof.exercised import exercised, failures, unexercised
 from accordant.pipeline.proof.induction import Induction, unproved_in
-from accordant.pipeline.proof.stopped_checks import (
-    AFTER_FIRST_LOOK,
-    BY_QUICK,
-    cut_short,
-    with_usual_limits,
-)
 from accordant.pipeline.proof.time_limit import name_of
 from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer
+from accordant.prove.stopped_checks import (
+    AFTER_FIRST_LOOK,
+    cut_short,
+    with_usual_limits,
+)
 from accordant.prove.theory import Effort
 from accordant.verdict import (
     EventualityResult,
@@ -36,7 +36,6 @@ from accordant.verdict import (
     Possible,
     PropertyResult,
     Reachable,
-    Result,
     Unknown,
 )
 
@@ -47,9 +46,6 @@ FIRST_CHECK = 10.0
 
 _FIRST_SHARE = 1 / 3
 """Of the time that is left, so much may go into all liveness checks before inference."""
-
-_QUICK_CHECK = 0.5
-"""The work for a liveness claim in a quick run that has a failing step to show."""
 
 _LIVENESS_IF_UNSAFE = 2.0
 """The work for all liveness claims once a property is refuted, unless the options ask for one."""
@@ -71,21 +67,21 @@ class Liveness:
         self,
         induction: Induction,
         properties: Sequence[PropertyResult],
-        on_verdict: Callable[[Result], None],
     ) -> None:
         self._induction = induction
         self._model = induction.model
         self._options = induction.options
         self._progress = induction.progress
         self._properties = properties
-        self._on_verdict = on_verdict
+        self._observer = induction.observer
+        self._policy = induction.policy
         self._failures = failures(self._model, properties)
         self._most = self._limits()
 
     @cached_property
     def _is_brief(self) -> bool:
         """Whether the report fails whatever these claims do, and they get only a glance."""
-        if self._options.quick and self._failures:
+        if self._policy.liveness_if_unproved < inf and self._failures:
             return True
         return "refuted" in self._failures and not (self._options.only or self._options.sizes)
 
@@ -100,8 +96,8 @@ class Liveness:
         count = len(self._model.possibilities) + len(self._model.eventualities)
         if "refuted" in statuses and count and not (self._options.only or self._options.sizes):
             return min(most, _LIVENESS_IF_UNSAFE / count), self._induction.left
-        if self._options.quick and statuses == {"unknown"}:
-            return min(most, _QUICK_CHECK), self._induction.left
+        if self._is_brief and statuses == {"unknown"}:
+            return min(most, self._policy.liveness_if_unproved), self._induction.left
         if self._options.before_inference and statuses == {"unknown"} and count:
             return min(most, FIRST_CHECK), self._induction.left * _FIRST_SHARE / count
         return most, self._induction.left
@@ -118,7 +114,7 @@ class Liveness:
             result = self._checked(check, check)
             confirmed(self._model, result.verdict)
             confirmed(self._model, result.with_loss)
-            self._on_verdict(result)
+            self._observer.verdict(result)
             yield result
 
     def eventualities(
@@ -154,18 +150,20 @@ class Liveness:
             elif result.status != "proved" or self._options.sizes:
                 if proof is not None and proof.fails:
                     unfinished = Unknown("its model check has not ended")
-                    self._options.on_early(EventualityResult(eventuality, unfinished, proof))
+                    self._observer.early(EventualityResult(eventuality, unfinished, proof))
                 self._progress(0, 1, f"checking liveness of {eventuality.name}")
-                check = partial(decide, self._model, eventuality, paused=self._options.paused)
+                check = partial(
+                    decide, self._model, eventuality, paused=self._induction.findings.paused
+                )
                 probe = None if self._is_brief else Probe(self._options.seed)
                 checked = self._checked(partial(check, probe=probe), check)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self._model, result.verdict)
-                self._options.on_early(result)  # in case the time limit ends a later stage
+                self._observer.early(result)  # in case the time limit ends a later stage
             if result.status == "proved" and isinstance(result.verdict, Reachable):
                 raise ReplayError(f"a fair execution violates {eventuality.name}, which is proved")
             proved.update([eventuality.name] * (result.status == "proved"))
-            self._on_verdict(result)
+            self._observer.verdict(result)
             yield result
 
     def _checked(self, first: Callable[..., _Checked], later: Callable[..., _Checked]) -> _Checked:
@@ -198,8 +196,8 @@ class Liveness:
                 return result
         match result.verdict:
             case Unknown(out_of_time=True) as late:
-                if self._options.quick:
-                    late = cut_short(late, name_of(result), BY_QUICK)
+                if not self._policy.has_slow_stages:
+                    late = self._policy.stopped(late, name_of(result))
                 elif work < _POSSIBLE_SHARE * self._options.search_seconds:
                     late = cut_short(late, name_of(result), AFTER_FIRST_LOOK)
                 elif min(work, seconds) < _HURRIED:

@@ -21,7 +21,7 @@ from accordant.inference.declaration import Declaration, text_of
 from accordant.model.system import Axiom, Eventuality, Model, Property
 from accordant.model.term import symbols_of
 from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.prove.facts import prove_facts, usable
 
 _CHECK_WORK = 5.0
@@ -115,7 +115,7 @@ class _Attempt:
             message = error.diagnostics[0].message
             return f"steps were found, but do not compile at the end of the claim ({message})"
         options = replace(self._options, only=(proof.name,), instances=True)
-        report = verify_with_derived(spec, replace(options, timeout=time_left() / 2))
+        report = prove_without_inference(spec, replace(options, timeout=time_left() / 2))
         if [result.status for result in report.eventualities] == ["proved"]:
             return ""
         return "the prover did not confirm the steps that were found in a small instance"

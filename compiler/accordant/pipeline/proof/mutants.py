@@ -46,11 +46,13 @@ from accordant.pipeline.proof.first_failure import Attempts, Goals
 from accordant.pipeline.proof.induction import Induction
 from accordant.pipeline.proof.liveness_claims import Liveness
 from accordant.pipeline.proof.liveness_proof import is_ever_due
-from accordant.pipeline.proof.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.stages.last_run import continuing
+from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.pipeline.proof.time_limit import name_of
 from accordant.prove.assumed import work_of
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.options import VerifyOptions
+from accordant.prove.policy import QUICK
 from accordant.verdict import (
     EditResult,
     EventualityResult,
@@ -308,8 +310,11 @@ class _Mutant:
         )
         if has_same_claims and self._edited.unseen <= self._original.unseen:
             return
-        options = VerifyOptions(timeout=inf, search=False, instances=False, cache=self._cache)
-        report = verify_with_derived(self._edited.plain, dataclasses.replace(options, quick=True))
+        options = VerifyOptions(
+            timeout=inf, search=False, instances=False, cache=self._cache, policy=QUICK
+        )
+        edited = self._edited.plain
+        report = prove_without_inference(edited, continuing(edited, options))
         if report.status in ("unreachable handler", "vacuous"):
             yield EditResult("caught", "the vacuity checks")
 
@@ -321,8 +326,8 @@ class _Mutant:
         if claims or model.possibilities:
             options = VerifyOptions(timeout=inf, search_seconds=_INSTANCES)
             unproved = replace(model, eventualities=claims)
-            induction = Induction(unproved, options, lambda done, total, text: None, {})
-            liveness = Liveness(induction, (), lambda result: None)
+            induction = Induction(unproved, options)
+            liveness = Liveness(induction, ())
             results = chain(liveness.possibilities(), liveness.eventualities((), is_whole=True))
         objects = (
             LinearizabilityResult(

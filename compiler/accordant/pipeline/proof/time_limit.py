@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import dataclasses
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from accordant.deadline import OutOfTime, limited, time_left
+from accordant.deadline import time_left
 from accordant.model.system import Model, Property
-from accordant.prove.options import Progress
+from accordant.prove.observer import Observer
 from accordant.verdict import (
     EventualityResult,
     FactResult,
@@ -29,52 +30,59 @@ from accordant.verdict import (
 _LATE = Unknown("out of time")
 
 
-def report_in_time(
-    model: Model,
-    seconds: float,
-    only: tuple[str, ...],
-    progress: Progress,
-    tell: Callable[[Result], None],
-    work: Callable[[Progress, Callable[[Result], None]], Report],
-    so_far: Callable[[], Report | None] = lambda: None,
-) -> Report:
-    """Return the report of `work`; if that overruns `seconds`, the verdicts it gave until then.
+class TimeLimit:
+    """Follows a verification through its `observer`, in case the time limit interrupts it."""
 
-    All other claims are `unknown` in that case, and the report does not pass. If an earlier part of
-    the work has made a whole report, `so_far` returns it, with its failing steps and searches.
-    """
-    start, phase, known = time.monotonic(), first_phase(), list[Result]()
+    def __init__(self, outer: Observer) -> None:
+        self.phase = "preparing" if time_left() > 0 else "before the proof began"
+        """The last one that began in time. Earlier specs may have used all of it."""
+        self.observer = dataclasses.replace(outer, progress=self._advance, verdict=self._keep)
+        self._outer = outer
+        self._known: list[Result] = []
+        self._start = time.monotonic()
 
-    def advance(done: int, total: int, text: str) -> None:
-        nonlocal phase
+    def _advance(self, done: int, total: int, text: str) -> None:
         if time_left() > 0:
-            phase = text
-        progress(done, total, text)
+            self.phase = text
+        self._outer.progress(done, total, text)
 
-    def keep(result: Result) -> None:
-        known.append(result)
-        tell(result)
+    def _keep(self, result: Result) -> None:
+        self._known.append(result)
+        self._outer.verdict(result)
 
-    try:
-        return limited(seconds, lambda: work(advance, keep))
-    except OutOfTime:
-        if (report := so_far()) is None:
-            for result in list(_undecided(model, known, only)):
-                keep(result)
-            report = report_so_far(model, known)
-        report = out_of_time(report, phase)
-        return replace(report, selected=only, seconds=time.monotonic() - start)
+    def interrupted(
+        self, model: Model, only: tuple[str, ...], whole: Report | None = None
+    ) -> Report:
+        """Return a report that does not pass, with the verdicts so far. The others are `unknown`.
+
+        If an earlier part of the work has made a `whole` report, that is used, with its failing
+        steps and searches.
+        """
+        if whole is None:
+            for result in list(_undecided(model, self._known, only)):
+                self._keep(result)
+            whole = report_so_far(model, self._known)
+        report = out_of_time(whole, self.phase)
+        return replace(report, selected=only, seconds=time.monotonic() - self._start)
 
 
 class EarlyLiveness:
     """The failed proofs and model checks of liveness, for verdicts that the time limit replaces."""
 
-    def __init__(self) -> None:
+    def __init__(self, outer: Observer) -> None:
+        self.observer = dataclasses.replace(outer, early=self._note, verdict=self._tell)
+        self._outer = outer
         self._proofs: dict[str, LivenessProof] = {}
         self._checks: dict[str, Possible | Unknown] = {}
 
-    def note(self, result: Result) -> None:
+    def _tell(self, result: Result) -> None:
+        if isinstance(result, EventualityResult):
+            result = self.restored(result)
+        self._outer.verdict(result)
+
+    def _note(self, result: Result) -> None:
         """Keep the proof of an early verdict if it has failed, and the instances that have held."""
+        self._outer.early(result)
         if not isinstance(result, EventualityResult):
             return
         if result.proof and result.proof.fails:
@@ -90,11 +98,6 @@ class EarlyLiveness:
         if result.verdict is _LATE:
             result = replace(result, verdict=self._checks.get(name_of(result), _LATE))
         return replace(result, proof=result.proof or self._proofs.get(name_of(result)))
-
-
-def first_phase() -> str:
-    """Return what to call the start of a proof. Earlier specs may have used all the time."""
-    return "preparing" if time_left() > 0 else "before the proof began"
 
 
 def out_of_time(report: Report, phase: str) -> Report:

@@ -22,18 +22,19 @@ from accordant.inference.declaration import Declaration, claims, text_of
 from accordant.model.system import Model, Property
 from accordant.model.term import symbols_of
 from accordant.modelcheck.confirm import confirm_step
-from accordant.pipeline.proof.claims import Progress, VerifyOptions
 from accordant.pipeline.proof.declarations import claim_names, extended, lemmas_of
 from accordant.pipeline.proof.extended_proof import (
+    decide_with_inferred,
     is_proved,
     missing_facts_of,
     named,
-    verify_with,
 )
 from accordant.pipeline.proof.failing_step import satisfies
 from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.houdini import Houdini
+from accordant.prove.observer import Observer, Progress
+from accordant.prove.options import VerifyOptions
 from accordant.verdict import (
     Counterexample,
     Inferred,
@@ -119,7 +120,7 @@ def beside_derived(inferred: Inferred, derived: Inferred) -> Inferred:
     )
 
 
-def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: Progress) -> Report:
+def attempt_with(one: Compiled, found: Found, options: VerifyOptions, observer: Observer) -> Report:
     """Return the report on a spec with the lemmas of a search that did not complete the proof.
 
     It has their unsat cores, and minimal counterexamples to induction that satisfy them all. If
@@ -128,7 +129,7 @@ def attempt_with(one: Compiled, found: Found, options: VerifyOptions, progress: 
     seconds = min(_ATTEMPT_SECONDS, _ATTEMPT_SHARE * time_left())
     if seconds >= LEAST_SECONDS:
         chosen = replace(options, timeout=seconds, search=False, instances=False, vacuity=False)
-        report = verify_with(one, found.invariants, chosen, progress)
+        report = decide_with_inferred(one, found.invariants, chosen, observer.without_verdicts())
     else:
         unknown = [PropertyResult(p, "unknown", None, fails=True) for p in one.model.properties]
         report = report_so_far(extended(one, found.invariants).model, unknown)
@@ -260,14 +261,15 @@ def unfinished(
 
 
 def with_some_proved(
-    one: Compiled, found: Found, report: Report, options: VerifyOptions, progress: Progress
+    one: Compiled, found: Found, report: Report, options: VerifyOptions, observer: Observer
 ) -> Report:
     """Return the report with the claims proved for which the inferred invariants suffice."""
+    progress = observer.progress
     if not found.invariants:
         return structs.replace(report, inferred=unfinished(one, found, report, options, progress))
     open_ = [r.property.name for r in report.properties if r.status == "unknown"]
     chosen = replace(options, only=(*open_, *(d.name for d in claims(found.invariants))))
-    attempt = attempt_with(one, found, chosen, progress)
+    attempt = attempt_with(one, found, chosen, observer)
     inferred = unfinished(one, found, attempt, options, progress)
     report = structs.replace(report, inferred=inferred)
     again = {r.property.name: r for r in attempt.properties if r.property.name in open_}

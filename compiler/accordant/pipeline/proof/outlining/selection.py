@@ -25,7 +25,7 @@ from accordant.pipeline.proof.outlining.awaits import (
 )
 from accordant.pipeline.proof.outlining.clauses import Clause, clauses_of, declared
 from accordant.pipeline.proof.outlining.restating import Topic, outlines_for, topic_of
-from accordant.pipeline.proof.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.pipeline.proof.stages.selection import select
 from accordant.prove.facts import prove_facts, usable
 from accordant.prove.on_demand import OnDemand
@@ -182,7 +182,7 @@ class _Selection:
             return None
         # A cached proof would use the clauses, also where a derived lemma will do.
         options = replace(self._limited(), cache=RunCache(None))
-        chosen = select(spec, options, lambda done, total, text: None, [*named])
+        chosen = select(spec, options, optional=[*named])
         used = {claim.name for claim in chosen.spec.model.properties}
         return [c for name, c in named.items() if name in used] if chosen.suffice else None
 
@@ -201,5 +201,5 @@ class _Selection:
             spec = self._compiled(proof.outlines, proof.invariants)
         except SpecError:
             return False
-        report = verify_with_derived(spec, self._limited())
+        report = prove_without_inference(spec, self._limited())
         return all(result.status == "proved" for result in report.properties)

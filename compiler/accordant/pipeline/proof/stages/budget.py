@@ -43,10 +43,6 @@ _SMALL_INSTANCES: Final = 3.5
 _CLAIM_SEARCH: Final = 2.0
 """The work of the searches in the stage of the verdicts, if inference follows; for all claims."""
 
-_LARGE_SEARCH: Final = 1.5
-"""In a quick run the first two searches share so much work at most. If they have had it all, no
-other search follows."""
-
 _DERIVATION: Final = 10.0
 """The most work for reading candidate lemmas off the code."""
 
@@ -94,15 +90,15 @@ class Budget:
         """Return how long a stage may take from now on."""
         return _SHARES.get(stage, 1.0) * min(self.options.timeout, time_left())
 
+    def has_first_searches(self, model: Model) -> bool:
+        """Whether the options allow the work of the first and the second search."""
+        return usual_work(model) <= self.options.search_seconds
+
     def search(self, stage: Stage, model: Model) -> float:
-        """Return the work of the first or second search; none if the options do not allow both."""
+        """Return the work of the first or second search."""
         both = usual_work(model)
-        if both > self.options.search_seconds:
-            return 0.0
-        if self.options.quick:
-            both = min(both, _LARGE_SEARCH)
-        first = min(both, _FIRST_SEARCH)
-        return first if stage is Stage.FIRST_SEARCH else both - first
+        before, after = self.options.policy.first_searches(min(both, _FIRST_SEARCH), both)
+        return before if stage is Stage.FIRST_SEARCH else after
 
     def deep_search(self, model: Model) -> float:
         """Return the work of a turn of novelty search before inference."""
@@ -121,7 +117,7 @@ class Budget:
         """Return the work of the search for each open claim, before inference."""
         if self.searched:
             return 0.0  # it would repeat the search of small instances
-        if self.options.quick and usual_work(model) > _LARGE_SEARCH:
+        if not self.options.policy.searches_each_claim(usual_work(model)):
             return 0.0
         claims = sum(claim.kind == "safety" for claim in model.properties)
         return max(LEAST_SECONDS, _CLAIM_SEARCH / max(1, claims))
@@ -140,7 +136,7 @@ class Budget:
 
     def inference_seconds(self) -> float:
         """Return how long inference may take from now on."""
-        return 0.0 if self.options.quick else min(self.infer_seconds, self.unreserved_seconds())
+        return min(self.infer_seconds, self.unreserved_seconds())
 
     @property
     def scenario_search(self) -> float:

@@ -6,19 +6,26 @@ A guess counts only if it proves every property. One that fails leaves no trace 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 from functools import partial
 
 from accordant.diagnostics import SpecError
 from accordant.inference.declaration import Declaration
+from accordant.model.system import Model
 from accordant.options.stages import Stage
-from accordant.pipeline.proof.declarations import claim_names, keep, stored, with_those_that_compile
-from accordant.pipeline.proof.extended_proof import Failed, if_proved, verify_derived, verify_with
-from accordant.pipeline.proof.linearizable import Tell
+from accordant.pipeline.proof.claims import try_claims
+from accordant.pipeline.proof.declarations import (
+    claim_names,
+    extended,
+    keep,
+    stored,
+    with_those_that_compile,
+)
+from accordant.pipeline.proof.extended_proof import is_proved, try_with_derived, with_inferred
+from accordant.pipeline.proof.induction import Obstacle
 from accordant.pipeline.proof.stages.last_run import record
 from accordant.pipeline.proof.stages.state import Guess, SpecState
 from accordant.prove.facts import prove_facts
-from accordant.prove.options import VerifyOptions
+from accordant.prove.policy import Until
 from accordant.verdict import FactProved, Report
 
 
@@ -83,7 +90,7 @@ def try_inferred(state: SpecState, lemmas: Sequence[Declaration]) -> None:
 
 def _with_last_lemmas(state: SpecState) -> Guess | None:
     last = state.last
-    # `build` does not search. Its modules count the obligations, whatever ran before.
+    # `build` does not search. Its modules name the assumptions used, whatever ran before.
     is_wanted = last.sufficed and (last.inferred or state.options.search)
     if not is_wanted or last.lemmas in state.tried:
         return None
@@ -105,34 +112,39 @@ def _inferred(state: SpecState, lemmas: Sequence[Declaration]) -> Guess | None:
     if tuple(lemmas) in state.tried:
         return None
     state.tried.add(tuple(lemmas))
-
-    def attempt(options: VerifyOptions, tell: Tell) -> Report:
-        return verify_with(state.one, lemmas, options, state.progress, tell)
-
-    with suppress(SpecError, ValueError):
-        if report := if_proved(lemmas, state.first_options, state.verdicts.reached, attempt):
-            return Guess(report, lemmas, inferred=True)
-    return None
+    try:
+        model = extended(state.one, lemmas).model
+    except (SpecError, ValueError):
+        return None
+    if not _has_true_facts(state, model, lemmas):
+        return None
+    found = try_claims(model, state.first_options, state.guessing, state.findings, Until.FAILURE)
+    if isinstance(found, Obstacle) or not is_proved(found):
+        return None
+    return Guess(with_inferred(found, lemmas), lemmas, inferred=True)
 
 
 def _derived(state: SpecState, earlier: Sequence[Declaration]) -> Guess | None:
     state.tried.add(tuple(earlier))
     spec, lemmas = with_those_that_compile(state.one, [*earlier])
-    if not lemmas:
+    if not lemmas or not _has_true_facts(state, spec.model, lemmas):
         return None
+    found = try_with_derived(
+        spec, lemmas, state.first_options, state.guessing, state.findings, Until.FAILURE
+    )
+    if isinstance(found, Report):
+        return Guess(found, lemmas, inferred=False) if is_proved(found) else None
+    # After an edit this step is mostly the answer, long before new lemmas are selected.
+    if found.step is not None and found.step.obligation.name not in claim_names(lemmas):
+        state.observer.step(spec.model, found.step)
+    return None
 
-    def attempt(options: VerifyOptions, tell: Tell) -> Report:
-        try:
-            return verify_derived(spec, lemmas, options, state.progress, tell)
-        except Failed as failure:
-            # After an edit this step is mostly the answer, long before new lemmas are selected.
-            step = failure.result
-            if options.on_step and step and step.obligation.name not in claim_names(lemmas):
-                options.on_step(spec.model, step)
-            raise
 
-    report = if_proved(lemmas, state.first_options, state.verdicts.reached, attempt)
-    return None if report is None else Guess(report, lemmas, inferred=False)
+def _has_true_facts(state: SpecState, model: Model, lemmas: Sequence[Declaration]) -> bool:
+    """Whether the facts about quorums among some lemmas are proved."""
+    guessed = {fact.name for fact in model.facts}.intersection(claim_names(lemmas))
+    facts = prove_facts(model, state.options.cache) if guessed else ()
+    return all(isinstance(fact.verdict, FactProved) for fact in facts if fact.name in guessed)
 
 
 def _uses_lemmas(report: Report) -> bool:

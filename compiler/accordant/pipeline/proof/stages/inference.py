@@ -22,13 +22,20 @@ from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.needs import counterexample_sizes
 from accordant.modelcheck.search import Search
-from accordant.pipeline.proof.claims import FIRST_CHECK, Progress, VerifyOptions, verify
+from accordant.pipeline.proof.claims import FIRST_CHECK, decide_claims
 from accordant.pipeline.proof.declarations import extended, keep
-from accordant.pipeline.proof.extended_proof import is_proved, missing_facts_of, named, verify_with
+from accordant.pipeline.proof.extended_proof import (
+    decide_with_inferred,
+    is_proved,
+    missing_facts_of,
+    named,
+)
 from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
 from accordant.pipeline.proof.stages.last_run import earlier_formulas, record
 from accordant.pipeline.proof.stages.state import SpecState
 from accordant.pipeline.proof.unfinished import beside_derived, with_derived, with_some_proved
+from accordant.prove.observer import Progress
+from accordant.prove.options import VerifyOptions
 from accordant.verdict import TIME_RAN_OUT, Inferred, NotReached, Reachable, Report, Unknown
 
 if TYPE_CHECKING:
@@ -52,8 +59,11 @@ def quorum_facts(state: SpecState) -> None:
     one, options, report = state.one, state.options, _report(state)
     facts = missing_facts_of(one, (), report, options)
     unsearched = replace(options, search=False)
+    observer = state.observer.without_verdicts()
     is_wanted = bool(facts) and state.uses_inferred
-    if is_wanted and is_proved(verify_with(one, facts, unsearched, state.progress)):
+    if is_wanted and is_proved(
+        decide_with_inferred(one, facts, unsearched, observer, state.findings)
+    ):
         _try(state, facts, options)
     if not state.is_decided:
         _note(state, Inferred(facts=named(facts)))
@@ -65,10 +75,10 @@ def inference(state: SpecState) -> None:
     unproved = [result for result in report.properties if result.status == "unknown"]
     is_open = bool(unproved) and report.status not in ("refuted", "vacuous")
     names = tuple(result.property.name for result in unproved if result.execution is not None)
-    if options.begun is not None and names and not state.first_options.claim_search_seconds:
-        begun = Search(state.one.model, begun=options.begun)  # the verdicts had none of their own
+    if state.findings.search is not None and names and not state.first_options.claim_search_seconds:
+        begun = Search(state.one.model, begun=state.findings.search)  # the verdicts had none
         state.report = report = _with_answers(report, {n: begun.not_reached(n) for n in names})
-    if not (is_open and state.uses_inferred) or options.quick:
+    if not (is_open and state.uses_inferred and options.policy.has_slow_stages):
         return
     if _waiting_liveness(report):
         state.budget = state.budget.with_time_for_liveness()
@@ -85,7 +95,7 @@ def inference(state: SpecState) -> None:
     # The search has a moment longer than inference, for its last answers.
     until = Deadline(min(time_left(), state.budget.unreserved_seconds() + LEAST_SECONDS))
     open_ = {result.property.name for result in unproved}
-    with Beside(question, options.begun) as search:
+    with Beside(question, state.findings.search) as search:
         if any(result.status == "unknown" for result in report.scenarios):
             with budget(seconds / 2):
                 work = state.budget.scenario_search
@@ -105,11 +115,11 @@ def liveness(state: SpecState) -> None:
     report = _report(state)
     late = tuple(r.possibility.name for r in report.possibilities if r.status == "unknown")
     late += tuple(r.eventuality.name for r in report.eventualities if r.status == "unknown")
-    was_hurried = state.first_options.before_inference and not state.options.quick
+    was_hurried = state.first_options.before_inference and state.options.policy.has_slow_stages
     if not (late and was_hurried) or report.status == "refuted" or time_left() < 2 * LEAST_SECONDS:
         return
     chosen = replace(state.options, only=late, timeout=time_left() - LEAST_SECONDS, vacuity=False)
-    again = verify(report.model, chosen, state.progress)
+    again = decide_claims(report.model, chosen, state.observer.without_verdicts(), state.findings)
     possible = {result.possibility: result for result in again.possibilities}
     due = {result.eventuality: result for result in again.eventualities}
     state.report = structs.replace(
@@ -139,7 +149,7 @@ def _note(state: SpecState, inferred: Inferred) -> None:
 def _try(state: SpecState, invariants: Sequence[Declaration], options: VerifyOptions) -> None:
     """End the proof if some invariants complete it, and store them for later runs."""
     one = state.one
-    report = verify_with(one, invariants, options, state.progress, state.verdicts.reached)
+    report = decide_with_inferred(one, invariants, options, state.guessing, state.findings)
     if is_proved(report):
         keep(one.model, invariants, options.cache)
         record(one, options.cache, invariants, inferred=True)
@@ -170,7 +180,7 @@ def _keep_what_is_proved(state: SpecState, found: Found) -> Found:
     record(one, options.cache, found.invariants, inferred=True, sufficed=False)
     report = structs.replace(_report(state), inferred=state.derived)
     found = with_derived(one, found, report, options, progress)
-    state.report = report = with_some_proved(one, found, report, options, progress)
+    state.report = report = with_some_proved(one, found, report, options, state.observer)
     _note(state, report.inferred)
     if found.invariants and report.inferred.attempt and is_proved(report.inferred.attempt):
         _try(state, found.invariants, state.first_options)
@@ -186,7 +196,7 @@ def _finish_search(
         more = state.budget.long_search_in_all(state.one.model) - search.work
     left = min(state.budget.long_search, more, until.remaining)
     if found.exhausted and not search.has_ended and left > _NOTICEABLE:
-        state.announce(exhausted_note(open_ - {*found.proved}, left))
+        state.observer.announce(exhausted_note(open_ - {*found.proved}, left))
     state.progress(0, 1, "searching for a counterexample to the unproved properties")
     search.wait(until.remaining, max(0.0, more))
     if found.exhausted and not search.has_ended and until.remaining > 0:
@@ -283,10 +293,6 @@ def _attempts(
     return best
 
 
-class _Refuted(Exception):
-    """An execution that breaks a claim was found meanwhile, so no invariant is needed."""
-
-
 def find_beside(
     one: Compiled,
     options: VerifyOptions,
@@ -296,22 +302,7 @@ def find_beside(
     simplify: bool = False,
 ) -> Found | None:
     """Infer invariants; return None as soon as `search` has a counterexample."""
-    checked = _until_found(search, progress)  # for where inference cannot be interrupted
-    try:
-        return search.unless_found(lambda: _find(one, options, checked, seconds, simplify))
-    except _Refuted:
-        return None
-
-
-def _until_found(search: Beside, progress: Progress) -> Progress:
-    """Return a progress that ends the work it is about when the search has found something."""
-
-    def checked(done: int, total: int, text: str) -> None:
-        progress(done, total, text)
-        if search.has_found:
-            raise _Refuted
-
-    return checked
+    return search.unless_found(lambda: _find(one, options, progress, seconds, simplify))
 
 
 def _find(

@@ -20,6 +20,7 @@ from accordant.inference.declaration import Declaration
 from accordant.model.term import Term
 from accordant.pipeline.proof.declarations import with_those_that_compile
 from accordant.prove.options import VerifyOptions
+from accordant.prove.policy import Quick
 from accordant.prove.quick_round import QuickRound
 from accordant.verdict import Key, Proved, Report
 
@@ -88,10 +89,13 @@ def failed_obligations(one: Compiled, cache: Cache | None) -> frozenset[Key]:
     return frozenset(found or ())
 
 
-def quick_round(one: Compiled, options: VerifyOptions) -> QuickRound:
-    """Return a round that continues the last one on a file, if that had the same options."""
+def continuing(one: Compiled, options: VerifyOptions) -> VerifyOptions:
+    """Return the options for one spec. A quick run continues the last round with the same ones."""
+    if not isinstance(options.policy, Quick):
+        return options
     chosen = (options.seed, options.only, options.search_seconds, options.skipped)
-    return QuickRound(options.cache, key_of(_key(one), chosen), _claims(one), _code(one))
+    key = key_of(_key(one), chosen)
+    return replace(options, policy=QuickRound(options.cache, key, _claims(one), _code(one)))
 
 
 def earlier_formulas(one: Compiled, cache: Cache | None) -> tuple[Term, ...]:

@@ -17,14 +17,16 @@ from accordant.inference.declaration import text_of
 from accordant.inference.find import Found, Options
 from accordant.inference.portfolio import find_in_parallel
 from accordant.options.stages import Stage
-from accordant.pipeline.proof.claims import verify
+from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended, remembered
+from accordant.pipeline.proof.extended_proof import decide_with_derived
 from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.inference import compiling
-from accordant.pipeline.proof.stages.of_spec import verify_with_derived
+from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.pipeline.proof.stages.selection import select
 from accordant.pipeline.proof.stages.state import ProofState, run
-from accordant.prove.options import Progress, VerifyOptions
+from accordant.prove.observer import Observer, Progress
+from accordant.prove.options import VerifyOptions
 from accordant.verdict import FactProved, Report
 
 
@@ -43,7 +45,9 @@ def invariants_of(
 ) -> Found:
     """Return invariants for a spec. They are `complete` only if the verifier has accepted them."""
     budget = Budget(options, end.remaining)
-    state = _State(options=options, budget=budget, progress=progress, one=one, seed=seed, end=end)
+    state = _State(
+        options=options, observer=Observer(progress), budget=budget, one=one, seed=seed, end=end
+    )
     run(_STAGES, state)
     return state.found
 
@@ -58,8 +62,11 @@ def _derived_lemmas(state: _State) -> None:
     """End without invariants if the derived lemmas suffice: those of tasks are bookkeeping."""
     one = state.one
     options = dataclasses.replace(state.options, cache=RunCache(state.options.cache))
-    if (one.model.tasks or one.model.outlines) and select(one, options, state.progress).suffice:
-        state.is_decided = _objection(verify_with_derived(one, options)) is None
+    if not (one.model.tasks or one.model.outlines):
+        return
+    if (chosen := select(one, options, state.observer)).suffice:
+        report = decide_with_derived(chosen.spec, chosen.lemmas, options)
+        state.is_decided = _objection(report) is None
         state.found = Found((), state.is_decided)
 
 
@@ -84,7 +91,7 @@ def _without_needless_facts(state: _State, found: Found) -> Found:
         return found
     stated = len(state.one.model.properties)
     has_lemmas = len(extended(state.one, found.invariants).model.properties) > stated
-    if has_lemmas or _objection(verify(state.one.model, state.options)) is not None:
+    if has_lemmas or _objection(decide_claims(state.one.model, state.options)) is not None:
         return found
     return dataclasses.replace(found, invariants=())
 
@@ -99,7 +106,7 @@ _STAGES: Final[Mapping[Stage, Callable[[_State], None]]] = {
 def _check(state: _State, found: Found) -> None:
     """Take a result. What it says of its own success counts only if the verifier agrees."""
     if found.complete:
-        report = verify(extended(state.one, found.invariants).model, state.options)
+        report = decide_claims(extended(state.one, found.invariants).model, state.options)
         if why := _objection(report):
             found = Found(found.invariants, False, why, simplified=found.simplified)
     state.found = found
@@ -113,7 +120,7 @@ def without_derived(one: Compiled, found: Found, options: VerifyOptions) -> Foun
     source = Source(one.source.path, f"{one.source.text.rstrip()}\n\n{text_of(own)}")
     written = compile_source(source, one.protocol.imports)
     written = dataclasses.replace(written, model=written.model.with_marks)
-    if _objection(verify_with_derived(written, options)) is not None:
+    if _objection(prove_without_inference(written, options)) is not None:
         return found
     return dataclasses.replace(found, invariants=own)
 

@@ -44,7 +44,8 @@ from accordant.pipeline.proof.stages.inference import find_beside
 from accordant.pipeline.proof.stages.state import ProofState, run
 from accordant.prove.facts import contradictory, prove_facts
 from accordant.prove.houdini import Filtered, Houdini
-from accordant.prove.options import Progress, VerifyOptions
+from accordant.prove.observer import Observer, Progress
+from accordant.prove.options import VerifyOptions
 from accordant.prove.vacuity import Evidence, findings
 from accordant.report.text.plurals import plural
 from accordant.upgrade import Composed, Lemma
@@ -102,23 +103,13 @@ def attempt(
     proof = _Proof(composed, options, progress)
     try:
         return limited(None, lambda: proof.decide(seconds))
-    except _Violated as violated:
-        return proof.refuted(violated.execution)
     except OutOfTime:
         return proof.unknown("the time limit was reached; raise it with --timeout")
 
 
-class _Violated(Exception):
-    """The first look has found an `execution` that violates a claim, so no proof is needed."""
-
-    def __init__(self, execution: Reachable) -> None:
-        super().__init__()
-        self.execution = execution
-
-
 class _Proof(ProofState):
     def __init__(self, composed: Composed, options: VerifyOptions, progress: Progress) -> None:
-        super().__init__(options=options, budget=Budget(options), progress=progress)
+        super().__init__(options=options, observer=Observer(progress), budget=Budget(options))
         self._composed = composed
         self._verdict: Attempt | None = None
         self._starts: dict[_Lost, Filtered] = {}  # the inductive candidates
@@ -225,7 +216,7 @@ class _Proof(ProofState):
     def _safety(self, seconds: float) -> Attempt | None:
         """Take the safety claims through the stages; None if opaque payloads do not do."""
         self.budget = Budget(self.options, seconds)
-        self.is_decided = False
+        self.is_decided = self.findings.has_violation
         self._starts = {}
         run(_STAGES, self)
         if self.is_decided or self._opaque:
@@ -311,14 +302,25 @@ class _Proof(ProofState):
         self._conclude(self._inferred(self._real, starts, seconds))
 
     def first_search(self) -> None:
-        """Search on the evaluator, once. Raises `_Violated`.
+        """Search on the evaluator, once."""
+        if self._has_looked or Stage.FIRST_SEARCH in self.options.skipped:
+            return
+        self._has_looked = True
+        if (found := self._first_look()) is not None:
+            self.findings.executions = (found,)
+            self._conclude(self.refuted(found))
+
+    def _is_refuted(self) -> bool:
+        """Whether a violation is known, or the first search finds one now."""
+        self.first_search()
+        return self.findings.has_violation
+
+    def _first_look(self) -> Reachable | None:
+        """Return a violation that takes little work to find.
 
         A claim that old data violates fails at the full stop. Few states lead there, compared with
         those that can follow, so that part is searched by itself first.
         """
-        if self._has_looked or Stage.FIRST_SEARCH in self.options.skipped:
-            return
-        self._has_looked = True
         self.progress(0, 1, "searching the smallest instances for a counterexample")
         real, most = self._real, self.options.search_seconds
         if (before := until_stop(self._composed, real)) is not None:
@@ -326,10 +328,10 @@ class _Proof(ProofState):
             for found in first_look(before, claim_needs(before), work=work).values():
                 bound = f"{found.bound} (only upgrades were tried after the full stop)"
                 again = taken_again(real, by_name(structs.replace(found, bound=bound)))
-                raise _Violated(confirmed(real, again))
+                return confirmed(real, again)
         work = min(usual_work(real), most)
-        for found in first_look(real, claim_needs(real), work=work, begun=self._begun).values():
-            raise _Violated(found)
+        violations = first_look(real, claim_needs(real), work=work, begun=self._begun)
+        return next(iter(violations.values()), None)
 
     def _short_search(self, model: Model) -> Reachable | None:
         self.progress(0, 1, "searching for a counterexample")
@@ -399,7 +401,7 @@ class _Proof(ProofState):
         first = {p.formula: p.name for p in reversed(model.properties)}
         candidates = {*first.values(), *self._written} - required
         first_phase, others = self._phases(model, required | candidates)
-        houdini = Houdini(first_phase, candidates, self.options, self.progress, self.first_search)
+        houdini = Houdini(first_phase, candidates, self.options, self.progress, self._is_refuted)
         filtered = houdini.run(others, finish=finish)
         if not filtered.failed:
             self._induction = Induction(

@@ -2,8 +2,9 @@
 
 Scenarios come first, then a search on the evaluator in two parts. The first is short, since it
 delays the proof of every right spec that needs a derived lemma. The second continues it only if
-these lemmas do not suffice. If inference is next, novelty search and the exhaustive search of
-small instances come before it, and the search beside inference continues from there.
+these lemmas do not suffice. A quick run has only the second, after its answer. If inference is
+next, novelty search and the exhaustive search of small instances come before it, and the search
+beside inference continues from there.
 """
 
 from __future__ import annotations
@@ -30,14 +31,12 @@ def first_search(state: SpecState) -> None:
     """Check the scenarios that expect a violation, and begin the search."""
     if names := _searched_claims(state):
         with budget(state.budget.seconds(Stage.FIRST_SEARCH)):
-            state.options = replace(state.options, scenarios=tuple(_scenarios(state, names)))
+            state.findings.scenarios = tuple(_scenarios(state, names))
             _search(state, names, Stage.FIRST_SEARCH)
 
 
 def second_search(state: SpecState) -> None:
-    """Continue the search, unless an earlier quick round has, with the same obligations open."""
-    if state.options.round is not None and state.options.round.is_repeated:
-        return
+    """Continue the search."""
     if names := _searched_claims(state):
         with budget(state.budget.seconds(Stage.SECOND_SEARCH)):
             _search(state, names, Stage.SECOND_SEARCH)
@@ -74,9 +73,10 @@ def _compiled(
     violations: Callable[[Search, list[str]], Iterator[Reachable]],
 ) -> None:
     """Continue the search with an engine that has to be compiled, which no quick round does."""
-    model, options = state.one.model, state.options
+    model = state.one.model
+    findings = state.findings
     names = _searched_claims(state)
-    if not (names and state.uses_inferred) or options.quick:
+    if not (names and state.uses_inferred and state.options.policy.has_slow_stages):
         return
     from accordant.modelcheck.search import Search, SearchOptions
     from accordant.modelcheck.shallow import SHORTER
@@ -84,11 +84,12 @@ def _compiled(
     state.progress(0, 1, activity)
     before = meter().done
     with budget(state.budget.seconds(stage)):
-        chosen = SearchOptions(shorter=SHORTER, seed=options.seed)
-        search = Search(model, chosen, _hints(state), options.begun)
+        chosen = SearchOptions(shorter=SHORTER, seed=state.options.seed)
+        search = Search(model, chosen, _hints(state), findings.search)
         found = {one.name: confirmed(model, one) for one in violations(search, names)}
-    known = (one for one in options.executions if one.name not in found)
-    state.options = replace(options, executions=(*known, *found.values()), begun=search)
+    known = (one for one in findings.executions if one.name not in found)
+    findings.executions = (*known, *found.values())
+    findings.search = search
     state.budget = replace(state.budget, searched=state.budget.searched + meter().done - before)
 
 
@@ -107,27 +108,23 @@ def _searched_claims(state: SpecState) -> list[str]:
 
 
 def _search(state: SpecState, names: list[str], stage: Stage) -> None:
-    """Add the executions that are found to the options."""
+    """Add the executions that are found to the findings."""
     from accordant.modelcheck.evaluated import EvaluatedSearch
     from accordant.modelcheck.shallow import first_look
 
-    model, options = state.one.model, state.options
-    work = state.budget.search(stage, model)
-    # In code that was searched before, only a new claim can be refuted, and only if it stays open.
-    # So the short search waits until after the lemmas, and replaces the longer one.
-    is_deferred = options.round is not None and options.round.has_searched_code
-    if is_deferred and stage is Stage.SECOND_SEARCH:
-        work = state.budget.search(Stage.FIRST_SEARCH, model)
-    if options.has_violation or work <= 0:
+    model = state.one.model
+    findings = state.findings
+    seed = state.options.seed
+    if findings.has_violation or not state.budget.has_first_searches(model):
         return
-    state.progress(0, 1, "searching the smallest instances for a counterexample")
     hints = _hints(state)
-    begun = options.begun or EvaluatedSearch(model, hints, options.seed)
-    if is_deferred and stage is Stage.FIRST_SEARCH:
-        state.options = replace(options, begun=begun)
-        return
-    found = first_look(model, names, hints, work, options.seed, begun)
-    state.options = replace(options, executions=tuple(found.values()), begun=begun)
+    work = state.budget.search(stage, model)
+    if work > 0 or stage is Stage.SECOND_SEARCH:  # a report says how far it has looked
+        findings.search = findings.search or EvaluatedSearch(model, hints, seed)
+    if work > 0:
+        state.progress(0, 1, "searching the smallest instances for a counterexample")
+        found = first_look(model, names, hints, work, seed, findings.search)
+        findings.executions = tuple(found.values())
 
 
 def _scenarios(state: SpecState, names: list[str]) -> Iterator[ScenarioResult]:

@@ -1,15 +1,18 @@
-"""Selecting the derived lemmas that the claims of a spec need."""
+"""Selecting the derived lemmas that the claims of a spec need.
+
+The first candidates suffice for most proofs. If a claim fails with them, the selection continues
+with the further ones in reserve; see `on_demand`.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
-from dataclasses import dataclass, replace
-from functools import cache, partial
+from dataclasses import dataclass, field, replace
+from functools import partial
 
 from msgspec import structs
 
-from accordant.cache import key_of
 from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import Span
 from accordant.frontend import Compiled, abstracted
@@ -22,36 +25,37 @@ from accordant.inference.derived.stating import declarations
 from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model, Property
-from accordant.model.term import FALSE
+from accordant.model.term import FALSE, symbols_of
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import with_those_that_compile
 from accordant.pipeline.proof.loop_lemmas import of_loops
 from accordant.pipeline.proof.sent_outlines import of_messages
 from accordant.pipeline.proof.stages.budget import Budget
+from accordant.pipeline.proof.stages.failing_states import FailingStates
 from accordant.prove.facts import prove_facts, usable
-from accordant.prove.on_demand import OnDemand
-from accordant.prove.options import Progress, Unsettled, VerifyOptions
+from accordant.prove.findings import DerivedLemmas, Findings, Unsettled
+from accordant.prove.observer import NOBODY, Observer
+from accordant.prove.on_demand import Examine, OnDemand
+from accordant.prove.options import VerifyOptions
 from accordant.verdict import Obligation
 
 
 @dataclass(frozen=True, slots=True)
 class Selected:
-    """A `spec` that is compiled with the `lemmas`. Other candidates are `likely` to hold.
+    """A `spec` with the `lemmas` in its model, and what else is `known` of the candidates.
 
     A lemma with a span in the model is not proved: it shows why the outline there fails.
     `cut_short`: the time limit ended the selection, so further lemmas might have sufficed.
-    `unsettled` are these lemmas, also if the selection has stopped for another reason.
-    `spare` are the declarations of the `likely` candidates. `earlier` names those not derived.
+    `spare` are the declarations of the likely candidates. `earlier` names those not derived.
     """
 
     spec: Compiled
     lemmas: tuple[Declaration, ...] = ()
-    likely: tuple[Property, ...] = ()
+    known: DerivedLemmas = field(default_factory=DerivedLemmas)
     suffice: bool = False
     cut_short: bool = False
     spare: tuple[Declaration, ...] = ()
     earlier: frozenset[str] = frozenset()
-    unsettled: Unsettled | None = None
     is_too_large: bool = False
     """Whether the derivation has exceeded its limit on work."""
 
@@ -59,22 +63,23 @@ class Selected:
 def select(
     one: Compiled,
     options: VerifyOptions,
-    progress: Progress,
+    observer: Observer = NOBODY,
+    findings: Findings | None = None,
+    *,
     optional: Sequence[str] = (),
     earlier: Sequence[Declaration] = (),
-    on_failure: Callable[[], None] = lambda: None,
+    after_failure: Callable[[], None] = lambda: None,
 ) -> Selected:
-    """Return the proved lemmas that the claims use.
+    """Return the lemmas that the claims use. They are proved, unless they are postponed.
 
     The `optional` invariants of the spec stay in its model only where no derived lemma will do.
     The `earlier` invariants, of another version of the spec, are candidates too. The facts among
-    them must be proved; they are kept if any of these invariants is. `on_failure` is called
-    whenever no candidate helps with an obligation of a claim.
+    them must be proved; they are kept if any of these invariants is. `after_failure` is called
+    whenever an obligation of a claim fails. If it adds a bug to the `findings`, the selection ends.
     """
     budget = Budget(options)
     deadline = Deadline(budget.seconds(Stage.DERIVED))
-    advance = partial(progress, 0, 1)
-    advance("deriving lemmas from the code")
+    observer.progress(0, 1, "deriving lemmas from the code")
     kept = tuple(claim for claim in one.model.properties if claim.name not in optional)
     # The same object keeps what the searches have compiled of it.
     required = structs.replace(one.model, properties=kept) if optional else one.model
@@ -85,123 +90,163 @@ def select(
         if deadline.remaining > 0:  # the work ran out, which more time would not change
             return Selected(one, is_too_large=True)
         unknown = Property("invariant", "the lemmas that were not derived", FALSE)
-        return Selected(one, cut_short=True, unsettled=Unsettled((unknown,)))
-    roots = _roots(required, options.only)
-
-    @cache
-    def guesses() -> list[Candidate]:
-        return further(flow, deadline.after_work(budget.derivation), of_loops(one))
-
-    def with_further(failed: Sequence[Candidate]) -> list[Candidate]:
+        return Selected(one, known=DerivedLemmas(unsettled=Unsettled((unknown,))), cut_short=True)
+    findings = findings or Findings()
+    selector = _Selector(one, required, options, observer, findings, deadline, after_failure)
+    offers = selector.offers_of(found, earlier)
+    if not offers.lemmas:
+        return Selected(one)
+    selection = selector.select(offers)
+    if selection.failed and not findings.has_violation:
+        more: list[Candidate] = []
         with suppress(OutOfTime):
             limit = deadline.after_work(budget.derivation)
-            return [*found, *supporting(flow, limit, failed), *guesses()]
-        return found
-
-    # An unfinished proof needs the further candidates in every round, so it begins with them.
-    offered = found
-    if options.round is not None and (digests := options.round.failed_candidates) is not None:
-        offered = with_further([c for c in found if key_of(c.formula) in digests])
-    attempt = _Attempt(one, offered, optional, earlier)
-    if not attempt.lemmas:
-        return Selected(one)
-    selection, needed = attempt.select(roots, options, deadline, advance, on_failure)
-    if selection.failed:
-        dropped = {*attempt.candidates_named(selection.dropped)}
-        failed = [candidate for candidate in found if candidate in dropped]
-        if options.round is not None:
-            options.round.failed_candidates = frozenset(key_of(c.formula) for c in failed)
-        if not {*offered}.issuperset(more := with_further(failed)):
-            attempt = _Attempt(one, more, optional, earlier)
-            selection, needed = attempt.select(roots, options, deadline, advance, on_failure)
-    if options.round is not None:
-        options.round.leave_open(selection.open_labels(roots))
-    whole = attempt.whole
-    broken = _broken_outlines(one.model, selection, attempt.offers)
-    if broken:  # so that only those of their obligations are reported which no lemma proves
-        selection.require(broken.keys())
-        needed = selection.select([*broken, *roots], deadline, advance) | broken.keys()
-    spans = {outline.waiting: outline.span for outline in one.model.outlines}
-    broken |= {name: spans[claim] for name, claim in selection.blamed.items()}
-    if not needed.isdisjoint(attempt.earlier):
-        needed |= attempt.facts
-    unused = {*attempt.order, *attempt.facts} - needed
-    likely = attempt.offers.of_kind[Kind.FACT] - needed - selection.dropped
-    properties = tuple(
-        structs.replace(claim, span=broken.get(claim.name, claim.span))
-        for claim in whole.model.properties
-        if claim.name not in unused
-    )
-    facts = tuple(fact for fact in whole.model.facts if fact.name not in unused)
-    model = structs.replace(whole.model, properties=properties, facts=facts)
-    claims = tuple(claim for claim in whole.protocol.properties if claim.name not in unused)
-    stated = tuple(fact for fact in whole.protocol.facts if fact.name not in unused)
-    protocol = structs.replace(whole.protocol, properties=claims, facts=stated)
-    live = set(attempt.order) - needed - selection.dropped - selection.blamed.keys()
-    unsettled = Unsettled(
-        tuple(claim for claim in whole.model.properties if claim.name in live),
-        frozenset(obligation.key for obligation in selection.failed),
-    )
-    return Selected(
-        replace(whole, protocol=protocol, model=model),
-        tuple(lemma for lemma in attempt.lemmas if lemma.name in needed),
-        tuple(claim for claim in whole.model.properties if claim.name in likely),
-        selection.is_complete,
-        cut_short=not selection.has_ended and deadline.remaining <= 0,
-        spare=tuple(lemma for lemma in attempt.lemmas if lemma.name in likely),
-        earlier=frozenset(needed & (attempt.earlier | attempt.facts)),
-        unsettled=None if selection.has_ended else unsettled,
-    )
+            more += supporting(flow, limit, offers.candidates_named(selection.dropped))
+            more += further(flow, limit, of_loops(one))
+        if not {*found}.issuperset(more):
+            first = offers
+            offers = selector.offers_of([*found, *more], earlier)
+            selection = selector.select(offers, {*offers.order} - {*first.order})
+    return selector.result(offers, selection)
 
 
-class _Attempt:
-    """The `whole` spec with `lemmas` for some candidates. The `optional` invariants come last."""
+class _Selector:
+    """The selections for the `required` claims of one spec. Each continues the one before."""
 
     def __init__(
         self,
         one: Compiled,
-        offered: Sequence[Candidate],
-        optional: Sequence[str],
-        earlier: Sequence[Declaration],
-    ) -> None:
-        old = {lemma.name for lemma in earlier}
-        taken = spec_words(one.model, one.source.text) | old
-        written = declarations(one.model, offered, taken, abstracted(one.protocol, one.model))
-        every = [*dict.fromkeys((*written.values(), *earlier))]
-        self.whole, self.lemmas = with_those_that_compile(one, every)
-        compiled = [lemma.name for lemma in self.lemmas]
-        self.facts = {fact.name for fact in self.whole.model.facts}.intersection(compiled)
-        self.earlier = old.intersection(compiled) - self.facts
-        self.order = [*(name for name in compiled if name not in self.facts), *optional]
-        names = {*self.order}
-        self._names = {c: d.name for c, d in written.items() if d.name in names}
-        self.offers = _Offers(self._names, self.earlier)
-
-    def select(
-        self,
-        roots: Sequence[str],
+        required: Model,
         options: VerifyOptions,
+        observer: Observer,
+        findings: Findings,
         deadline: Deadline,
-        progress: Callable[[str], None],
-        on_failure: Callable[[], None],
-    ) -> tuple[OnDemand, set[str]]:
-        """Return the selection for some claims, and the candidates that it needs."""
-        whole = self.whole
-        restated = {
-            name: [one.waiting for one in outlines_of_call(whole.model, candidate) if one.waiting]
-            for candidate, name in self._names.items()
-        }
-        for model in filter(None, (abstracted(whole.protocol, whole.model), whole.model)):
-            facts = usable(model, prove_facts(model, options.cache))
-            selection = OnDemand(model, facts, self.order, self.offers.groups, options, restated)
-            needed = selection.select(roots, deadline, progress, on_failure)
-            if selection.is_complete:
-                break
-        return selection, needed
+        after_failure: Callable[[], None],
+    ) -> None:
+        self._one = one
+        self._options = options
+        self._advance = partial(observer.progress, 0, 1)
+        self._findings = findings
+        self._deadline = deadline
+        self._after_failure = after_failure
+        self._roots = _roots(required, options.only)
+        self._states = FailingStates(required, options, observer)
+        self._optional = [p.name for p in one.model.properties if p not in required.properties]
+        self._abstract = abstracted(one.protocol, one.model)
+        self._last: OnDemand | None = None
+        self._needed: set[str] = set()
+        self._examine: Examine = lambda obligation, assumed: None
 
-    def candidates_named(self, names: Set[str]) -> list[Candidate]:
-        """Return the candidates whose declarations have some names."""
-        return [candidate for candidate, name in self._names.items() if name in names]
+    def offers_of(self, found: Sequence[Candidate], earlier: Sequence[Declaration]) -> _Offers:
+        """Return some candidates and `earlier` invariants as lemmas of the spec."""
+        one = self._one
+        taken = spec_words(one.model, one.source.text) | {lemma.name for lemma in earlier}
+        offers = _Offers(one, declarations(one.model, found, taken, self._abstract), earlier)
+        offers.order += self._optional  # they come last, so that a derived lemma is preferred
+        return offers
+
+    def select(self, offers: _Offers, reserve: Set[str] = frozenset()) -> OnDemand:
+        """Select with opaque payloads if that suffices, and otherwise in the spec's own model."""
+        if (abstract := self._abstraction(offers)) is not None:
+            selection = self._selection(abstract, offers, frozenset())
+            self._needed = self._run(selection, self._roots)
+            if selection.is_complete:
+                return selection
+        model = offers.spec.model
+        facts = usable(model, prove_facts(model, self._options.cache))
+
+        def examine(obligation: Obligation, assumed: Set[str]) -> Set[str] | None:
+            false = self._states.false_candidates(model, facts, obligation, assumed)
+            self._after_failure()
+            return false
+
+        selection = self._selection(model, offers, reserve)
+        if self._last is not None:
+            selection.resume(self._last)
+        self._last = selection
+        self._examine = examine
+        self._needed = self._run(selection, self._roots)
+        return selection
+
+    def _run(self, selection: OnDemand, roots: Sequence[str]) -> set[str]:
+        return selection.select(roots, self._deadline, self._advance, self._examine)
+
+    def _abstraction(self, offers: _Offers) -> Model | None:
+        """Return the model with opaque payloads, without the terms that read a payload."""
+        if self._abstract is None:
+            return None
+        spec = offers.spec
+        plain = frozenset(self._abstract.symbols)
+        terms = {lemma.name for lemma in offers.lemmas if lemma.term}
+        kept = tuple(
+            claim
+            for claim in spec.model.properties
+            if claim.name not in terms or symbols_of(claim.formula) <= plain
+        )
+        return abstracted(spec.protocol, structs.replace(spec.model, properties=kept))
+
+    def _selection(self, model: Model, offers: _Offers, reserve: Set[str]) -> OnDemand:
+        facts = usable(model, prove_facts(model, self._options.cache))
+        return OnDemand(
+            model,
+            facts,
+            offers.order,
+            offers.groups,
+            self._options,
+            self._findings,
+            offers.restated,
+            reserve,
+        )
+
+    def result(self, offers: _Offers, selection: OnDemand) -> Selected:
+        """Return the spec with the lemmas that the last selection needs."""
+        own = self._one.model
+        needed = self._needed
+        self._options.policy.leave_open(selection.open_labels(self._roots))
+        broken = _broken_outlines(own, selection, offers)
+        if broken:  # so that only those of their obligations are reported which no lemma proves
+            selection.require(broken.keys())
+            needed = self._run(selection, [*broken, *self._roots]) | broken.keys()
+        spans = {outline.waiting: outline.span for outline in own.outlines}
+        broken |= {name: spans[claim] for name, claim in selection.blamed.items()}
+        if not needed.isdisjoint(offers.earlier):
+            needed |= offers.facts
+        properties = offers.spec.model.properties
+        likely = offers.of_kind[Kind.FACT] - needed - selection.dropped
+        live = {*offers.order} - needed - selection.dropped - selection.blamed.keys()
+        unsettled = Unsettled(
+            tuple(claim for claim in properties if claim.name in live - selection.reserve),
+            frozenset(obligation.key for obligation in selection.failed),
+        )
+        known = DerivedLemmas(
+            postponed=frozenset(selection.postponed),
+            likely=tuple(claim for claim in properties if claim.name in likely - selection.reserve),
+            unsettled=None if selection.has_ended else unsettled,
+        )
+        return Selected(
+            _without(offers.spec, {*offers.order, *offers.facts} - needed, broken),
+            tuple(lemma for lemma in offers.lemmas if lemma.name in needed),
+            known,
+            selection.is_complete,
+            cut_short=not selection.has_ended and self._deadline.remaining <= 0,
+            spare=tuple(lemma for lemma in offers.lemmas if lemma.name in likely),
+            earlier=frozenset(needed & (offers.earlier | offers.facts)),
+        )
+
+
+def _without(spec: Compiled, unused: Set[str], spans: Mapping[str, Span]) -> Compiled:
+    """Return a spec without some of its lemmas, and with `spans` for some others."""
+    properties = tuple(
+        structs.replace(claim, span=spans.get(claim.name, claim.span))
+        for claim in spec.model.properties
+        if claim.name not in unused
+    )
+    facts = tuple(fact for fact in spec.model.facts if fact.name not in unused)
+    model = structs.replace(spec.model, properties=properties, facts=facts)
+    claims = tuple(claim for claim in spec.protocol.properties if claim.name not in unused)
+    stated = tuple(fact for fact in spec.protocol.facts if fact.name not in unused)
+    protocol = structs.replace(spec.protocol, properties=claims, facts=stated)
+    return replace(spec, protocol=protocol, model=model)
 
 
 def _broken_outlines(model: Model, selection: OnDemand, offers: _Offers) -> dict[str, Span]:
@@ -230,22 +275,44 @@ def _roots(model: Model, only: Sequence[str]) -> list[str]:
 
 
 class _Offers:
-    """Which candidates are offered to an obligation. `names` are those of their declarations."""
+    """The `spec` with `lemmas` for some candidates, and which of them an obligation is offered.
 
-    def __init__(self, names: Mapping[Candidate, str], earlier: Set[str]) -> None:
-        self._earlier = earlier
+    `order` has their names, without the `facts` about quorums. `earlier` are those not derived.
+    """
+
+    def __init__(
+        self,
+        one: Compiled,
+        written: Mapping[Candidate, Declaration],
+        earlier: Sequence[Declaration],
+    ) -> None:
+        every = [*dict.fromkeys((*written.values(), *earlier))]
+        self.spec, self.lemmas = with_those_that_compile(one, every)
+        compiled = [lemma.name for lemma in self.lemmas]
+        self.facts = {fact.name for fact in self.spec.model.facts}.intersection(compiled)
+        self.earlier = {lemma.name for lemma in earlier}.intersection(compiled) - self.facts
+        self.order = [name for name in compiled if name not in self.facts]
+        usable = {*self.order}
+        self._names = {c: lemma.name for c, lemma in written.items() if lemma.name in usable}
+        self.restated: dict[str, list[str]] = {}
         self.of_kind: dict[Kind, set[str]] = {kind: set() for kind in Kind}
         self._before: dict[tuple[str, str], set[str]] = {}
-        for candidate, name in names.items():
+        for candidate, name in self._names.items():
+            outlines = outlines_of_call(self.spec.model, candidate)
+            self.restated[name] = [outline.waiting for outline in outlines if outline.waiting]
             self.of_kind[candidate.kind].add(name)
             if candidate.kind is Kind.PRECONDITION:
                 goal = candidate.goal
-                claim = goal if isinstance(goal, str) else names.get(goal, "")
+                claim = goal if isinstance(goal, str) else self._names.get(goal, "")
                 self._before.setdefault((claim, candidate.action), set()).add(name)
+
+    def candidates_named(self, names: Set[str]) -> list[Candidate]:
+        """Return the candidates whose declarations have some names."""
+        return [candidate for candidate, name in self._names.items() if name in names]
 
     def groups(self, obligation: Obligation) -> Iterator[Set[str]]:
         """Yield the candidates for an obligation, the most reliable ones first."""
-        yield self.of_kind[Kind.FACT] | self._earlier
+        yield self.of_kind[Kind.FACT] | self.earlier
         yield self.of_kind[Kind.CARRIED] | self.preconditions(obligation)
         yield self.of_kind[Kind.CASES]
 

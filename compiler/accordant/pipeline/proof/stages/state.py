@@ -2,7 +2,7 @@
 
 A stage is a function that changes the state. It does nothing if it does not apply, and it never
 calls another stage. So each one can be timed, tested and skipped alone. Skipping one can only leave
-a claim undecided: whatever a stage finds is a hint, and every verdict comes from `claims.verify` or
+a claim undecided: whatever a stage finds is a hint, and every verdict comes from `decide_claims` or
 from `Houdini` on the whole model.
 """
 
@@ -16,9 +16,10 @@ from accordant.frontend import Compiled
 from accordant.inference.declaration import Declaration
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.extended_proof import is_proved
-from accordant.pipeline.proof.linearizable import Tell
 from accordant.pipeline.proof.stages.budget import Budget
-from accordant.prove.options import Progress, VerifyOptions
+from accordant.prove.findings import Findings
+from accordant.prove.observer import Observer, Progress
+from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import timed
 from accordant.verdict import FactResult, Inferred, ObligationResult, PropertyResult, Report, Result
 
@@ -29,12 +30,18 @@ if TYPE_CHECKING:
 
 @dataclass(kw_only=True)
 class ProofState:
-    """What all proofs have. The searches add what they find to the `options`."""
+    """What all proofs have. No stage changes the `options` or the `observer`."""
 
     options: VerifyOptions
+    observer: Observer
     budget: Budget
-    progress: Progress
+    findings: Findings = field(default_factory=Findings)
     is_decided: bool = False
+
+    @property
+    def progress(self) -> Progress:
+        """Who is told what the stage does."""
+        return self.observer.progress
 
 
 _State = TypeVar("_State", bound=ProofState)
@@ -52,12 +59,11 @@ class Verdicts:
     """Passes on the verdicts of one spec, of which several stages may each give their own.
 
     With `waits`, it holds them back from the first one that inferred invariants may still change.
-    Until the end, only `reached` gets those.
+    Until the end, the observer gets those only as early ones.
     """
 
-    def __init__(self, on_verdict: Tell, reached: Tell, *, waits: bool) -> None:
-        self.reached = reached
-        self._on_verdict = on_verdict
+    def __init__(self, observer: Observer, *, waits: bool) -> None:
+        self._observer = observer
         self._waits = waits
         self._is_waiting = False
         self._reported: dict[object, Result] = {}
@@ -67,7 +73,7 @@ class Verdicts:
         # With inferred invariants more is said of a safety property that is proved already.
         self._is_waiting |= self._waits and isinstance(result, PropertyResult)
         if self._is_waiting:
-            self.reached(result)
+            self._observer.early(result)
         else:
             self._pass_on(result)
 
@@ -81,7 +87,7 @@ class Verdicts:
         key = (result.kind, result.name) if isinstance(result, FactResult) else id(result)
         if key not in self._reported:
             self._reported[key] = result  # it is kept, so that no other object gets its id
-            self._on_verdict(result)
+            self._observer.verdict(result)
 
 
 class Guess(NamedTuple):
@@ -98,15 +104,13 @@ class SpecState(ProofState):
 
     `uses_inferred`: whether inferred lemmas count. `last` is the record of the run before. `tried`
     has the sets of lemmas that were guessed in vain. `failure` is the first counterexample to
-    induction of the written proof. `report` is the best one so far. `announce` is told when
-    inference has ended, and the long search continues.
+    induction of the written proof. `report` is the best one so far.
     """
 
     one: Compiled
     uses_inferred: bool
     verdicts: Verdicts
     last: LastRun
-    announce: Callable[[str], None] = lambda text: None
     tried: set[tuple[Declaration, ...]] = field(default_factory=lambda: {()})
     postponed: Guess | None = None
     """A proof with the last run's lemmas, which waits until the written one has been tried."""
@@ -124,10 +128,20 @@ class SpecState(ProofState):
         return replace(self.options, claim_search_seconds=self.budget.claim_search(self.one.model))
 
     @property
+    def reporting(self) -> Observer:
+        """The observer for a verification whose report is the spec's."""
+        return replace(self.observer, verdict=self.verdicts)
+
+    @property
+    def guessing(self) -> Observer:
+        """The observer for one whose report counts only if it proves everything."""
+        return replace(self.observer, verdict=self.observer.early)
+
+    @property
     def needs_lemmas(self) -> bool:
         """Whether there is no report yet, no known bug, and no selection that suffices."""
         suffices = self.selected is not None and self.selected.suffice
-        return self.report is None and not self.options.has_violation and not suffices
+        return self.report is None and not self.findings.has_violation and not suffices
 
     def conclude(self, report: Report) -> None:
         """Take a report on the whole spec. If it proves every property, no stage follows."""

@@ -10,7 +10,6 @@ from accordant.deadline import time_left
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
 from accordant.verdict import Unknown
 
-BY_QUICK: Final = "stopped by --quick"
 AFTER_FIRST_LOOK: Final = "stopped after a first look"
 
 _Verdict = TypeVar("_Verdict")

@@ -1,0 +1,98 @@
+"""The steps that break claims while their lemmas are still being selected.
+
+Such a step is shown at once, since it is mostly the answer. Its state also says which further
+candidates are worth a try: one that is true there cannot exclude the step.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence, Set
+from typing import TYPE_CHECKING, Final
+
+from msgspec import structs
+
+from accordant.deadline import meter
+from accordant.finite.evaluate import evaluate
+from accordant.model.system import Axiom, Model
+from accordant.pipeline.proof.induction import FIRST_LOOK
+from accordant.prove.observer import Observer
+from accordant.prove.options import VerifyOptions
+from accordant.stopwatch import timed
+from accordant.verdict import Counterexample, Key, Obligation, ObligationResult, Refuted
+
+if TYPE_CHECKING:
+    from accordant.prove.counterexample import CounterexampleFinder
+
+_WORK: Final = 4.0
+"""The work for all looks of one selection. They also end when one finds nothing."""
+
+
+class FailingStates:
+    """One state for each claim of a spec, at the first of its obligations that fails."""
+
+    def __init__(self, own: Model, options: VerifyOptions, observer: Observer) -> None:
+        """`own` is the spec's model without candidates."""
+        self._claims = {claim.name for claim in own.properties}
+        self._options = options
+        self._observer = observer
+        self._work = _WORK
+        self._chosen: dict[str, Key] = {}
+        self._steps: dict[Key, Counterexample] = {}
+        self._truth: dict[Key, dict[str, bool]] = {}
+        """What is known of the properties in the state of each step."""
+        self._finder: CounterexampleFinder | None = None
+
+    def false_candidates(
+        self, model: Model, facts: Sequence[Axiom], obligation: Obligation, assumed: Set[str]
+    ) -> set[str] | None:
+        """Return the properties that are false in a state from which an obligation fails.
+
+        The `assumed` ones hold there. Returns None if no such state is found.
+        """
+        is_stated = obligation.kind == "assertion" or obligation.name in self._claims
+        if (
+            not is_stated
+            or self._chosen.setdefault(obligation.name, obligation.key) != obligation.key
+        ):
+            return None
+        finder = self._finder_for(model, facts)
+        if obligation.key in self._steps:
+            false = self._false(model, obligation.key)
+            if false.isdisjoint(assumed):
+                return false
+        hypotheses = tuple(claim for claim in model.properties if claim.name in assumed)
+        if (found := self._look(finder.with_hypotheses(hypotheses), obligation)) is None:
+            return None
+        self._steps[obligation.key] = found
+        self._truth[obligation.key] = dict.fromkeys(assumed, True)
+        self._observer.step(finder.context.model, ObligationResult(obligation, Refuted(found), 0.0))
+        return self._false(model, obligation.key)
+
+    def _finder_for(self, model: Model, facts: Sequence[Axiom]) -> CounterexampleFinder:
+        """Return the same finder as before, unless a candidate has added a history to the model."""
+        from accordant.prove.counterexample import Context, CounterexampleFinder  # loads Z3
+
+        if self._finder is None or self._finder.context.model.symbols != model.symbols:
+            claims = tuple(claim for claim in model.properties if claim.name in self._claims)
+            context = Context(structs.replace(model, properties=claims), claims, tuple(facts))
+            self._finder = CounterexampleFinder(context, is_hurried=self._options.policy.is_hurried)
+            self._steps.clear()
+        return self._finder
+
+    def _look(self, finder: CounterexampleFinder, obligation: Obligation) -> Counterexample | None:
+        work = min(FIRST_LOOK, self._options.counterexample_seconds, self._work)
+        if work <= 0:
+            return None
+        self._observer.progress(0, 1, f"looking for a step that breaks {obligation.name}")
+        begun = meter().done
+        with timed("failing steps"):
+            found = self._options.policy.step(finder, obligation, work, is_likely=True)
+        self._work = 0.0 if found is None else self._work - (meter().done - begun)
+        return found
+
+    def _false(self, model: Model, key: Key) -> set[str]:
+        truth = self._truth[key]
+        for claim in model.properties:
+            if claim.name not in truth:
+                truth[claim.name] = bool(evaluate(claim.formula, self._steps[key].before, {}))
+        return {name for name, holds in truth.items() if not holds}

@@ -1,0 +1,65 @@
+"""What the stages of a proof have found out, for the stages after them.
+
+All of it is hints or confirmed counterexamples. Nothing here can make a claim count as proved.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from accordant.verdict import Key, Reachable
+
+if TYPE_CHECKING:
+    from accordant.model.system import Property
+    from accordant.modelcheck.evaluated import EvaluatedSearch
+    from accordant.modelcheck.liveness.instances import Survey
+    from accordant.modelcheck.search import Search
+    from accordant.verdict import ScenarioResult
+
+
+@dataclass(slots=True)
+class Findings:
+    """What is known of one spec, whichever lemmas are added to it."""
+
+    suspects: frozenset[Key] = frozenset()
+    """The obligations that have failed before, and so are tried first."""
+    executions: tuple[Reachable, ...] = ()
+    """Violations of the claims."""
+    scenarios: tuple[ScenarioResult, ...] = ()
+    """The verdicts of a first look."""
+    search: EvaluatedSearch | Search | None = None
+    """The search that has looked for violations, which later ones of the same model continue."""
+    paused: dict[str, Survey] = field(default_factory=dict)
+    """The liveness checks that a first look has left unfinished, which later ones continue."""
+
+    @property
+    def has_violation(self) -> bool:
+        """Whether a claim is known to be false."""
+        led_to = (isinstance(result.verdict, Reachable) for result in self.scenarios)
+        return bool(self.executions) or any(led_to)
+
+
+@dataclass(frozen=True, slots=True)
+class Unsettled:
+    """Candidate `lemmas` that are neither proved nor dropped, since their selection was ended.
+
+    Any of them might exclude the state before a failing step. So such a step counts only if its
+    state satisfies them all, or if its obligation has `failed` with all of them assumed.
+    """
+
+    lemmas: tuple[Property, ...]
+    failed: frozenset[Key] = frozenset()
+
+
+@dataclass(frozen=True, slots=True)
+class DerivedLemmas:
+    """What is known of the lemmas that were read off the code for one model."""
+
+    names: frozenset[str] = frozenset()
+    """Those that are among the model's properties."""
+    postponed: frozenset[str] = frozenset()
+    """Those of them that are not tried, and so not proved: all their users are blocked anyway."""
+    likely: tuple[Property, ...] = ()
+    """Unproved ones, which a counterexample to induction satisfies if it can."""
+    unsettled: Unsettled | None = None

@@ -1,0 +1,41 @@
+"""Who is told of a verification while it runs. Nothing that an observer does steers a proof."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Final, TypeAlias
+
+from accordant.model.system import Model
+from accordant.verdict import ObligationResult, Result
+
+Progress: TypeAlias = Callable[[int, int, str], None]
+"""Called with how much is done, of how much, and a description of the current work."""
+
+
+def _ignore(*news: object) -> None:
+    pass
+
+
+@dataclass(frozen=True, slots=True)
+class Observer:
+    """A function for each kind of news."""
+
+    progress: Progress = _ignore
+    verdict: Callable[[Result], None] = _ignore
+    """Gets each verdict as soon as it is final, in the order of the report."""
+    early: Callable[[Result], None] = _ignore
+    """Gets verdicts ahead of their turn, such as known violations, proofs before any search, and
+    those to which inference may still add."""
+    step: Callable[[Model, ObligationResult], None] = _ignore
+    """Gets a counterexample to induction while the search for a proof continues, and later ones
+    that satisfy more lemmas."""
+    announce: Callable[[str], None] = _ignore
+    """Is told when inference has ended, and the long search continues."""
+
+    def without_verdicts(self) -> Observer:
+        """Return the observer for a verification whose verdicts are not those of the report."""
+        return replace(self, verdict=_ignore)
+
+
+NOBODY: Final = Observer()
