@@ -22,8 +22,9 @@ from accordant.api.calls import calling
 from accordant.emit import emit
 from accordant.frontend import compile_file
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.proof.finishing import prove
 from accordant.pipeline.validator_run import validated
+from accordant.pipeline.verify import report_on
+from accordant.prove.observer import Observer
 
 _Result = TypeVar("_Result")
 _SECONDS = 3600.0
@@ -41,7 +42,9 @@ def measure(spec: Path) -> tuple[float, float, str]:
     source = emit(one.protocol, spec_path=spec.name, proved=False)
     settings = VerifySettings(timeout=_SECONDS, jobs=1, cache=False)
     with calling(None) as call:
-        report, proof = timed(lambda: prove(one, settings, None, call, search=False))
+        report, proof = timed(
+            lambda: report_on(one, settings, None, Observer(call.advance), search=False)
+        )
         found, validation = timed(lambda: validated(source, one, _SECONDS, False, call))
     problems = [] if report.status == "proved" else [f"the spec: {report.status}"]
     problems += [f"{c.title}: {c.status}" for c in found.checks if c.status != "validated"]

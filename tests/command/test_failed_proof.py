@@ -245,11 +245,11 @@ def test_long_names_and_a_large_state_still_fit():
 
 
 def test_verdicts_that_were_held_back_are_printed_on_interrupt(monkeypatch):
-    def interrupted(one, settings, pool, call, tell, reached, **_):
-        reached(decide_claims(one.model, VerifyOptions()).properties[0])
+    def interrupted(one, settings, pool, observer):
+        observer.early(decide_claims(one.model, VerifyOptions()).properties[0])
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("accordant.pipeline.so_far.prove", interrupted)
+    monkeypatch.setattr("accordant.pipeline.verify.report_on", interrupted)
     result = run("verify", spec(ONCE), "--no-cache")
     assert result.code == 130
     assert re.search(r"one_value +proved", result.out)
@@ -266,7 +266,7 @@ FIVE = "protocol Five\nrequest Go\nrole Node never crashes:\n    a: bool\n    b:
 @pytest.mark.parametrize(("seconds", "refuted"), [(1000.0, 5), (0.0, 1)])
 def test_after_one_counterexample_the_others_have_limited_time(monkeypatch, seconds, refuted):
     """As in a large spec, the first look for counterexamples is too short."""
-    monkeypatch.setattr("accordant.pipeline.proof.induction._FIRST_LOOK", 0.0)
+    monkeypatch.setattr("accordant.pipeline.proof.induction.FIRST_LOOK", 0.0)
     monkeypatch.setattr("accordant.pipeline.proof.induction.Induction.after_failure", seconds)
     report = failed(FIVE)
     assert sum(isinstance(r.verdict, Refuted) for r in report.obligations) == refuted

@@ -11,7 +11,6 @@ from accordant.inference.derived.flow import Flow
 from accordant.model.term import Apply, AtMost, Number
 from accordant.modelcheck import shallow
 from accordant.pipeline.proof.stages import selection
-from accordant.pipeline.proof.stages.budget import Budget
 from accordant.prove import quick_round
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.engines import Engines, Outcome
@@ -90,18 +89,17 @@ def test_a_failing_step_is_reused_until_an_invariant_excludes_it(verify, monkeyp
 
 
 def test_the_search_is_repeated_only_for_new_open_obligations(verify, monkeypatch):
-    monkeypatch.setattr(Budget, "search", lambda *_: 0.02)
     looks = counting(monkeypatch, shallow, "first_look")
     text = DRIFT + WITH_A_LEMMA
     verify(text)
-    assert len(looks) == 2
+    assert len(looks) == 1
     verify(text)
-    assert len(looks) == 2
+    assert len(looks) == 1
     text = text.replace("n > 0", "n > 1")
     verify(text)
-    assert len(looks) == 3
+    assert len(looks) == 2
     verify(text.replace("= 2 implies Node.b = 4", "= 3 implies Node.b = 6"))
-    assert len(looks) == 4
+    assert len(looks) == 3
 
 
 def test_a_false_invariant_is_refuted_in_code_that_was_searched_before(verify):

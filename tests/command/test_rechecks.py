@@ -13,8 +13,8 @@ import pytest
 import z3
 from accordant.frontend import compile_file
 from accordant.pipeline import independent_checks as rechecks
+from accordant.pipeline import verify as proof
 from accordant.pipeline.interpreted import Interpreted
-from accordant.pipeline.proof import finishing as proof
 from accordant.pipeline.upgrade_plan import Plan
 from accordant.proofcheck import solvers
 from accordant.proofcheck.certificate import Refused
@@ -30,13 +30,13 @@ DISBELIEF = "must not be believed"
 @pytest.fixture
 def false_proof(monkeypatch):
     """Make the prover give the verdicts on `once.accord` for `forgetful.accord`."""
-    real = proof.verify_with_found
+    real = proof.run_stages
 
     def verify(one, *arguments):
         wrong = one.source.path == "forgetful.accord"
         return real(compile_file("once.accord") if wrong else one, *arguments)
 
-    monkeypatch.setattr(proof, "verify_with_found", verify)
+    monkeypatch.setattr(proof, "run_stages", verify)
 
 
 def answer_always(monkeypatch, answer):
@@ -358,7 +358,7 @@ def test_build_writes_no_module_for_a_false_proof():
 
 @pytest.mark.parametrize("command", [("verify", "--check"), ("build",)])
 def test_the_checks_get_the_time_that_the_proof_has_left(monkeypatch, command):
-    clock, certify, verify = time.monotonic, rechecks.certify, proof.verify_with_found
+    clock, certify, verify = time.monotonic, rechecks.certify, proof.run_stages
     left = []
 
     def slow_proof(*arguments):
@@ -370,7 +370,7 @@ def test_the_checks_get_the_time_that_the_proof_has_left(monkeypatch, command):
         left.append(options.until - time.monotonic())
         return certify(one, report, options, *more)
 
-    monkeypatch.setattr(proof, "verify_with_found", slow_proof)
+    monkeypatch.setattr(proof, "run_stages", slow_proof)
     monkeypatch.setattr(rechecks, "certify", noted)
     assert run(*command, "once.accord", "--no-cache", "--timeout", "1000").code == 0
     assert 0 < left[0] <= 400

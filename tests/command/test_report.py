@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
+import dataclasses
 import json
 import re
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import pytest
 from accordant.describe.torture import torture as torture_of
-from accordant.model.system import Model
-from accordant.pipeline.proof import finishing as proof
-from accordant.pipeline.proof.stages import of_spec as found
+from accordant.pipeline import verify as proof
 from accordant.report.html.document import ABSENT
 from accordant.report.html.torture import torture_part
 from accordant.testing import torture
-from accordant.verdict import Report, Result
+from accordant.verdict import Result
 from accordant_runtime.history.check import Linearizable
 
 from tests.command.running import ROOT, run
@@ -108,7 +106,9 @@ def test_a_verdict_that_is_recalled_writes_the_same_page(
 ) -> None:
     monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path / "empty"))
     run("verify", "once.accord", "--report", "first.html")
-    monkeypatch.setattr("accordant.pipeline.verify.verify", None)  # nothing is verified any more
+    monkeypatch.setattr(
+        "accordant.pipeline.verify.verify_specs", None
+    )  # nothing is verified any more
     run("verify", "once.accord", "--report", "second.html")
     first, second = part("first.html"), part("second.html")
     assert {k for k in first if first[k] != second[k]} <= {"text", "figures", "summary"}
@@ -139,27 +139,19 @@ def test_mistakes_of_a_spec_are_on_the_page() -> None:
 
 
 def test_a_run_that_is_interrupted_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
-    real = found.verify_with_found
+    real = proof.run_stages
     told: list[Result] = []
 
-    def until_the_first_property(
-        one: Model,
-        options: object,
-        shown: object,
-        seconds: float,
-        tell: Callable[[Result], None],
-        announce: object,
-        reached: object,
-    ) -> Report:
+    def until_the_first_property(one, options, observer, seconds):
         def counted(result: Result) -> None:
-            tell(result)
+            observer.verdict(result)
             told.append(result)
             assert read()["unfinished"].startswith("The run was still in progress")
             raise KeyboardInterrupt
 
-        return real(one, options, shown, seconds, counted)  # type: ignore[arg-type]
+        return real(one, options, dataclasses.replace(observer, verdict=counted), seconds)
 
-    monkeypatch.setattr(proof, "verify_with_found", until_the_first_property)
+    monkeypatch.setattr(proof, "run_stages", until_the_first_property)
     assert run("verify", "--no-cache", "once.accord", "--report", "report.html").code == 130
     data = read()
     assert data["unfinished"].startswith("The run was interrupted")

@@ -203,7 +203,7 @@ def test_a_selection_repeats_no_failure_until_an_edit_affects_it(tmp_path, monke
     def selected(text):
         tried.clear()
         options = VerifyOptions(cache=RunCache(Cache(tmp_path)))
-        return select(compile_text(text), options, lambda *_: None).suffice
+        return select(compile_text(text), options).suffice
 
     monkeypatch.setattr(Light, "prove", noting)
     wrong = POSITIVE.replace("n > 0", "n > -2")

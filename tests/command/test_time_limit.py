@@ -18,7 +18,7 @@ from accordant.command.main import main
 from accordant.deadline import OutOfTime, budget, limited, time_left
 from accordant.model.term import BOOL, Iff, Var, symbols_of
 from accordant.pipeline import independent_checks
-from accordant.pipeline.proof import finishing as proof
+from accordant.pipeline import verify as proof
 
 SPEC = """protocol Lamp
 request Press
@@ -166,7 +166,7 @@ def specs(spec, monkeypatch):
 @pytest.mark.parametrize("command", ["verify", "build"])
 def test_all_specs_and_phases_share_a_limit_that_is_given(specs, monkeypatch, wait, command):
     takes(monkeypatch, wait, frontend, "compile_file", 1000)
-    left = takes(monkeypatch, wait, proof, "verify_with_found", 3000)
+    left = takes(monkeypatch, wait, proof, "run_stages", 3000)
     assert main([command, *specs, "--timeout", "10000", "--jobs", "1"]) == 0
     assert [round(seconds, -3) for seconds in left] == [8000, 5000]
 
@@ -174,7 +174,7 @@ def test_all_specs_and_phases_share_a_limit_that_is_given(specs, monkeypatch, wa
 @pytest.mark.parametrize("command", ["verify", "build"])
 def test_each_spec_has_the_default_limit_for_all_of_its_phases(specs, monkeypatch, wait, command):
     takes(monkeypatch, wait, frontend, "compile_file", 100)
-    left = takes(monkeypatch, wait, proof, "verify_with_found", 120)
+    left = takes(monkeypatch, wait, proof, "run_stages", 120)
     assert main([command, *specs, "--jobs", "1"]) == 0
     assert [round(seconds, -2) for seconds in left] == [200, 200]
 
@@ -182,15 +182,15 @@ def test_each_spec_has_the_default_limit_for_all_of_its_phases(specs, monkeypatc
 def test_a_spec_that_is_finished_in_time_is_built(specs, monkeypatch, wait, capsys):
     # The clock jumps past the usual grace, so the watchdog would race with the cached proof.
     monkeypatch.setattr(deadline, "GRACE", 100_000)
-    real = proof.verify_with_found
+    real = proof.run_stages
 
-    def slow(one, options, advance, *more):
+    def slow(one, options, observer, *more):
         if one.source.path == specs[1]:
-            advance(0, 1, "a slow phase")
+            observer.progress(0, 1, "a slow phase")
             wait(10000)
-        return real(one, options, advance, *more)
+        return real(one, options, observer, *more)
 
-    monkeypatch.setattr(proof, "verify_with_found", slow)
+    monkeypatch.setattr(proof, "run_stages", slow)
     assert main(["build", *specs, "--timeout", "1000", "--jobs", "1"]) == 3
     assert "second.py: unknown: the time limit was reached" in capsys.readouterr().out
     assert "Validated: yes." in Path("generated/first.py").read_text()

@@ -114,12 +114,12 @@ class Quick(Induction):
     """
 
     def __init__(self, model: Model, cache: Cache | None, refuted: Collection[Key] = ()) -> None:
-        super().__init__(model, replace(OPTIONS, cache=cache), lambda *_: None, {})
+        super().__init__(model, replace(OPTIONS, cache=cache))
         self.refuted = refuted
         self.answers: list[Answer] = []
 
     def report(self) -> Report:
-        return _Verification(self, lambda _: None).report()
+        return _Verification(self).report()
 
     def solve(self, work: Obligations, effort: Effort = "normal", **options: bool) -> list[Answer]:
         goals = sorted(work.goals, key=lambda g: key_of(g.obligation) in self.refuted)[::-1]

@@ -13,12 +13,13 @@ from accordant.frontend import abstracted
 from accordant.lower.payloads import abstract
 from accordant.model.term import INT
 from accordant.modelcheck.search import Search
-from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims, try_claims
 from accordant.proofcheck.certificate import Refused, parse
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import check_certificate
 from accordant.prove.assumed import work_of
 from accordant.prove.engines import Engines
+from accordant.prove.observer import NOBODY
 from accordant.prove.vacuity import remembered, vacuity_of_part
 from msgspec.structs import replace
 
@@ -60,7 +61,7 @@ def verified(text, **options):
     one = compile_text(text)
     opaque = abstracted(one.protocol, one.model)
     assert opaque is not None
-    return one, decide_claims(one.model, VerifyOptions(**options), abstract=opaque)
+    return one, try_claims(one.model, VerifyOptions(**options), NOBODY, None, None, abstract=opaque)
 
 
 def proof_of(text):

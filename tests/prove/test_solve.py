@@ -49,8 +49,7 @@ def not_proved(answers: list[Answer]) -> set[tuple[str | None, str]]:
 def without(work: Obligations, *names: str) -> Obligations:
     """Return the work with some properties no longer hypotheses, and none of their goals."""
     return dataclasses.replace(
-        work,
-        properties=tuple(p for p in work.properties if p.name not in names),
+        work.assuming(work.names.difference(names)),
         goals=tuple(goal for goal in work.goals if goal.obligation.name not in names),
     )
 
