@@ -14,7 +14,7 @@ from benchmarks.ablation.runs import Run
 from benchmarks.ablation.specs import ROOT, Spec, specs_named_in
 
 WITH_OWNERS = (
-    "integers: short, all, both ways, 2000000, total, owners, opened, seed=1, laws=EXTENSIONAL"
+    "integers: high, all, both ways, 2000000, total, owners, opened, seed=1, laws=EXTENSIONAL"
 )
 
 

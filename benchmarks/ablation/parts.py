@@ -133,7 +133,7 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
 
 
 def row_name(table: str, row: Attempt) -> str:
-    """Return a row in words. A repetition in the long effort has the name of its original."""
+    """Return a row in words. A repetition in the highest effort has the name of its original."""
     if row.efforts == HIGHEST:
         repetitions = [one for one in TABLES[table] if one.efforts == HIGHEST]
         originals = [one for one in TABLES[table] if one.repeated]

@@ -46,6 +46,8 @@ role Peer:
         last := n
 """
 
+BOTH = "in_step: (Node.a = 2 implies Node.b = 4) and forall o: Other: o.last >= 0"
+
 
 @pytest.fixture
 def verify(tmp_path, monkeypatch):
@@ -209,19 +211,65 @@ def test_a_new_bug_in_another_step_of_an_open_claim_is_searched_for(verify):
     assert verify(f"{code}{bug}safety {TOTAL}", search=None).status == "refuted"
 
 
-def test_wrong_guesses_leave_the_failing_step_and_the_next_round_selects_once(verify, monkeypatch):
+def guessing(monkeypatch, bounds):
+    """Let the further candidates say that `a` is at most each of some bounds."""
+
     def guesses(flow, deadline, loops):
         (a,) = (symbol for symbol in flow.model.symbols if symbol.name == "Node.a")
         value = Apply(a, (Apply(flow.model.singles[a.arguments[0]], ()),))
-        return [Candidate(Kind.CARRIED, "a", AtMost(value, Number(-n))) for n in range(1, 13)]
+        return [Candidate(Kind.CARRIED, "guess", AtMost(value, Number(n))) for n in bounds]
 
     monkeypatch.setattr(selection, "further", guesses)
+
+
+def test_wrong_guesses_leave_the_failing_step_and_do_not_slow_the_next_round(verify, monkeypatch):
+    guessing(monkeypatch, range(-12, 0))
     selections = counting(monkeypatch, OnDemand, "select")
     assert len(failing(verify(DRIFT + WITH_A_LEMMA))) == 1
     assert [call[0].has_ended for call in selections] == [True, True]
-    selections.clear()
-    assert len(failing(verify(DRIFT + WITH_A_LEMMA + "invariant loose: Node.a > -5\n"))) == 1
-    assert len(selections) == 1
+    monkeypatch.delattr(selection, "further")
+    repaired = "invariant twice: Node.b = 2 * Node.a\nsafety s: forall p: Peer: p.last >= 0\n"
+    assert verify(DRIFT + WITH_A_LEMMA + repaired).ok
+
+
+def test_a_further_candidate_that_is_true_in_the_failing_state_is_not_tried(verify, monkeypatch):
+    guessing(monkeypatch, [-1, 50, 60])
+    attempts = counting(monkeypatch, Light, "attempt")
+    assert len(failing(verify(DRIFT + WITH_A_LEMMA))) == 1
+    offered = {
+        name
+        for _, goal, usable, _ in attempts
+        for name in usable
+        if goal.obligation.name == "in_step"
+    }
+    assert {name for name in offered if "guess" in name} == {"derived_guess_1"}
+
+
+def test_the_step_is_shown_before_the_search_for_a_bug(verify):
+    events = []
+
+    def hear(event):
+        if event.provisional is not None and "does not preserve" in event.provisional():
+            events.append("step")
+        elif "searching the smallest instances" in event.message:
+            events.append("search")
+
+    verify(DRIFT + WITH_A_LEMMA, progress=hear, skip="written-proof")
+    assert [*dict.fromkeys(events)] == ["step", "search"]
+
+
+def test_only_the_lemmas_of_blocked_claims_are_postponed(verify, monkeypatch):
+    stamps = WITH_A_LEMMA.replace("Put", "Set").replace("Note", "Stamp").replace("Peer", "Other")
+    text = DRIFT + WITH_A_LEMMA + stamps + "safety apart: forall p: Peer: p.last >= 0\n"
+    text = text.replace("in_step: Node.a = 2 implies Node.b = 4", BOTH)
+    attempts = counting(monkeypatch, Light, "attempt")
+    result = verify(text)
+    claims = {claim["name"]: claim["status"] for claim in result.data["claims"]}
+    assert (claims["apart"], claims["in_step"]) == ("proved", "unknown")
+    tried = {goal.obligation.name for _, goal, _, _ in attempts}
+    assert {name.split("_")[1] for name in tried if name.startswith("derived_")} == {"note"}
+    assert not result.data["failure"]["undecided"]
+    assert verify(text + "invariant twice: Node.b = 2 * Node.a\n").ok
 
 
 def test_an_edited_assumption_is_searched_again(verify):

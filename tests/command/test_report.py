@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 import json
 import re
 from pathlib import Path
@@ -11,6 +10,7 @@ from typing import Any
 import pytest
 from accordant.describe.torture import torture as torture_of
 from accordant.pipeline import verify as proof
+from accordant.prove.observer import Observer
 from accordant.report.html.document import ABSENT
 from accordant.report.html.torture import torture_part
 from accordant.testing import torture
@@ -149,7 +149,7 @@ def test_a_run_that_is_interrupted_says_so(monkeypatch: pytest.MonkeyPatch) -> N
             assert read()["unfinished"].startswith("The run was still in progress")
             raise KeyboardInterrupt
 
-        return real(one, options, dataclasses.replace(observer, verdict=counted), seconds)
+        return real(one, options, Observer(observer.progress, counted), seconds)
 
     monkeypatch.setattr(proof, "run_stages", until_the_first_property)
     assert run("verify", "--no-cache", "once.accord", "--report", "report.html").code == 130

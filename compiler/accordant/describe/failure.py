@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from accordant.describe import common
 from accordant.describe.calls import part_of, title
 from accordant.describe.graph import Node, needed_by, proof_graph, results_of
+from accordant.describe.late_effects import late_effects
 from accordant.describe.open_claims import failing_steps, stated_name
 from accordant.describe.outline_advice import already_excluded, line_of, remedy
 from accordant.describe.variables import renamed_locals
@@ -103,6 +104,9 @@ def failure_of(report: Report, path: str) -> Failure | None:
         then = f"{advice.removesuffix(':')}." if line == further else f"{advice} `{line}`."
         advice = f"{_SEARCH_FIRST} {then}"
         line = further
+    if chosen is not None and not (_is_late(report, chosen) or report.inferred.facts):
+        open_ = (chosen, *(result for node in nodes.values() for result in node.open))
+        advice = f"{late_effects(report.model, open_)} {advice}".lstrip()
     return Failure(report, nodes, chosen, others, search, searched, advice, line)
 
 

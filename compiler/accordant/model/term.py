@@ -589,6 +589,11 @@ def subterms(term: Term) -> Iterator[Term]:
             stack += children(current)[::-1]
 
 
+def size_of(term: Term) -> int:
+    """Return the number of subterms, each counted where it occurs."""
+    return sum(1 for _ in subterms(term))
+
+
 def is_larger(term: Term, size: int, depth: int) -> bool:
     """Whether a term has more subterms, each counted where it occurs, or more levels than that."""
     level = [term]

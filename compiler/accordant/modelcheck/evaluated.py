@@ -16,7 +16,9 @@ from functools import cached_property
 from weakref import finalize
 
 from accordant.deadline import Deadline, allowance, meter, spend
+from accordant.model.membership import mentioned
 from accordant.model.system import Model
+from accordant.model.term import size_of
 from accordant.modelcheck.enumeration import (
     bounded_scopes,
     hinted_scopes,
@@ -43,6 +45,9 @@ _BOUNDED = 0.14
 
 _UNBOUNDED_AFTER = 2.0
 """With services, the other width-based searches only join after so much work."""
+
+_COMPILING = 5e-5
+"""The work of compiling a model for the evaluator, for each subterm."""
 
 _LEAST = 0.001
 """The work that a turn counts at least."""
@@ -115,6 +120,8 @@ class EvaluatedSearch:
 
         No single step can be removed from it. Raises `ReplayError`.
         """
+        if not self.work:  # so that a short search is not all spent before its first step
+            spend(_COMPILING * sum(map(size_of, mentioned(self.model))))
         deadline = allowance(work)
         left = list(self._needs if names is None else names)
         while left and deadline.remaining > 0:

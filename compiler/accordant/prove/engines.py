@@ -33,6 +33,7 @@ from accordant.model.term import (
     disjunction,
     free_variables,
     negation,
+    size_of,
 )
 from accordant.prove.allocator import keep_memory
 from accordant.prove.attempts import SMALL, Attempt, Engine
@@ -53,6 +54,9 @@ from accordant.prove.triggers import Form, Matching, noticed
 
 LONGEST: Final = 1e6
 """The seconds for an attempt that has no time limit."""
+
+_TRANSLATION_WORK = 2e-5
+"""The work of translating one subterm for Z3, with its triggers."""
 
 _INSTANCES = 120
 """The most instances of totality in one attempt."""
@@ -311,6 +315,7 @@ class Engines:
         return answer
 
     def _formula(self, formula: Term, form: Form | None, label: str) -> Any:
+        spend(_TRANSLATION_WORK * size_of(formula))
         if self._counts is not None:
             self._matching.translator.label = label
         if form is None:

@@ -5,10 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from typing import Final
 
+from accordant.deadline import spend
 from accordant.model.system import Action, Update
-from accordant.model.term import Symbol, Term
+from accordant.model.term import Symbol, Term, size_of
 from accordant.verdict import Obligation
+
+_ENCODING_WORK: Final = 1e-5
+"""The work of encoding a formula for the prover, for each subterm of the result."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +42,9 @@ class Premise:
     @cached_property
     def hypothesis(self) -> Hypothesis:
         """The property for the engines other than `light`, which is costly to make."""
-        return self.encode()
+        encoded = self.encode()
+        spend(_ENCODING_WORK * size_of(encoded.formula))
+        return encoded
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -89,4 +96,6 @@ class Goal:
     @cached_property
     def task(self) -> Task:
         """The obligation for the other engines, which is costly to make."""
-        return replace(self.encode(), obligation=self.obligation)
+        encoded = self.encode()
+        spend(_ENCODING_WORK * sum(map(size_of, encoded.formulas)))
+        return replace(encoded, obligation=self.obligation)

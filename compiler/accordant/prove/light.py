@@ -182,6 +182,11 @@ class Light:
         self._failures = failures
         self._is_quick = True
 
+    def omit_models(self) -> None:
+        """Make only the attempts by E-matching, where the others are known to be mostly in vain."""
+        self._small_credit = 0.0
+        self._model_credit = 0.0
+
     def label(self, goal: Goal) -> str:
         """Return a digest of a goal's formulas, without its hypotheses."""
         return self._query(goal).label

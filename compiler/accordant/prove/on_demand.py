@@ -66,7 +66,7 @@ _AFTER_STEP: Final = 1.5
 """In a hurried run with a final failure, the work for the doubtful lemmas of blocked claims."""
 
 _WRONG_GUESSES: Final = 1.5
-"""In a hurried run, the work for candidates from the reserve that fail. Then no others are taken."""
+"""In a hurried run, the work for further candidates that fail. Then no others are taken."""
 
 
 class Pass(IntEnum):
@@ -289,7 +289,7 @@ class OnDemand(Fixpoint[str, Goal]):
                 self._policy.note_too_hard(self._light.label(goal))
 
     def _count_wrong_guess(self, work: float, roots: Sequence[str]) -> None:
-        """Count the work of a further candidate that has failed. At the limit, close the reserve."""
+        """Count the work of a further candidate that has failed, and close the reserve at last."""
         self._wrong_guesses -= work
         if self._wrong_guesses <= 0:
             self.dropped |= self._further.difference(self._needed_for(roots))

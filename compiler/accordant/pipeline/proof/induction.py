@@ -26,7 +26,7 @@ from accordant.deadline import Deadline, meter
 from accordant.finite.integers import has_computed_values, has_integers
 from accordant.model.claims import selects_all
 from accordant.model.system import Model, Property
-from accordant.model.term import subterms
+from accordant.model.term import size_of
 from accordant.prove.advice import advised, lacks_hints
 from accordant.prove.assumed import work_of
 from accordant.prove.corollaries import Corollaries
@@ -711,5 +711,5 @@ def _claim_by_claim(answers: Sequence[Answer], open_: Sequence[int], first: Set[
 
 
 def _size(answer: Answer) -> tuple[bool, int]:
-    size = sum(1 for formula in answer.goal.task.formulas for _ in subterms(formula))
+    size = sum(map(size_of, answer.goal.task.formulas))
     return answer.obligation.kind == "assertion", size

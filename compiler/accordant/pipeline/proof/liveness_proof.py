@@ -127,6 +127,8 @@ class _Check:
         self._problem = reduced(model, longer.claim)
         own = {p.name for p in self._problem.properties[len(model.properties) :]}
         self._work = work_of(self._problem, facts, only={*own, *unproved})
+        if not model.calls:  # the steps' witnesses need larger models than the light attempts try
+            self._work.light.omit_models()
         self._answers = tools.solve(self._work, "normal")
         if added.steps:
             order = _reporting_order(claim, longer)
