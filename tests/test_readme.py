@@ -251,7 +251,7 @@ def test_the_billing_service_is_proved_and_passes_its_tests(
 
 FINISHED = {
     **dict.fromkeys(("lock", "leader", "commit", "log", "ring"), GUIDE),
-    **dict.fromkeys(("jobs", "shop", "archiver", "handshake"), GUIDE),
+    **dict.fromkeys(("jobs", "shop", "archiver", "cleaner", "handshake"), GUIDE),
     "billing": ["docs/billing.md"],
 }
 """The specs that end up correct, and the pages that write them."""

@@ -264,11 +264,11 @@ def test_only_the_lemmas_of_blocked_claims_are_postponed(verify, monkeypatch):
     text = text.replace("in_step: Node.a = 2 implies Node.b = 4", BOTH)
     attempts = counting(monkeypatch, Light, "attempt")
     result = verify(text)
-    claims = {claim["name"]: claim["status"] for claim in result.data["claims"]}
+    claims = {claim["name"]: claim["status"] for claim in result.data["properties"]}
     assert (claims["apart"], claims["in_step"]) == ("proved", "unknown")
     tried = {goal.obligation.name for _, goal, _, _ in attempts}
-    assert {name.split("_")[1] for name in tried if name.startswith("derived_")} == {"note"}
-    assert not result.data["failure"]["undecided"]
+    assert {name.split("_")[2] for name in tried if name.startswith("derived_")} == {"note"}
+    assert {one["claim"] for one in result.data["failure"]["undecided"]} <= {"in_step"}
     assert verify(text + "invariant twice: Node.b = 2 * Node.a\n").ok
 
 

@@ -13,29 +13,29 @@ from tests.compiling import compile_spec
 HOMES = """protocol Homes
 opaque File
 opaque Host
-request Place(file: File, host: Host)
+record Home(host: Host, pinned: bool)
+request Place(file: File, home: Home)
+request Seal(file: File, host: Host)
 request Drop(file: File)
 service Directory:
-    home: map File to option Host
-    operation place(file: File, host: Host):
-        if file not in home: home[file] := some host
-    operation home_of(file: File): option Host = home[file]
-service Store by Host:
-    sealed: set File
-    operation seal(file: File): sealed += file
+    home: map File to option Home
+    sealed: map Host to set File
+    operation place(file: File, at: Home):
+        if file not in home: home[file] := some at
+    operation seal(file: File, host: Host): sealed[host] += file
+    operation is_safe(file: File): bool = home[file] is some h and file in sealed[h.host]
 service Cache:
     dropped: set File
     operation drop(file: File): dropped += file
 role Worker:
-    async on request Place(file, host): await Directory.place(file, host)
+    async on request Place(file, home): await Directory.place(file, home)
+    async on request Seal(file, host): await Directory.seal(file, host)
     async on request Drop(file):
-        let found = await Directory.home_of(file)
-        if found is some host:
-            invariant Directory.home[file] = some host
-            await Store[host].seal(file)
+        let safe = await Directory.is_safe(file)
+        if safe:
             invariant is_sealed(file)
             await Cache.drop(file)
-definition is_sealed(f: File): Directory.home[f] is some h and f in Store[h].sealed
+definition is_sealed(f: File): Directory.home[f] is some h and f in Directory.sealed[h.host]
 safety only_sealed: forall f in Cache.dropped: is_sealed(f)
 """
 

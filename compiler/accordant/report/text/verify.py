@@ -356,7 +356,8 @@ def _rest(document: Verification, details: bool, width: int) -> Iterator[str]:
     for node in document.graph if details else ():
         if node.derived:
             yield f"    {node.name:<42} {'proved' if node.status == 'proved' else 'not proved'}"
-            yield f"      {node.text.removeprefix(f'invariant {node.name}: ')}"
+            formula = node.text.removeprefix(f"invariant {node.name}: ")
+            yield f"      {formula or '(the language cannot state it)'}"
     if details:
         parts = ", ".join(f"{count} {words}" for words, count in counts(document).items())
         yield f"  {plural(len(document.obligations), 'obligation')}{parts and f': {parts}'}"
