@@ -276,6 +276,8 @@ def test_a_finished_spec_claims_enough(
     result = accordant.coverage(spec, strict=True, jobs=1, cache=proofs)
     assert result.ok, result.text
     assert spec.read_text().count("# unclaimed:") <= 1
+    if name == "shop":  # its sum over optional records has a variable for each field
+        assert accordant.verify(spec, check=True, jobs=1, cache=proofs).ok
 
 
 @pytest.mark.slow

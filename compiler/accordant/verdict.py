@@ -24,7 +24,7 @@ from accordant.model.system import (
     Property,
     Scenario,
 )
-from accordant.model.term import Var
+from accordant.model.term import Term, Var
 
 
 class Step(Struct, frozen=True):
@@ -521,6 +521,7 @@ class Inferred(Struct, frozen=True):
     `likely`: unproved lemmas that the code suggests or no sampled state refutes, the best first.
     `spare`: the names and texts of the former, which no proof has needed.
     `terms`: the names and formulas of the lemmas that were not compiled; see `model.term_json`.
+    `lasting`: what each outline says of late calls and outputs, if a failed selection has that.
     `stalled`: inference was stopped, since nothing had improved for a while. `cut_short`: the time
     limit ended the selection of derived lemmas.
     """
@@ -541,6 +542,7 @@ class Inferred(Struct, frozen=True):
     stalled: bool = False
     cut_short: bool = False
     terms: tuple[tuple[str, str], ...] = ()
+    lasting: tuple[tuple[Term, ...], ...] = ()
 
 
 class Profiled(Struct, frozen=True):

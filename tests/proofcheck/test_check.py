@@ -102,25 +102,6 @@ TRUE = {
         safety apart:
             sum(n.balance for n: N) + sum((x if n.held is some x else 0) for n: N) = 13 * total N
         """,
-    "sums over maps of optional records": """
-        protocol Orders
-        opaque Id
-        opaque Item
-        opaque User
-        record Order(item: Item, user: User, quantity: int, is_paid: bool)
-        request Place(id: Id, item: Item, user: User, quantity: int)
-        request Pay(id: Id)
-        role N single:
-            durable orders: map Id to option Order
-            durable sold: map Item to int
-            on request Place(id, item, user, quantity) when id not in orders:
-                orders[id] := some Order(item, user, quantity, false)
-                sold[item] += quantity
-            on request Pay(id) when id in orders: orders[id].is_paid := true
-        safety conserved:
-            forall i: Item:
-                N.sold[i] = sum(N.orders[o].quantity for o in N.orders if N.orders[o].item = i)
-        """,
     "wide options": """
         protocol Copies
         opaque Key

@@ -269,7 +269,7 @@ def _next(
     if chosen.obligation.kind == "initial":
         return "Correct the claim or the initial values, then run:", *alone
     advice = "If the state before the step is unreachable, "
-    excluded = already_excluded(report.model, nodes[name].span, chosen.verdict.counterexample)
+    excluded = already_excluded(report, nodes[name].span, chosen.verdict.counterexample)
     advice += excluded or remedy(report.model, nodes[name].span, chosen.obligation.action)
     if later := _later_violation(report, nodes[name], nodes):
         advice = f"{later} {advice}"

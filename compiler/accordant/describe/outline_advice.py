@@ -12,13 +12,14 @@ from accordant.describe.violated_outlines import false_afterwards, false_in_step
 from accordant.diagnostics import Span
 from accordant.model.calls import CallSite
 from accordant.model.system import Action, Model
-from accordant.verdict import Counterexample
+from accordant.verdict import Counterexample, Report
 
 _ADD = "add an invariant that excludes it"
 
 
-def already_excluded(model: Model, claim: Span | None, found: Counterexample) -> str | None:
+def already_excluded(report: Report, claim: Span | None, found: Counterexample) -> str | None:
     """Return what to write if an outline excludes the state before a step, but is of no use yet."""
+    model = report.model
     if found.step is None or not model.outlines:
         return None
     for span in false_in_step(model, found):
@@ -32,7 +33,7 @@ def already_excluded(model: Model, claim: Span | None, found: Counterexample) ->
     is_late = part is not None and part[1] == "lands"
     if is_late or any(symbol.kind == "output" for symbol in action.changed):
         with suppress(OutOfTime):
-            for span in false_afterwards(model, found):
+            for span in false_afterwards(report, found):
                 return (
                     f"the `invariant` in line {span.line} already excludes it, but is not known to "
                     "stay true of late calls and outputs after its task has ended. Keep only what "

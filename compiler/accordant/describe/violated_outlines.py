@@ -14,10 +14,9 @@ from functools import lru_cache
 from accordant.deadline import allowance
 from accordant.diagnostics import Span
 from accordant.finite.evaluate import evaluate
-from accordant.model.outlines import Outline
 from accordant.model.system import Model
 from accordant.model.term import Term
-from accordant.verdict import Counterexample
+from accordant.verdict import Counterexample, Report
 
 _WORK = 10.0
 """The most work for restating the outlines of a model."""
@@ -35,28 +34,17 @@ def false_in_step(model: Model, found: Counterexample) -> Iterator[Span]:
             yield assertion.span
 
 
-def false_afterwards(model: Model, found: Counterexample) -> Iterator[Span]:
+def false_afterwards(report: Report, found: Counterexample) -> Iterator[Span]:
     """Yield those that are false of a late call or an earlier output. Raises `OutOfTime`."""
-    for outline, formulas in zip(model.outlines, _lasting(model), strict=True):
+    lasting = report.inferred.lasting or _lasting(report.model)
+    for outline, formulas in zip(report.model.outlines, lasting, strict=True):
         if not all(evaluate(formula, found.before, {}) for formula in formulas):
             yield outline.span
 
 
 @lru_cache(maxsize=1)
-def _lasting(model: Model) -> list[list[Term]]:
-    """Return what each outline says of the late calls and outputs in its scope."""
+def _lasting(model: Model) -> tuple[tuple[Term, ...], ...]:
     from accordant.inference.derived.flow import Flow
-    from accordant.inference.derived.late_calls import of_late_calls, of_outputs
-    from accordant.inference.derived.seeds import as_lemmas
-    from accordant.inference.derived.stating import Writer
+    from accordant.inference.derived.lasting import lasting_outlines
 
-    flow = Flow(model, allowance(_WORK))
-    writer = Writer(model)
-
-    def restated(outline: Outline) -> list[Term]:
-        waiting = (claim for claim in model.properties if claim.name == outline.waiting)
-        found = (*of_late_calls(flow, waiting), *of_outputs(flow, [outline]))
-        lemmas = as_lemmas(model, (writer.plain(one.formula) for one in found))
-        return [lemma.formula for lemma in lemmas]
-
-    return [restated(outline) for outline in model.outlines]
+    return lasting_outlines(Flow(model, allowance(_WORK)))

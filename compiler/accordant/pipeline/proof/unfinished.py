@@ -116,6 +116,7 @@ def beside_derived(inferred: Inferred, derived: Inferred) -> Inferred:
         derived=tuple(dict.fromkeys((*derived.derived, *inferred.derived))),
         likely=(*derived.likely, *inferred.likely),
         cut_short=derived.cut_short,
+        lasting=derived.lasting,
         terms=tuple(dict.fromkeys((*derived.terms, *inferred.terms))),
     )
 

@@ -20,12 +20,13 @@ from accordant.inference.declaration import Declaration
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.derivation import first_candidates, further, supporting
 from accordant.inference.derived.flow import Flow
+from accordant.inference.derived.lasting import lasting_outlines
 from accordant.inference.derived.late_calls import outlines_of_call
 from accordant.inference.derived.stating import declarations
 from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model, Property
-from accordant.model.term import FALSE, symbols_of
+from accordant.model.term import FALSE, Term, symbols_of
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import with_those_that_compile
 from accordant.pipeline.proof.loop_lemmas import of_loops
@@ -56,6 +57,8 @@ class Selected:
     cut_short: bool = False
     spare: tuple[Declaration, ...] = ()
     earlier: frozenset[str] = frozenset()
+    lasting: tuple[tuple[Term, ...], ...] = ()
+    """For the advice on a failed proof, which would have to analyse the code again."""
     is_too_large: bool = False
     """Whether the derivation has exceeded its limit on work."""
 
@@ -107,7 +110,10 @@ def select(
             first = offers
             offers = selector.offers_of([*found, *more], earlier)
             selection = selector.select(offers, {*offers.order} - {*first.order})
-    return selector.result(offers, selection)
+    chosen = selector.result(offers, selection)
+    with suppress(OutOfTime):
+        return replace(chosen, lasting=lasting_outlines(flow)) if selection.failed else chosen
+    return chosen
 
 
 class _Selector:

@@ -93,6 +93,7 @@ def verdicts(state: SpecState) -> None:
         likely=chosen.known.likely,
         spare=tuple((lemma.name, lemma.text) for lemma in chosen.spare),
         cut_short=chosen.cut_short,
+        lasting=chosen.lasting,
         terms=terms_of((*chosen.lemmas, *chosen.spare)),
     )
     report = structs.replace(report, inferred=known)
