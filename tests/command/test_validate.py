@@ -298,7 +298,7 @@ def test_the_header_and_the_report_state_the_result():
     result = accordant.build("once.accord")
     assert result.validated
     assert re.search(
-        r"Proved: yes.\nClaims: `kept`.\nProof checked: yes.*\nValidated: yes.", result.source
+        r"Proved: yes.\nClaims: `one_value`.\nProof checked: yes.*\nValidated: yes.", result.source
     )
     assert "Trusted: the spec's translation to the model;" in header()
     assert re.match(

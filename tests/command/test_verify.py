@@ -70,7 +70,7 @@ def test_the_search_for_an_execution_takes_as_long_as_it_may() -> None:
 
 
 def test_out_of_time_is_unknown_and_never_proved(monkeypatch: pytest.MonkeyPatch) -> None:
-    hang_in(monkeypatch, "pipeline.induction.solve")
+    hang_in(monkeypatch, "pipeline.proof.induction.solve")
     result = run(
         "verify", ROOT / "specs/paxos.accord", "--timeout", "600", "--no-cache", "--no-infer"
     )
