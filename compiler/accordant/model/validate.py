@@ -317,13 +317,16 @@ class _Validator:
             own = {
                 "unit": (*element, sort),
                 "slice": (sort, INT, INT, sort),
-                "at": (sort, INT, *element[column]),
                 "contains": (sort, *element, BOOL),
                 "prefix": (sort, sort, BOOL),
             }
+            if element[column]:
+                own["at"] = (sort, INT, *element[column])
         elif isinstance(of, MapSort):
             key, value = leaves(of.key), of.value_sorts
-            own = {"get": (sort, *key, *value[column] * 2), "contains": (sort, *key, BOOL)}
+            own = {"contains": (sort, *key, BOOL)}
+            if value[column]:
+                own["get"] = (sort, *key, *value[column] * 2)
             if term.position == len(key):
                 own["entry"] = (*key, *value, sort)
         else:

@@ -378,7 +378,7 @@ def _upgrade(plan: Plan, settings: VerifySettings, pool: WorkerPool | None, call
     from accordant.upgrade.deployment import limits
 
     observer = Observer(call.advance, announce=call.warn)
-    first = partial(report_on, plan.new, observer=observer, search=False)
+    first = partial(report_on, plan.new, observer=observer, search=False, is_upgrade=True)
     checked = check_upgrade(plan, settings, pool, call, first, run_stages)
     call.warn(Warnings.of(tuple(checked.warnings)))
     call.report(

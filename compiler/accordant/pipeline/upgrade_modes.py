@@ -71,7 +71,9 @@ def check_upgrade(
         )
         status, sizes = checked.new.status, checked_sizes(plan.new.model, settings)
         if status == "nothing claimed" or not EXIT_CODES[status] or checked.new.open_claims:
-            options = replace(options_of(cached, pool), instances=False, sizes=sizes)
+            options = replace(
+                options_of(cached, pool), instances=False, sizes=sizes, needs_texts=True
+            )
             _check(checked, cached, options, call, stages)
     checked.seconds = time.monotonic() - start
     return checked

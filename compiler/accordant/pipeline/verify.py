@@ -112,7 +112,7 @@ def _document(
     upgrade, warnings = None, one.warnings
 
     def alone(settings: VerifySettings, pool: WorkerPool | None) -> Report:
-        report = report_on(one, settings, pool, stream.observer)
+        report = report_on(one, settings, pool, stream.observer, is_upgrade=plan is not None)
         call.preview(None)
         return report
 
@@ -123,11 +123,8 @@ def _document(
         from accordant.pipeline.upgrade_modes import check_upgrade, upgrade_document
 
         declared = not settings.previous  # `--from` omits the verdicts on the spec by itself
-        first = (
-            alone
-            if declared
-            else partial(report_on, one, observer=Observer(call.advance, announce=call.warn))
-        )
+        unheard = Observer(call.advance, announce=call.warn)
+        first = alone if declared else partial(report_on, one, observer=unheard, is_upgrade=True)
         upgrade = check_upgrade(plan, settings, pool, call, first, run_stages)
         report, warnings = upgrade.new, upgrade.all_warnings
         document = upgrade_document(upgrade, declared)
@@ -167,11 +164,18 @@ def report_on(
     observer: Observer,
     *,
     search: bool = True,
+    is_upgrade: bool = False,
 ) -> Report:
-    """Verify one spec. Without `search`, no counterexamples are looked for."""
+    """Verify one spec. Without `search`, no counterexamples are looked for.
+
+    `is_upgrade`: its lemmas go into the proof of an upgrade afterwards.
+    """
     options = options_of(settings, pool, selected(one.model, settings.only), search)
     options = continuing(
-        one, dataclasses.replace(options, sizes=checked_sizes(one.model, settings))
+        one,
+        dataclasses.replace(
+            options, sizes=checked_sizes(one.model, settings), needs_texts=is_upgrade
+        ),
     )
     liveness = EarlyLiveness(observer)
     limit = TimeLimit(liveness.observer)

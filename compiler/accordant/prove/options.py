@@ -32,6 +32,8 @@ class VerifyOptions:
     """How much effort goes into what fails."""
     skipped: frozenset[str] = frozenset()
     """The names of the stages that do not run."""
+    needs_texts: bool = False
+    """Whether each lemma must be expressible in the language, as the proof of an upgrade needs."""
     advisor: Advisor | None = None
     """Who suggests hypotheses for the obligations that the first attempts leave open."""
 

@@ -1,6 +1,7 @@
 """Derived lemmas that the language cannot state: in a proof, in the cache and in a certificate."""
 
 import json
+import re
 
 import accordant
 import pytest
@@ -120,3 +121,23 @@ def test_a_formula_survives_its_json_form(name):
                 to_json(claim.formula)
         else:
             assert reader.formula(json.loads(json.dumps(to_json(claim.formula)))) == claim.formula
+
+
+@pytest.mark.ci
+def test_an_upgrade_gets_lemmas_with_texts_whatever_is_cached(certified):
+    (certified / "old.accord").write_text(HOMES)
+    spec = certified / "homes.accord"
+    options = {"mode": "rollback", "search": 0.1, "jobs": 1, "cache": certified / "c"}
+    result = accordant.verify(spec, previous=certified / "old.accord", **options)
+    assert result.ok, result.text
+
+
+@pytest.mark.ci
+def test_a_lemma_of_the_last_run_has_the_text_of_the_edited_spec(tmp_path):
+    for text in (HOMES, re.sub(r"\bHome\b", "Site", HOMES)):
+        (tmp_path / "homes.accord").write_text(text)
+        options = {"quick": True, "details": True, "jobs": 1, "cache": tmp_path / "c"}
+        result = accordant.verify(tmp_path / "homes.accord", **options)
+    assert result.ok
+    assert "some Site(" in result.text
+    assert "some Home(" not in result.text

@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Collection, Iterable, Iterator, Set
 from contextlib import suppress
+from dataclasses import replace
 from itertools import count
 
 from accordant.finite.integer_classes import guarding
@@ -40,7 +41,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.model.term_json import to_json
+from accordant.model.term_json import FormulaReader, to_json
 
 _SIZE, _DEPTH = 1500, 40
 """A larger or deeper formula is not stated."""
@@ -64,6 +65,13 @@ class Writer:
         if is_about_links and self.printer.can_express(formula):
             return formula  # the printer would not recognize `pending` in another form
         return self._visit(canonical(lift_conditionals(formula)))
+
+    def text(self, plain: Term) -> str:
+        """Return a plain formula in the language; empty if that cannot express it."""
+        try:
+            return self.printer.render(plain, {})
+        except Inexpressible:
+            return ""
 
     def _visit(self, term: Term) -> Term:
         match term:
@@ -129,9 +137,7 @@ def declarations(
         formula = writer.plain(candidate.formula)
         if isinstance(formula, Truth) or is_larger(formula, _SIZE, _DEPTH):
             continue
-        text = ""
-        with suppress(Inexpressible):
-            text = writer.printer.render(formula, {})
+        text = writer.text(formula)
         term = ""
         if _is_guarded(formula, computed) and (not text or symbols_of(formula) <= plain):
             with suppress(ValueError):
@@ -142,10 +148,29 @@ def declarations(
             words = re.findall(r"[a-z0-9]+", candidate.subject.lower().replace("ghost.", ""))
             numbered = (f"derived_{'_'.join(words)}_{number}" for number in count(1))
             names.add(name := next(name for name in numbered if name not in names))
-            written = text and f"invariant {name}:\n{folded(f'    {text}')}\n"
-            known[content] = Declaration(name, written, term=term)
+            known[content] = Declaration(name, _declared(name, text), term=term)
         found[candidate] = known[content]
     return found
+
+
+def rewritten(model: Model, lemmas: Iterable[Declaration]) -> Iterator[Declaration]:
+    """Yield the lemmas of an earlier version of a spec, with the texts that their terms have now.
+
+    A term survives edits that its text does not, such as a record's new name.
+    """
+    writer = Writer(model)
+    reader = FormulaReader(model)
+    for lemma in lemmas:
+        try:
+            formula = reader.formula(json.loads(lemma.term))
+        except ValueError:  # it has no term, or an edit has changed the sorts in that
+            yield replace(lemma, term="")
+        else:
+            yield replace(lemma, text=_declared(lemma.name, writer.text(formula)))
+
+
+def _declared(name: str, text: str) -> str:
+    return text and f"invariant {name}:\n{folded(f'    {text}')}\n"
 
 
 def _is_guarded(formula: Term, computed: Set[Sort]) -> bool:

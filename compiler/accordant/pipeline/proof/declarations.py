@@ -155,10 +155,12 @@ def _check_single(invariants: Sequence[Declaration]) -> None:
 
 
 def remembered(
-    one: Compiled, cache: Cache | None, kind: str = _INFERRED
+    one: Compiled, cache: Cache | None, kind: str = _INFERRED, *, needs_texts: bool = False
 ) -> tuple[Declaration, ...]:
     """Return the invariants that were found for a spec before, if it compiles with them."""
     for found in stored(one.model, cache, kind):
+        if needs_texts and not all(lemma.text for lemma in found):
+            continue
         with suppress(SpecError, ValueError):
             extended(one, found)
             return found

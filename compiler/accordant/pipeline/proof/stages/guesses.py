@@ -77,7 +77,7 @@ def earlier_lemmas(state: SpecState) -> tuple[Declaration, ...]:
     is_wanted = state.uses_inferred and Stage.LAST_RUN not in state.options.skipped
     if not (is_wanted and last.inferred) or any(lemma.is_auxiliary for lemma in last.lemmas):
         return ()
-    spec, lemmas = with_those_that_compile(state.one, [*last.lemmas])
+    spec, lemmas = with_those_that_compile(state.one, _last_lemmas(state))
     facts = prove_facts(spec.model, state.options.cache)
     false = {fact.name for fact in facts if not isinstance(fact.verdict, FactProved)}
     return tuple(lemma for lemma in lemmas if lemma.name not in false)
@@ -95,7 +95,20 @@ def _with_last_lemmas(state: SpecState) -> Guess | None:
     if not is_wanted or last.lemmas in state.tried:
         return None
     state.progress(0, 1, "trying the lemmas of the last run")
-    return _inferred(state, last.lemmas) if last.inferred else _derived(state, last.lemmas)
+    lemmas = _last_lemmas(state)
+    guess = _inferred(state, lemmas) if last.inferred else _derived(state, lemmas)
+    state.tried.add(last.lemmas)
+    return guess
+
+
+def _last_lemmas(state: SpecState) -> list[Declaration]:
+    """Return the lemmas of the last run as they read now, without those that are of no use."""
+    lemmas = [*state.last.lemmas]
+    if any(lemma.term for lemma in lemmas):
+        from accordant.inference.derived.stating import rewritten
+
+        lemmas = [*rewritten(state.one.model, lemmas)]
+    return [one for one in lemmas if one.text or (one.term and not state.options.needs_texts)]
 
 
 def _accept(state: SpecState, guess: Guess | None) -> None:
@@ -112,6 +125,8 @@ def _inferred(state: SpecState, lemmas: Sequence[Declaration]) -> Guess | None:
     if tuple(lemmas) in state.tried:
         return None
     state.tried.add(tuple(lemmas))
+    if state.options.needs_texts and not all(lemma.text for lemma in lemmas):
+        return None
     try:
         model = extended(state.one, lemmas).model
     except (SpecError, ValueError):

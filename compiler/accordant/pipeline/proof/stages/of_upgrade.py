@@ -104,6 +104,8 @@ def attempt(
     try:
         return limited(None, lambda: proof.decide(seconds))
     except OutOfTime:
+        if proof.findings.executions:
+            return proof.refuted(proof.findings.executions[0])
         return proof.unknown("the time limit was reached; raise it with --timeout")
 
 
@@ -141,6 +143,7 @@ class _Proof(ProofState):
         self._induction: Induction | None = None
         self._opaque = False  # whether payloads are abstracted
         self._has_looked = False
+        self._given_up: Filtered | None = None  # the attempt during which a violation was found
 
     @cached_property
     def _real(self) -> Model:
@@ -393,6 +396,8 @@ class _Proof(ProofState):
         finish: bool = False,
         marks: bool = False,
     ) -> Filtered:
+        if self._given_up is not None:
+            return self._given_up
         one = self._extended(lemmas, more)
         real = one.model.with_marks if marks else one.model
         abstract = one.abstracted(real) if self._opaque else None
@@ -403,6 +408,8 @@ class _Proof(ProofState):
         first_phase, others = self._phases(model, required | candidates)
         houdini = Houdini(first_phase, candidates, self.options, self.progress, self._is_refuted)
         filtered = houdini.run(others, finish=finish)
+        if filtered.failed and self.findings.has_violation:
+            self._given_up = filtered
         if not filtered.failed:
             self._induction = Induction(
                 tuple(lemma.property.name for lemma in (*self._facts, *lemmas)),

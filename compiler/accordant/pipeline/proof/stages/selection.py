@@ -147,7 +147,10 @@ class _Selector:
         """Return some candidates and `earlier` invariants as lemmas of the spec."""
         one = self._one
         taken = spec_words(one.model, one.source.text) | {lemma.name for lemma in earlier}
-        offers = _Offers(one, declarations(one.model, found, taken, self._abstract), earlier)
+        written = declarations(one.model, found, taken, self._abstract)
+        if self._options.needs_texts:
+            written = {candidate: lemma for candidate, lemma in written.items() if lemma.text}
+        offers = _Offers(one, written, earlier)
         offers.order += self._optional  # they come last, so that a derived lemma is preferred
         return offers
 

@@ -29,7 +29,7 @@ def written_proof(state: SpecState) -> None:
     one, options = state.one, state.first_options
     lemmas: Sequence[Declaration] = ()
     if selects_all(one.model, options.only) and Stage.CACHED not in options.skipped:
-        lemmas = remembered(one, options.cache, DERIVED)
+        lemmas = remembered(one, options.cache, DERIVED, needs_texts=options.needs_texts)
     if one.model.outlines and not lemmas:
         return
     spec = compiled_with(one, lemmas)
