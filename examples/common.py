@@ -83,7 +83,12 @@ def parse(kind: type[T], documentation: str, arguments: Sequence[str] | None) ->
         (help,), value = hint.__metadata__, given[name]
         if isinstance(value, int | float) and not value >= help.least:  # `nan` is neither
             parser.error(f"--{name} must be {help.least} or more")
-    data: Path | None = given["data"]
+    check_data(parser, given["data"])
+    return kind(**given)
+
+
+def check_data(parser: argparse.ArgumentParser, data: Path | None) -> None:
+    """Exit with 2 unless `--data`, if it is given, names a new or empty directory."""
     try:
         if data is not None and (data.is_file() or any(data.iterdir())):
             parser.error(f"--data: {data} is there already, and not empty")
@@ -91,7 +96,6 @@ def parse(kind: type[T], documentation: str, arguments: Sequence[str] | None) ->
         pass  # it will be created
     except OSError as error:
         parser.error(f"--data: cannot use {data}: {error.strerror}")
-    return kind(**given)
 
 
 def start(main: Callable[[], int]) -> NoReturn:

@@ -1,11 +1,6 @@
 """Word count and an inverted index over a directory of text by MapReduce, while workers are killed.
 
-The files are divided into splits, a map task each. What a map task makes goes to files, one for
-each reduce task, in a directory of the attempt's own: attempts may be many, even at once, and
-whichever the master takes, its files are whole. A reduce task reads the files of one attempt at
-each split, those that the protocol has given it, which stand in the worker's durable variable
-`inputs`; so a worker has nothing to catch up with after a crash. The two jobs, `count` and `index`,
-share the map tasks.
+It runs the job batch/words.py as mapreduce.py does, and compares the result with a sequential run.
 
     python examples/wordcount.py docs --kills 4 --output words.json
     python examples/wordcount.py docs --repeat 50 --plot speedup.svg
@@ -13,211 +8,34 @@ share the map tasks.
 
 from __future__ import annotations
 
-import asyncio
 import importlib.util
 import json
-import os
-import re
 import sys
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
-from random import Random
 from typing import Annotated, Any, Final, TypeAlias
-from uuid import uuid4
-from zlib import crc32
 
 # A checkout will do in place of an installed Accordant.
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from examples.common import (
-    ANYWHERE,
-    DIRECTORY,
-    ROOT,
-    Help,
-    Killer,
-    Points,
-    crash_point,
-    data_directory,
-    finish,
-    parse,
-    provided,
-    start,
-)
+from examples.common import ROOT, Help, Points, finish, parse, provided, start
 
 # isort: split
-from accordant_common.text_files import TextError, read_text
-from accordant_runtime.cluster import Cluster, NodeDown
-from accordant_runtime.host.application import Node
-from accordant_runtime.storage.directory import sync_directory
+from examples.batch import words
+from examples.batch.errors import BadInput, JobFailed
+from examples.batch.inputs import Input, check_encoding, read
+from examples.batch.output import check_output, write_output
+from examples.batch.plan import Plan
+from examples.batch.running import APPLICATION, POINTS, Settings, run_job
 
-MASTER: Final = "m1"
 PLOTS: Final = (".pdf", ".png", ".svg")
 """How the name of a plot may end."""
-POINTS: Final = {
-    "Master": (ANYWHERE, "committed"),
-    "Worker": (ANYWHERE, "mapped", "reduced"),
-}
 
-Pairs: TypeAlias = Iterable[tuple[str, Any]]
-Groups: TypeAlias = dict[str, list[Any]]
 Result: TypeAlias = dict[str, dict[str, Any]]
-"""By job and word."""
-
-# --- the jobs: a map and a reduce function each ------------------------------------------------
-
-
-def words(text: str) -> list[str]:
-    """Return the words of a text."""
-    return re.findall(r"[^\W\d_]+", text.lower())
-
-
-def map_count(name: str, text: str) -> Pairs:
-    """Say of each word how often it stands in the text."""
-    return Counter(words(text)).items()
-
-
-def reduce_count(counts: list[int]) -> int:
-    """Say how often a word stands in all texts."""
-    return sum(counts)
-
-
-def map_index(name: str, text: str) -> Pairs:
-    """Say of each word that it stands in this text."""
-    return ((word, name) for word in set(words(text)))
-
-
-def reduce_index(names: list[str]) -> list[str]:
-    """Say in which texts a word stands."""
-    return sorted(names)
-
-
-Map: TypeAlias = Callable[[str, str], Pairs]
-Reduce: TypeAlias = Callable[[list[Any]], Any]
-JOBS: Final[Mapping[str, tuple[Map, Reduce]]] = {
-    "count": (map_count, reduce_count),
-    "index": (map_index, reduce_index),
-}
-
-
-def mapped(job: str, texts: Iterable[tuple[str, str]]) -> Groups:
-    """Return what a job's map function says of texts, by word."""
-    groups: Groups = {}
-    for name, text in texts:
-        for word, value in JOBS[job][0](name, text):
-            groups.setdefault(word, []).append(value)
-    return groups
-
-
-def reduced(job: str, groups: Groups) -> dict[str, Any]:
-    """Return what a job's reduce function makes of them."""
-    return {word: JOBS[job][1](values) for word, values in groups.items()}
-
-
-def read(files: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
-    """Yield names and texts of files, given by name and path."""
-    for name, path in files:
-        try:
-            text = read_text(Path(path))
-        except TextError as error:  # it has the text in the likeliest code page, unless binary
-            text = error.shown or Path(path).read_text("utf-8", "replace")
-        yield name, text
-
-
-def sequential(files: list[tuple[str, str]]) -> Result:
-    """Return the result of all jobs, made in the plainest way."""
-    return {job: reduced(job, mapped(job, read(files))) for job in JOBS}
-
-
-# --- what runs in the processes --------------------------------------------------------------
-
-
-def write(path: Path, content: object) -> None:
-    """Write a file that is whole or not there, and is there after a loss of power once written.
-
-    Where a result is becomes durable with the node's answer, so the result has to be before it.
-    """
-    fresh = path.with_name(f"{path.name}.{uuid4().hex}")
-    with fresh.open("w", encoding="utf-8") as file:
-        file.write(json.dumps(content))
-        file.flush()
-        os.fsync(file.fileno())
-    fresh.rename(path)
-    sync_directory(path.parent)
-
-
-class Worker:
-    """The application of a worker. On the master it has nothing to do."""
-
-    async def start(self, node: Node) -> None:
-        """Read what the job is."""
-        self.node = node
-        plan = json.loads((data_directory() / "plan.json").read_text("utf-8"))
-        self.splits: list[list[tuple[str, str]]] = plan["splits"]
-        self.partitions: int = plan["partitions"]
-        self.made: dict[object, str] = {}
-
-    def answer(self, question: Any) -> str:
-        """Do a task, and say where its result is; the node takes no step meanwhile.
-
-        A task may come again while its result is on its way. Its inputs are the same then.
-        """
-        if question not in self.made:
-            module: Any = self.node.module
-            if isinstance(question, module.MapQuestion):
-                self.made[question] = self.map(question.split)
-                crash_point(self.node.id, "mapped")
-            else:
-                self.made[question] = self.reduce(*question.partition)
-                crash_point(self.node.id, "reduced")
-        return self.made[question]
-
-    def map(self, split: int) -> str:
-        """Map a split; return the directory with a file for each partition."""
-        place = data_directory() / f"map-{split}-{uuid4().hex}"
-        place.mkdir()
-        for job in JOBS:
-            parts: list[Groups] = [{} for _ in range(self.partitions)]
-            for word, values in mapped(job, read(self.splits[split])).items():
-                parts[crc32(word.encode()) % self.partitions][word] = values
-            for number, groups in enumerate(parts):
-                write(place / f"{job}-{number}", groups)
-        sync_directory(place.parent)
-        return place.name
-
-    def attempts(self, job: str, number: int) -> list[str]:
-        """Return the directories that a partition is to be made of: one attempt at each split."""
-        code: Any = self.node.code
-        return [place for _, place in code.inputs[job, number]]
-
-    def reduce(self, job: str, number: int) -> str:
-        """Reduce a partition; return its file."""
-        groups: Groups = {}
-        for place in self.attempts(job, number):
-            part: Groups = json.loads((data_directory() / place / f"{job}-{number}").read_text())
-            for word, values in part.items():
-                groups.setdefault(word, []).extend(values)
-        path = data_directory() / f"{job}-{number}-{uuid4().hex}"
-        write(path, reduced(job, groups))
-        return path.name
-
-    def output(self, output: Any) -> None:
-        """Nothing has to be done: what is committed stands in the master's variables."""
-        module: Any = self.node.module
-        if isinstance(output, module.Committed):
-            crash_point(self.node.id, "committed")
-
-    def received(self, peer: str, body: bytes) -> None:
-        """Nothing comes from other workers but by files."""
-
-    async def stop(self) -> None:
-        """Nothing has to be closed."""
-
-
-# --- what drives and judges them -------------------------------------------------------------
+"""The `count` and the `index`, by word."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -229,12 +47,13 @@ class Options:
     repeat: Annotated[int, Help("take each file so many times", 1)] = 1
     workers: Annotated[int, Help("how many workers", 1)] = 3
     splits: Annotated[int, Help("how many map tasks", 1)] = 12
-    partitions: Annotated[int, Help("how many reduce tasks each job has", 1)] = 3
+    partitions: Annotated[int, Help("how many reduce tasks", 1)] = 3
     kills: Annotated[int, Help("how many processes to kill")] = 4
     seed: Annotated[int, Help("of what is drawn")] = 1
     data: Annotated[Path | None, Help("a new directory, to keep all data in")] = None
     plot: Annotated[Path | None, Help("draw the speed-up for 1 worker and more")] = None
     output: Annotated[Path | None, Help("write all counts and the index there, as JSON")] = None
+    encoding: Annotated[str, Help("of all files; by default UTF-8, or a guess with a warning")] = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -249,67 +68,52 @@ class Outcome:
     cluster: float
 
 
-def files(options: Options) -> list[tuple[str, str]]:
-    """Return names and paths of the texts."""
+def files(options: Options) -> list[Input]:
+    """Return the texts."""
     paths = sorted(p for p in options.text.rglob(f"*{options.suffix}") if p.is_file())
     names = [(str(path.relative_to(options.text)), str(path.resolve())) for path in paths]
-    return [(f"{n}/{name}", path) for n in range(options.repeat) for name, path in names]
+    return [Input(f"{n}/{name}", path) for n in range(options.repeat) for name, path in names]
 
 
-async def work(cluster: Cluster, options: Options, killer: Killer) -> list[str]:
-    """Run the jobs, and kill meanwhile; return the files with the results."""
-    module: Any = cluster.module
-    partitions = [(job, number) for job in JOBS for number in range(options.partitions)]
-    requests = [module.AddSplit(split) for split in range(options.splits)]
-    requests += [module.AddPartition(partition) for partition in partitions]
-    for request in [*requests, module.Run()]:
-        await cluster.request(MASTER, request)
-    finished = 0
-    committed: list[Any] = []
-
-    async def watch() -> None:
-        nonlocal finished, committed
-        while len(committed) < len(partitions):
-            cluster.check()
-            with suppress(NodeDown, TimeoutError):
-                variables = await cluster.variables(MASTER)
-                committed = variables["committed"]
-                finished = len(variables["result"]) + len(committed)
-            await asyncio.sleep(0.05)
-
-    total = options.splits + len(partitions)
-    await asyncio.gather(watch(), killer.run(options.kills, lambda: finished / total))
-    return [file for _, file in committed]
+def as_result(pairs: Iterable[tuple[str, dict[str, Any]]]) -> Result:
+    """Return the job's output in two tables."""
+    by_word = dict(pairs)
+    return {
+        table: {word: both[table] for word, both in by_word.items()} for table in ("count", "index")
+    }
 
 
-async def run(
-    options: Options, application: str = "examples.wordcount:Worker", points: Points = POINTS
-) -> Outcome:
-    """Run it on a cluster and in this process; raises `ClusterFailure` and `OSError`."""
+def sequential(texts: list[Input], encoding: str | None) -> Result:
+    """Return the job's result, made in the plainest way."""
+    groups: dict[str, list[Any]] = {}
+    for one in texts:
+        text = read(one, encoding, warn=lambda _: None)  # the workers give the same warnings
+        for word, value in words.map(one.name, text):
+            groups.setdefault(word, []).append(value)
+    return as_result((word, words.reduce(word, values)) for word, values in groups.items())
+
+
+async def run(options: Options, application: str = APPLICATION, points: Points = POINTS) -> Outcome:
+    """Run it on a cluster and in this process; raises like `run_job`, and `OSError`."""
     texts = files(options)
+    plan = Plan(Path(words.__file__), options.partitions, options.encoding or None)
     began = time.monotonic()
-    expected = sequential(texts)
+    expected = sequential(texts, plan.encoding)
     alone = time.monotonic() - began
+    settings = Settings(
+        plan,
+        options.workers,
+        options.splits,
+        options.kills,
+        options.seed,
+        trace=options.data is not None,
+        application=application,
+        points=points,
+    )
     with provided(options.data) as directory:
-        splits = [texts[number :: options.splits] for number in range(options.splits)]
-        write(directory / "plan.json", {"splits": splits, "partitions": options.partitions})
-        cluster = Cluster(
-            ROOT / "generated" / "map_reduce.py",
-            {"Worker": options.workers},
-            data=directory / "cluster",
-            app=application,
-            trace=options.data is not None,
-            environment={DIRECTORY: str(directory)},
-        )
-        async with cluster:
-            killer = Killer(cluster, directory, points, Random(options.seed))
-            began = time.monotonic()
-            results = await work(cluster, options, killer)
-            together = time.monotonic() - began
-        result: Result = {job: {} for job in JOBS}
-        for name in results:
-            result[name.partition("-")[0]] |= json.loads((directory / name).read_text("utf-8"))
-    return Outcome(len(texts), result, result == expected, killer.account(), alone, together)
+        finished = await run_job(settings, texts, directory)
+        result = as_result(map(json.loads, finished.lines))
+    return Outcome(len(texts), result, result == expected, finished.killed, alone, finished.seconds)
 
 
 def check_plot(path: Path) -> str | None:
@@ -318,15 +122,10 @@ def check_plot(path: Path) -> str | None:
         return "--plot needs matplotlib: pip install matplotlib"
     if path.suffix not in PLOTS:
         return f"--plot: {path} should end in {', '.join(PLOTS)}"
-    return check_writable("--plot", path)
-
-
-def check_writable(option: str, path: Path) -> str | None:
-    """Return why a file cannot be written, if so. What it holds is kept."""
     try:
         path.open("ab").close()
     except OSError as error:
-        return f"{option}: cannot write {path}: {error.strerror}"
+        return f"--plot: cannot write {path}: {error.strerror}"
     return None
 
 
@@ -346,18 +145,28 @@ def plot(path: Path, outcomes: list[Outcome]) -> None:
 
 def main(arguments: list[str] | None = None) -> int:
     """Run what the command line says; return the exit code."""
-    options: Options = parse(Options, __doc__, arguments)
+    try:
+        return count(parse(Options, __doc__, arguments))
+    except BadInput as error:
+        print(error, file=sys.stderr)
+        return 2
+    except JobFailed as error:
+        print(error, file=sys.stderr)
+        return 1
+
+
+def count(options: Options) -> int:
+    """Count and report; return the exit code."""
     if not files(options):
-        print(f"there are no such files in {options.text}", file=sys.stderr)
-        return 2
-    if options.output is not None and (problem := check_writable("--output", options.output)):
-        print(problem, file=sys.stderr)
-        return 2
+        raise BadInput(f"there are no such files in {options.text}")
+    if options.encoding:
+        check_encoding(options.encoding)
+    if options.output is not None:
+        check_output(options.output)
     runs = [options]
     if options.plot is not None:
         if (problem := check_plot(options.plot)) is not None:
-            print(problem, file=sys.stderr)
-            return 2
+            raise BadInput(problem)
         numbers = range(1, options.workers + 1)
         runs = [replace(options, workers=number, kills=0, data=None) for number in numbers]
     outcomes = []
@@ -371,12 +180,12 @@ def main(arguments: list[str] | None = None) -> int:
     if options.plot is not None:
         plot(options.plot, outcomes)
     counts = Counter(outcomes[-1].result["count"]).most_common(5)
-    print("most frequent: " + ", ".join(f"{word} {count}" for word, count in counts))
+    print("most frequent: " + ", ".join(f"{word} {number}" for word, number in counts))
     if options.output is None:
         print("--output FILE writes all counts and the index")
     else:
         text = json.dumps(outcomes[-1].result, ensure_ascii=False, indent=1, sort_keys=True)
-        options.output.write_text(f"{text}\n", "utf-8", "backslashreplace")
+        write_output(options.output, [f"{text}\n".encode("utf-8", "backslashreplace")])
     equal = all(outcome.equal for outcome in outcomes)
     print(f"count and index are {'those' if equal else 'WRONG: not those'} of a sequential run")
     return 0 if equal else 1

@@ -126,6 +126,29 @@ def test_two_phase_commit():
     assert ("p1", commit.Finished("transfer", commit.Status.COMMITTED)) in outputs
 
 
+def test_prepared_commit():
+    from accordant_runtime.atomic.protocol import Node, spec
+
+    calls = []
+
+    class Services:
+        def prepare(self, site, tx):
+            calls.append(f"prepare {site}")
+            return True
+
+        def commit(self, tx, sites):
+            calls.append("decide")
+            return spec.Verdict.COMMIT
+
+        def finish(self, site, tx, commit):
+            calls.append(f"commit {site}" if commit else f"roll back {site}")
+
+    writer = Node("Writer", {"Db": Services(), "Log": Services()})
+    [begun] = writer.request(spec.Begin(1))
+    assert writer.request(spec.End(frozenset("ab"))) == [spec.Ended(begun.tx, True)]
+    assert calls == ["prepare a", "prepare b", "decide", "commit a", "commit b"]
+
+
 def test_three_phase_commit():
     from generated import three_phase_commit as t
 

@@ -30,12 +30,16 @@ _MARKS: Final = (
 
 @dataclass(eq=False)
 class TextError(AccordantError):
-    """A file has no text that can be read; `shown` is what it probably is, and then a place."""
+    """A file has no text that can be read; `shown` is what it probably is, and then a place.
+
+    `code_page` is the name of the encoding in which `shown` was read, if that is a guess.
+    """
 
     reason: str
     shown: str = ""
     line: int = 1
     column: int = 1
+    code_page: str | None = None
 
     def __str__(self) -> str:
         return self.reason
@@ -58,7 +62,7 @@ def decode(data: bytes) -> str:
         text = data[len(mark) :].decode(encoding)
     except UnicodeDecodeError as error:
         raise _unreadable(data[len(mark) :], encoding, error.start) from None
-    return _with_plain_ends(text)
+    return with_plain_ends(text)
 
 
 def read_data(path: Path) -> str:
@@ -84,7 +88,8 @@ def printable(text: str) -> str:
     )
 
 
-def _with_plain_ends(text: str) -> str:
+def with_plain_ends(text: str) -> str:
+    """Return a text with `\\n` at the end of each line."""
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
@@ -103,19 +108,35 @@ def _unreadable(data: bytes, encoding: str, at: int) -> TextError:
         return TextError(
             f"it starts like {encoding[:6].upper()} text, but is not valid in that encoding"
         )
-    before = _with_plain_ends(data[:at].decode("utf-8"))
+    before = with_plain_ends(data[:at].decode("utf-8"))
     line, column = before.count("\n") + 1, len(before) - before.rfind("\n")
     place = f"line {line}, column {column}"
+    if 0 not in data and _is_mostly_utf8(data):
+        return TextError(
+            f"it is not UTF-8 text ({place}): a byte there is no part of a character; remove it",
+            with_plain_ends(data.decode("utf-8", "replace")),
+            line,
+            column,
+        )
     likely = None if 0 in data else _likely(data)
     if likely is None:
         return TextError(f"it is not UTF-8 text ({place})", "", 1, 1)
     name, codec = likely
     return TextError(
         f"it is not UTF-8 text ({place}): it is probably in {name}; save it as UTF-8",
-        _with_plain_ends(data.decode(codec)),
+        with_plain_ends(data.decode(codec)),
         line,
         column,
+        name,
     )
+
+
+def _is_mostly_utf8(data: bytes) -> bool:
+    """Whether a text is UTF-8 with stray bytes. In a code page, few letters pass for UTF-8."""
+    valid = data.decode("utf-8", "ignore")
+    stray = len(data) - len(valid.encode())
+    beyond_ascii = len(valid) - len(valid.encode("ascii", "ignore"))
+    return 4 * beyond_ascii >= stray
 
 
 def _likely(data: bytes) -> tuple[str, str] | None:

@@ -16,9 +16,9 @@ from accordant_runtime.host.application import Node
 from accordant_runtime.storage.store import Identity, SqliteStore
 
 from examples.bank import Bank
+from examples.batch.worker import Worker
 from examples.common import crash_point, data_directory
 from examples.shards import FIRST, Server
-from examples.wordcount import Worker
 
 
 def die_once(node: str, point: str) -> None:
@@ -66,7 +66,7 @@ class Greedy(Worker):
         die_once(self.node.id, "left")
         return place
 
-    def attempts(self, job: str, number: int) -> list[str]:
+    def attempts(self, partition: int) -> list[str]:
         return [path.name for path in data_directory().glob("map-*")]
 
 

@@ -18,7 +18,7 @@ from examples import bank, common, shards, wordcount
 EXAMPLES = Path(bank.__file__).parent
 
 
-def example(name: str, *arguments: str, temporary: Path) -> str:
+def example(name: str, *arguments: str, temporary: Path, warnings: str = "") -> str:
     """Run an example as a user does; return what it prints. Nothing of it may be left."""
     temporary.mkdir()
     done = subprocess.run(
@@ -29,7 +29,7 @@ def example(name: str, *arguments: str, temporary: Path) -> str:
         text=True,
         timeout=300,
     )
-    assert (done.returncode, done.stderr) == (0, ""), done.stdout + done.stderr
+    assert (done.returncode, done.stderr) == (0, warnings), done.stdout + done.stderr
     assert list(temporary.iterdir()) == []
     assert processes_with(str(temporary)) == []
     return done.stdout
@@ -69,12 +69,18 @@ def test_words_are_counted_as_in_a_sequential_run(tmp_path: Path) -> None:
     small = ["--splits", "4", "--partitions", "2", "--workers", "2", "--kills", "2"]
     (text / "old.txt").write_text("un café noir", "latin-1")
     small += ["--output", "words.json"]
-    printed = example("wordcount.py", str(text), *small, temporary=tmp_path / "tmp")
+    warning = (
+        "warning: 0/old.txt: it is not UTF-8, and was read as Windows-1252; if that is wrong, give "
+        "--encoding\n"
+    )
+    printed = example(
+        "wordcount.py", str(text), *small, temporary=tmp_path / "tmp", warnings=warning
+    )
     result = json.loads((tmp_path / "words.json").read_text("utf-8"))
     assert (result["count"]["café"], result["index"]["café"]) == (1, ["0/old.txt"])
     assert "7 files, 2 workers: " in printed
     assert "killed 2: " in printed
-    assert "most frequent: you 15, tea 12, for 12, two 6, " in printed  # the fifth is a tie
+    assert "most frequent: you 15, for 12, tea 12, two 6, café 1\n" in printed
     assert "count and index are those of a sequential run" in printed
 
 

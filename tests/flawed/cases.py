@@ -163,6 +163,12 @@ CASES = (
         "raft_election_asks_once", "raft_election", {"Server": 3}, "who_stands_alone_leads", False
     ),
     Case("table_commit_cleans_up", "table_commit", {"Writer": 2}, "head_exists"),
+    Case(
+        "ordered_recovery",
+        "prepared_commit",
+        {"App": 1},
+        correct_sizes={"Writer": 2, "Sweeper": 2},
+    ),
     Case("bank_transfer_credits_twice", "bank_transfer", {"Teller": 2}, "conserved"),
     Case("job_queue_key_per_attempt", "job_queue", {"Front": 1, "Worker": 2}, "charged_once"),
     Case(

@@ -74,6 +74,13 @@ def test_other_code_pages_are_named(text: str, encoding: str, message: str) -> N
     assert raised.value.shown == text
 
 
+def test_a_stray_byte_does_not_make_utf8_another_encoding() -> None:
+    with pytest.raises(TextError, match=r"\(line 2, column 7\): a byte there") as raised:
+        decode(b"caf\xc3\xa9\nna\xc3\xafve \xa0 end")
+    assert raised.value.shown == "caf\u00e9\nna\u00efve \ufffd end"
+    assert raised.value.code_page is None
+
+
 def test_half_a_letter() -> None:
     with pytest.raises(
         TextError, match="it starts like UTF-16 text, but is not valid in that encoding"

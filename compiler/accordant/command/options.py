@@ -549,7 +549,7 @@ def _bundled_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.set_defaults(run=lazily("bundled", "run_library"))
     parser = commands.add_parser(
         "example",
-        help="run an example program: bank, sharded_store, shards or wordcount",
+        help="run an example program: bank, mapreduce, sharded_store, shards or wordcount",
         description="Run an example program. Arguments after its name are passed to the program.",
     )
     parser.add_argument("name", metavar="NAME")

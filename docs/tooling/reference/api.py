@@ -21,11 +21,13 @@ _PACKAGES = {
     "accordant": "compiler/accordant",
     "accordant_runtime": "runtime/accordant_runtime",
     "accordant_runtime.replicated": "runtime/accordant_runtime/replicated",
+    "accordant_runtime.atomic": "runtime/accordant_runtime/atomic",
 }
 PAGES = {
     "accordant": "api.md",
     "accordant_runtime": "api-runtime.md",
     "accordant_runtime.replicated": "api-replicated.md",
+    "accordant_runtime.atomic": "api-atomic.md",
 }
 _WIDTH = 80
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
@@ -33,7 +35,8 @@ _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 def page(package: str) -> Iterator[str]:
     """Yield the blocks of a package's page."""
-    others = " and ".join(f"[`{one}`]({name})" for one, name in PAGES.items() if one != package)
+    *links, last = (f"[`{one}`]({name})" for one, name in PAGES.items() if one != package)
+    others = f"{', '.join(links)} and {last}"
     yield f"# Python API: {package}"
     yield (
         f"These are all the names that `{package}` exports. The other packages are {others}. "

@@ -260,8 +260,10 @@ def test_only_a_loop_of_calls_speaks_of_an_answer_under_way():
     """The added steps do not cover an answer that leads to the same call, as the queue's claim.
 
     The sharded store is too large for derived lemmas, so it writes all of its bookkeeping.
+    In `prepared_commit`, a writer relies on its one proposal not having run yet, and a sweeper's
+    answer from before a branch was prepared leads to the same call again.
     """
     paths = (*STARTERS.glob("*.accord"), *(ROOT / "specs").rglob("*.accord"))
     words = re.compile(r"\.\w+\.(answered|delayed|\w+_answer)\b")
     found = [path.stem for path in paths if words.search(path.read_text("utf-8"))]
-    assert sorted(found) == ["job_queue", "job_queue_2", "sharded_store"]
+    assert sorted(found) == ["job_queue", "job_queue_2", "prepared_commit", "sharded_store"]

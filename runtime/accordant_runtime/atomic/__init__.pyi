@@ -1,0 +1,14 @@
+from accordant_runtime.atomic.databases import Databases
+from accordant_runtime.atomic.errors import Aborted, OutcomeUnknown, Unavailable, UsageError
+from accordant_runtime.atomic.results import Branch, Outcome, Transaction
+
+__all__ = [
+    "Aborted",
+    "Branch",
+    "Databases",
+    "Outcome",
+    "OutcomeUnknown",
+    "Transaction",
+    "Unavailable",
+    "UsageError",
+]

@@ -1,0 +1,154 @@
+"""The public class of atomic commit."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+from contextlib import AbstractContextManager
+from typing import Final, Self
+
+from accordant_common.errors import AccordantError
+
+from accordant_runtime.atomic import names
+from accordant_runtime.atomic.errors import UsageError
+from accordant_runtime.atomic.log import Log
+from accordant_runtime.atomic.protocol import Node, spec
+from accordant_runtime.atomic.results import Branch, Outcome, Transaction
+from accordant_runtime.atomic.sites import Sites
+from accordant_runtime.atomic.sweeping import Sweeper, in_background
+from accordant_runtime.atomic.writing import Writer
+
+GRACE: Final = 10.0
+RETENTION: Final = 86400.0
+INTERVAL: Final = 5.0
+
+_LONGEST: Final = 1e9
+_logger: Final = logging.getLogger("accordant_runtime.atomic")
+_OUTCOMES: Final = {
+    spec.Verdict.COMMIT: Outcome.COMMITTED,
+    spec.Verdict.ABORT: Outcome.ABORTED,
+    spec.Verdict.FORGOTTEN: Outcome.FORGOTTEN,
+}
+
+
+class Databases:
+    """PostgreSQL databases that commit together. Threads can share it, and it survives a fork.
+
+    - `urls` has the URL of each database, under a name that all processes use for it.
+    - `decisions` is the URL of the database that keeps the decisions. It can be one of the others.
+    - `grace` is the number of seconds for which a sweeper spares a prepared branch.
+    - `retention` is the number of seconds for which a sweeper keeps a decision, counted from the
+      start of its block. A block that takes longer may be aborted.
+    - `create=False` refuses to create the tables of the decisions.
+
+    It connects when it is first used. `close`, or the end of a `with`, closes its connections.
+    """
+
+    def __init__(
+        self,
+        urls: Mapping[str, object],
+        *,
+        decisions: object,
+        grace: float = GRACE,
+        retention: float = RETENTION,
+        create: bool = True,
+    ) -> None:
+        self._grace = _seconds("grace", grace)
+        self._retention = _seconds("retention", retention)
+        self._log = Log(decisions, may_create=create)
+        self._sites = Sites(urls, self._log)
+
+    def transaction(self, *connections: object) -> AbstractContextManager[Transaction]:
+        """Return a block whose work on these connections commits in all databases, or in none.
+
+        Each is a `Connection` of psycopg 3 or a `Session` of SQLAlchemy, outside a transaction.
+        An exception in the block rolls all back. Its end can raise `Aborted` and `OutcomeUnknown`.
+        After `UsageError` and `Unavailable`, nothing has committed.
+        """
+        if not connections:
+            raise UsageError("give `transaction` the connections or sessions that the block uses")
+        return Writer(self._sites, self._log).block(connections)
+
+    def outcome(self, id: str) -> Outcome:
+        """Return what became of a transaction, which is final. One that is undecided is aborted.
+
+        Raises `Unavailable`, and `UsageError` for an id that is not from these databases.
+        """
+        parts = names.read_id(id) if isinstance(id, str) else None
+        if parts is None:
+            raise UsageError(f"{id!r:.100} is not the id of a transaction")
+        log, tx = parts
+        if log != self._log.instance:
+            raise UsageError(
+                f"the transaction {id} was decided elsewhere; give the URL of its decisions"
+            )
+        node = Node("Sweeper", {"Log": self._log})
+        outputs = node.request(spec.Resolve(tx))
+        if not outputs:
+            raise node.failures[0]
+        return _OUTCOMES[outputs[0].verdict]
+
+    def in_doubt(self, database: str | None = None) -> list[Branch]:
+        """Return the branches that are prepared and not finished, in all databases or in one.
+
+        The oldest is first. Raises `Unavailable`.
+        """
+        if database is not None and database not in self._sites:
+            raise UsageError(
+                f"no database is called {database!r}; there are {', '.join(self._sites)}"
+            )
+        branches: list[Branch] = []
+        for site in self._sites.values() if database is None else [self._sites[database]]:
+            branches += site.in_doubt().values()
+            if foreign := site.count_foreign():
+                _logger.warning(
+                    "%s: %d other prepared transactions have their decisions elsewhere; to list or "
+                    "finish them, give the URL of those decisions",
+                    site.name,
+                    foreign,
+                )
+        return sorted(branches, key=lambda branch: branch.age, reverse=True)
+
+    def sweep(self) -> None:
+        """Finish the branches that are older than `grace`, and purge old decisions.
+
+        If a database fails, this sweeps the others and then raises `Unavailable` or `UsageError`.
+        """
+        failures = []
+        for sweeper in self._sweepers():
+            try:
+                sweeper.sweep()
+            except AccordantError as error:
+                failures.append(error)
+        if failures:
+            raise type(failures[0])("\n".join(dict.fromkeys(map(str, failures))))
+
+    def sweeping(self, interval: float = INTERVAL) -> AbstractContextManager[None]:
+        """Return a block during which threads sweep, with a pause of `interval` seconds.
+
+        They log to `accordant_runtime.atomic`. Start them after any fork.
+        """
+        return in_background(self._sweepers(), _seconds("interval", interval))
+
+    def close(self) -> None:
+        """Close its own connections."""
+        self._log.close()
+        for site in self._sites.values():
+            site.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _sweepers(self) -> list[Sweeper]:
+        return [
+            Sweeper(site, self._log, self._grace, self._retention) for site in self._sites.values()
+        ]
+
+
+def _seconds(name: str, value: object) -> float:
+    if not isinstance(value, int | float) or not 0 <= value <= _LONGEST:
+        raise UsageError(f"{name} must be a number of seconds from 0 to {_LONGEST:,.0f}")
+    return value

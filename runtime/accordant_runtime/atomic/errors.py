@@ -1,0 +1,30 @@
+"""The exceptions of atomic commit."""
+
+from __future__ import annotations
+
+from accordant_common.errors import AccordantError
+
+
+class UsageError(AccordantError):
+    """An argument, a connection or a server's setting is unfit. Trying again will not help."""
+
+
+class Unavailable(AccordantError):
+    """A database has failed, or cannot be reached. A block that raises this has not committed."""
+
+
+class _OfTransaction(AccordantError):
+    def __init__(self, message: str, id: str) -> None:
+        super().__init__(message, id)
+        self.id = id
+
+    def __str__(self) -> str:
+        return str(self.args[0])
+
+
+class Aborted(_OfTransaction):
+    """The transaction `id` commits in no database. You can run its block again."""
+
+
+class OutcomeUnknown(_OfTransaction):
+    """The transaction `id` commits in all databases or in none. `Databases.outcome` says which."""

@@ -1,0 +1,171 @@
+"""The spec's service `Log`, in three tables of PostgreSQL. This is version 1 of their format.
+
+- `prepared_commit__horizon` has one row: the `format`, the log's random `instance`, and `horizon`.
+- `prepared_commit__decisions` has a row for each key of `decisions`, with its `branches`.
+- `prepared_commit__sites` has `settled`, and the `identity` of the database that a name stands for.
+
+Times are milliseconds since 1970. Each operation is one transaction, sent in one message, so a
+paused client holds no lock. A proposal keeps the horizon still with a shared lock on its table. A
+lock on its row would not do, since overlapping proposals could keep `advance` waiting for ever.
+`purge` needs no such lock: it deletes only below the horizon, where proposals only read.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Collection
+from typing import Any, Final
+
+from accordant_runtime.atomic.errors import UsageError
+from accordant_runtime.atomic.pool import Pool
+from accordant_runtime.atomic.protocol import spec
+from accordant_runtime.services.transaction import Database, Unusable
+
+FORMAT: Final = "1"
+PURGED_AT_ONCE = 10_000
+
+_TABLES: Final = [f"prepared_commit__{name}" for name in ("horizon", "decisions", "sites")]
+_HORIZON, _DECISIONS, _SITES = (f"$schema.{table}" for table in _TABLES)
+
+_EXISTS: Final = "SELECT FROM pg_catalog.pg_tables WHERE schemaname = $literal AND tablename = $1"
+_CREATING: Final = "SELECT pg_advisory_xact_lock(hashtext('accordant'), hashtext($1))"
+_CREATE: Final = (
+    f"""CREATE TABLE {_HORIZON} (
+        instance text PRIMARY KEY, format integer NOT NULL, horizon bigint NOT NULL)""",
+    f"""CREATE TABLE {_DECISIONS} (
+        began bigint, id text, committed boolean NOT NULL, branches text[] NOT NULL,
+        PRIMARY KEY (began, id))""",
+    f"""CREATE TABLE {_SITES} (
+        name text PRIMARY KEY, identity text NOT NULL, settled bigint NOT NULL)""",
+)
+# Writing an earlier decision again makes the answer wait until that is on the standbys too.
+_PROPOSE: Final = f"""INSERT INTO {_DECISIONS} AS earlier
+    SELECT $1::bigint, $2::text, $3::boolean, $4::text[] FROM {_HORIZON} WHERE horizon <= $1::bigint
+    ON CONFLICT (began, id) DO UPDATE SET committed = earlier.committed"""
+_VERDICT: Final = f"SELECT committed FROM {_DECISIONS} WHERE began = $1::bigint AND id = $2"
+_ADVANCE: Final = f"UPDATE {_HORIZON} SET horizon = greatest(horizon, $1::bigint)"
+_SETTLE: Final = f"UPDATE {_SITES} SET settled = greatest(settled, $2::bigint) WHERE name = $1"
+# A row that the site had passed before is gone, or waits for a site that deletes it in passing. So
+# this reads only the new range, and its cost does not grow while another site is down.
+_PURGE: Final = f"""DELETE FROM {_DECISIONS}
+    WHERE began >= (SELECT settled FROM {_SITES} WHERE name = $1) AND began < $2::bigint
+    AND branches <@ ARRAY(SELECT name FROM {_SITES} WHERE began < settled OR name = $1)"""
+_CLOCK: Final = "SELECT (extract(epoch FROM clock_timestamp()) * 1000)::bigint"
+_BATCH_END: Final = f"""SELECT began + 1 FROM {_DECISIONS}
+    WHERE began >= (SELECT settled FROM {_SITES} WHERE name = $1) AND began < $2::bigint
+    ORDER BY began OFFSET $3::bigint LIMIT 1"""
+
+
+class Log:
+    """The log at a URL. Its tables are created at the first use, if it `may_create` them."""
+
+    def __init__(self, place: object, *, may_create: bool) -> None:
+        self._may_create = may_create
+        self._instance: str | None = None
+        self._pool = Pool("the database of the decisions", place, _TABLES, self._check)
+
+    # --- the operations of the spec ---
+
+    def commit(self, tx: Any, sites: Collection[str]) -> Any:
+        """Propose to commit, and return the verdict."""
+        return self._propose(tx, "true", sorted(sites))
+
+    def abort(self, tx: Any) -> Any:
+        """Propose to abort, and return the verdict."""
+        return self._propose(tx, "false", [])
+
+    def advance(self, time: int) -> None:
+        """Take no more proposals for transactions that began before a time."""
+        self._pool.transact((f"LOCK {_HORIZON} IN EXCLUSIVE MODE", ()), (_ADVANCE, [str(time)]))
+
+    def purge(self, site: str, time: int) -> None:
+        """Note that a site is settled up to a time, and delete what no site needs any more."""
+        self._pool.transact(
+            (f"LOCK {_SITES} IN EXCLUSIVE MODE", ()),
+            (_PURGE, [site, str(time)]),
+            (_SETTLE, [site, str(time)]),
+        )
+
+    def _propose(self, tx: Any, commit: str, sites: list[str]) -> Any:
+        key = [str(tx.began), tx.id]
+        *_, rows = self._pool.transact(
+            (f"LOCK {_HORIZON} IN ROW SHARE MODE", ()),
+            (_PROPOSE, [*key, commit, sites]),
+            (_VERDICT, key),
+        )
+        if not rows:
+            return spec.Verdict.FORGOTTEN
+        return spec.Verdict.COMMIT if rows == [("t",)] else spec.Verdict.ABORT
+
+    # --- the rest ---
+
+    @property
+    def instance(self) -> str:
+        """The random name that the log got when it was created."""
+        if self._instance is None:
+            self.connect()
+        assert self._instance is not None
+        return self._instance
+
+    def connect(self) -> None:
+        """Have a connection ready. Raises `Unavailable` and `UsageError`."""
+        with self._pool.connection():
+            pass
+
+    def clock(self) -> int:
+        """Return the time on the server."""
+        [[(now,)]] = self._pool.run((_CLOCK, ()))
+        return int(now)
+
+    def batch_end(self, site: str, limit: int) -> int:
+        """Return a time up to `limit` for which the next `purge` is a short transaction."""
+        [rows] = self._pool.transact((_BATCH_END, [site, str(limit), str(PURGED_AT_ONCE)]))
+        return int(rows[0][0]) if rows else limit
+
+    def bind(self, site: str, identity: str) -> None:
+        """Record which database a name stands for, or raise `UsageError` if it is another.
+
+        In another one, a sweeper would find no branch left, and purge decisions that are needed.
+        """
+        select = (f"SELECT identity FROM {_SITES} WHERE name = $1", [site])
+        [rows] = self._pool.transact(select)
+        if not rows:
+            insert = f"INSERT INTO {_SITES} VALUES ($1, $2, 0) ON CONFLICT DO NOTHING"
+            _, rows = self._pool.transact((insert, [site, identity]), select)
+        if rows != [(identity,)]:
+            raise UsageError(
+                f"the URL of `{site}` leads to another database than before; correct it. If you "
+                "have moved that database while nothing was in doubt, run this beside the "
+                f"decisions: UPDATE {_TABLES[2]} SET identity = '{identity}' WHERE name = '{site}'"
+            )
+
+    def close(self) -> None:
+        """Close the idle connections."""
+        self._pool.close()
+
+    def _check(self, database: Database) -> None:
+        if not database.run([(_EXISTS, _TABLES[:1])])[0]:
+            if not self._may_create or self._instance is not None:
+                raise Unusable(
+                    f"it has no table {_TABLES[0]}; give the URL that the application uses for its "
+                    "decisions, with the same schema"
+                )
+            _create(database)
+        [rows] = database.run([(f"SELECT instance, format FROM {_HORIZON}", ())])
+        if len(rows) != 1:
+            raise Unusable(f"the table {_TABLES[0]} must have one row; restore it")
+        [(instance, format)] = rows
+        if format != FORMAT:
+            raise Unusable(f"its tables have the format {format}, which needs a later Accordant")
+        if self._instance not in (None, instance):
+            raise Unusable("its tables were replaced while this process ran; restore them")
+        self._instance = instance
+
+
+def _create(database: Database) -> None:
+    begin = ("BEGIN ISOLATION LEVEL READ COMMITTED", ())
+    *_, exists = database.run([begin, (_CREATING, _TABLES[:1]), (_EXISTS, _TABLES[:1])])
+    if not exists:
+        first_row = (f"INSERT INTO {_HORIZON} VALUES ($1, {FORMAT}, 0)", [secrets.token_hex(8)])
+        database.run([*((text, ()) for text in _CREATE), first_row])
+    database.run([("COMMIT", ())])

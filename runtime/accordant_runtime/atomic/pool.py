@@ -1,0 +1,107 @@
+"""Our own connections to one database, for any number of threads."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import Final
+
+from accordant_runtime.atomic.errors import Unavailable, UsageError
+from accordant_runtime.services.database_urls import as_url, scheme
+from accordant_runtime.services.transaction import Database, Failure, Result, Statement, Unusable
+
+try:
+    from accordant_runtime.services.postgresql import open_database
+except ImportError as missing:
+    raise ImportError(
+        f"atomic commit needs psycopg ({missing}): pip install 'psycopg[binary]'", name="psycopg"
+    ) from None
+
+_TRUSTED_SECONDS: Final = 1.0
+"""A connection that was idle for longer is tested, since a failed call has an unknown outcome."""
+
+
+class Pool:
+    """Connections to the database that errors call `title`. `check` examines each new one."""
+
+    def __init__(
+        self, title: str, place: object, tables: list[str], check: Callable[[Database], None]
+    ) -> None:
+        url = as_url(place)
+        if not isinstance(url, str) or scheme(url) not in ("postgresql", "postgres"):
+            raise UsageError(f"{title}: give a URL like postgresql://USER@HOST:PORT/DATABASE")
+        self._title = title
+        self._url = url
+        self._tables = tables
+        self._check = check
+        # By process: after a fork, the parent's connections must be neither used nor closed.
+        self._idle: dict[int, deque[tuple[Database, float]]] = {}
+        with self._translating():
+            open_database(url, tables)  # this only reads the URL
+
+    def run(self, *statements: Statement) -> list[Result]:
+        """Run statements once, in one round trip. Raises `Unavailable` and `UsageError`."""
+        with self.connection() as database:
+            return database.run(statements)
+
+    def transact(self, *statements: Statement) -> Sequence[Result]:
+        """Run statements in one transaction, in which each sees all earlier commits."""
+        begin = ("BEGIN ISOLATION LEVEL READ COMMITTED", ())
+        return self.run(begin, *statements, ("COMMIT", ()))[1:-1]
+
+    @contextmanager
+    def connection(self) -> Iterator[Database]:
+        """Lend a connection. After an error it is dropped, so it never reconnects unchecked."""
+        with self._translating():
+            database = self._take() or self._open()
+            try:
+                yield database
+            except BaseException:
+                database.close()
+                self.close()  # the others have probably broken too
+                raise
+            self._own().append((database, time.monotonic()))
+
+    def close(self) -> None:
+        """Close the idle connections."""
+        with suppress(IndexError):
+            while True:
+                self._own().pop()[0].close()
+
+    def _own(self) -> deque[tuple[Database, float]]:
+        return self._idle.setdefault(os.getpid(), deque())
+
+    def _take(self) -> Database | None:
+        try:
+            database, used = self._own().pop()
+        except IndexError:
+            return None
+        try:
+            if time.monotonic() - used > _TRUSTED_SECONDS:
+                database.run([("SELECT 1", ())])
+        except Failure:
+            database.close()
+            self.close()
+            return None
+        return database
+
+    def _open(self) -> Database:
+        database = open_database(self._url, self._tables)
+        try:
+            self._check(database)
+        except BaseException:
+            database.close()
+            raise
+        return database
+
+    @contextmanager
+    def _translating(self) -> Iterator[None]:
+        try:
+            yield
+        except Unusable as error:
+            raise UsageError(f"{self._title}: {error}") from None
+        except Failure as error:
+            raise Unavailable(f"{self._title}: {error}") from None

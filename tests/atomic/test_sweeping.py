@@ -1,0 +1,195 @@
+"""What a sweeper finishes, spares and purges, and the commands."""
+
+import re
+import signal
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from random import Random
+
+import psycopg
+import pytest
+from accordant_runtime.atomic import Databases, Outcome, UsageError, command, log
+from accordant_runtime.atomic.protocol import spec
+
+from tests.atomic.bank import abandon, sql
+from tests.processes import started
+from tests.servers.postgresql import PASSWORD, wait_until
+
+pytestmark = pytest.mark.ci
+
+
+def test_young_branches_are_spared_and_keep_their_decision(bank, databases):
+    committed = abandon(bank, databases, 3)
+    undecided = abandon(bank, databases, 1, account=1)
+    with bank.databases(grace=3600, retention=0) as patient:
+        patient.sweep()
+        found = [(branch.id, branch.database) for branch in patient.in_doubt()]
+    assert sorted(found) == sorted([(committed, "east"), (committed, "west"), (undecided, "east")])
+    databases.sweep()
+    assert (bank.moved(), databases.in_doubt()) == ((1, 1), [])
+
+
+def test_prepared_transactions_of_others_are_never_touched(bank, databases, servers, caplog):
+    with bank.databases(decisions=bank.west) as other:
+        foreign = abandon(bank, other, 3)
+    for name in ("theirs", "accordant:x:east"):
+        sql(bank.east, f"BEGIN; PREPARE TRANSACTION '{name}'")
+    before = bank.prepared()
+    assert len(before) == 4
+    databases.sweep()
+    assert (bank.prepared(), databases.in_doubt()) == (before, [])
+    assert "east: 1 other prepared transactions have their decisions elsewhere" in caplog.text
+    with pytest.raises(UsageError, match="decided elsewhere"):
+        databases.outcome(foreign)
+    for id in ("", "x", None, foreign + "0"):
+        with pytest.raises(UsageError, match="is not the id of a transaction"):
+            databases.outcome(id)
+
+
+def test_a_name_for_another_database_is_refused(bank, databases):
+    """The sweeper would find no branch in the west, and purge the decision that it needs."""
+    id = abandon(bank, databases, 4)
+    urls = {"east": bank.east, "west": bank.decisions}
+    with Databases(urls, decisions=bank.decisions, grace=0, retention=0) as mistaken:
+        with pytest.raises(UsageError, match="`west` leads to another database") as refused:
+            mistaken.sweep()
+        assert databases.outcome(id) == Outcome.COMMITTED
+        databases.sweep()
+        assert bank.moved() == (1, 1)
+        sql(bank.decisions, re.search("UPDATE .*", str(refused.value))[0])
+        mistaken.sweep()
+
+
+def test_replaced_tables_and_a_later_format_are_refused(bank, databases):
+    bank.transfer(databases)
+    databases.close()
+    for change, message in (("instance = 'a'", "were replaced"), ("format = 2", "the format 2")):
+        sql(bank.decisions, f"UPDATE prepared_commit__horizon SET {change}")
+        with pytest.raises(UsageError, match=message):
+            databases.sweep()
+
+
+def test_only_old_decisions_are_purged_in_batches(bank, databases, monkeypatch):
+    monkeypatch.setattr(log, "PURGED_AT_ONCE", 3)
+    id = bank.transfer(databases)
+    rows = "SELECT n / 2 + 1, n, true, '{east,west}' FROM generate_series(1, 20) AS n"
+    sql(bank.decisions, f"INSERT INTO prepared_commit__decisions {rows}")
+    databases.sweep()
+    assert (bank.kept(), databases.outcome(id)) == (1, Outcome.COMMITTED)
+
+
+def test_processes_can_create_the_tables_at_once(bank):
+    def instance(_):
+        one = log.Log(bank.decisions, may_create=True)
+        try:
+            return one.instance
+        finally:
+            one.close()
+
+    with ThreadPoolExecutor(4) as threads:
+        assert len(set(threads.map(instance, range(4)))) == 1
+
+
+# --- the SQL of the log against the generated service ---
+
+
+@pytest.fixture
+def real(bank):
+    real = log.Log(bank.decisions, may_create=True)
+    yield real
+    real.close()
+
+
+def test_the_log_does_what_the_spec_declares(bank, real):
+    cluster = spec.Cluster(db=("d",), log=("l",), writer=("w",), sweeper=("s",))
+    declared = spec.Log("l", cluster)
+    random = Random(1)
+    for site in "ab":
+        real.bind(site, site)
+    verdicts = set()
+    for step in range(400):
+        time = step // 10 + random.randrange(8)
+        tx = spec.Tx(time, random.choice("xy"))
+        closed = min(time, declared.horizon)  # the spec purges only below the horizon
+        site = random.choice("ab")
+        sites = frozenset(random.sample("ab", random.randrange(3)))
+        name, arguments, request = random.choice(
+            [
+                ("commit", (tx, sites), spec.WriterLogCommitRuns("w", tx, sites)),
+                ("abort", (tx,), spec.SweeperLogAbort2Runs("s", tx, tx)),
+                ("advance", (step // 10 + 3,), spec.LogAdvanceLands("c", step // 10 + 3)),
+                ("purge", (site, closed), spec.LogPurgeLands("c", site, closed)),
+            ]
+        )
+        effects = declared.request(request)
+        answer = getattr(real, name)(*arguments)
+        if name in ("commit", "abort"):
+            assert answer == effects[-1].output.result
+            verdicts.add((name, answer))
+    assert len(verdicts) == 2 * len(spec.Verdict)
+    rows = sql(bank.decisions, "SELECT began, id, committed FROM prepared_commit__decisions")
+    kept = declared.decisions.items()
+    assert set(rows) == {(tx.began, tx.id, verdict == spec.Verdict.COMMIT) for tx, verdict in kept}
+
+
+def test_the_horizon_waits_for_a_proposal_that_has_read_it(bank, real):
+    """Otherwise the proposal could commit a transaction whose branches were rolled back."""
+    real.connect()
+    waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
+    with ThreadPoolExecutor(2) as threads, psycopg.connect(bank.decisions) as obstacle:
+        obstacle.execute("INSERT INTO prepared_commit__decisions VALUES (1, 'x', false, '{}')")
+        proposal = threads.submit(real.commit, spec.Tx(1, "x"), [])
+        wait_until(lambda: sql(bank.decisions, waiting) == [(1,)])
+        advance = threads.submit(real.advance, 2)
+        wait_until(lambda: advance.done() or sql(bank.decisions, waiting) == [(2,)])
+        was_early = advance.done()
+        obstacle.rollback()
+    assert (was_early, proposal.result(), advance.result()) == (False, spec.Verdict.COMMIT, None)
+
+
+# --- the commands ---
+
+
+def test_the_commands_list_and_sweep(bank, databases, servers, capsys):
+    id = abandon(bank, databases, 3)
+    assert command.main(["sweep", *bank.arguments(), "--grace", "3600"]) == 0
+    assert command.main(["in-doubt", *bank.arguments()]) == 0
+    line = rf"{id} is in doubt since \d{{4}}-\d\d-\d\d \d\d:\d\d:\d\d UTC \(\d+ s\)\n"
+    assert re.fullmatch(f"east: {line}west: {line}", capsys.readouterr().out)
+
+    servers["west"].stop()
+    assert command.main(["in-doubt", *bank.arguments()]) == 1
+    printed = capsys.readouterr()
+    assert re.fullmatch(f"east: {line}", printed.out)
+    assert printed.err.startswith("the database `west`: ")
+
+    sweep = [sys.executable, "-m", "accordant_runtime.atomic", "sweep", *bank.arguments()]
+    with started([*sweep, "--grace", "0", "--every", "0.05"], stderr=subprocess.PIPE) as sweeper:
+        wait_until(lambda: databases.in_doubt("east") == [])
+        servers["west"].start()
+        wait_until(lambda: bank.prepared() == [])
+        sweeper.send_signal(signal.SIGTERM)
+        assert f"west: {id} is committed".encode() in sweeper.communicate()[1]
+    assert (sweeper.returncode, bank.moved()) == (0, (1, 1))
+    assert command.main(["in-doubt", *bank.arguments()]) == 0
+    assert capsys.readouterr().out == "nothing is in doubt\n"
+
+
+def test_bad_arguments_are_explained_without_a_password(bank, capsys):
+    decisions = ["--decisions", bank.decisions]
+    for arguments, message in (
+        (bank.arguments(), "it has no table prepared_commit__horizon"),
+        ([bank.east, *decisions], "give database 1 as NAME=URL"),
+        ([f"{bank.east}?sslmode=disable", *decisions], "give database 1 as NAME=URL"),
+        ([f"east={bank.west}", *bank.arguments()], "`east` is given twice"),
+        (["east=sqlite:///a.db", *decisions], "give a URL like postgresql://"),
+        ([f"east={bank.east}?colour=red", *decisions], "the option `colour`"),
+        ([*bank.arguments(), "--grace", "nan"], "grace must be a number of seconds"),
+        ([*bank.arguments(), "--every", "-1"], "interval must be a number of seconds"),
+    ):
+        assert command.main(["sweep", *arguments]) == 2
+        printed = capsys.readouterr().err
+        assert message in printed
+        assert PASSWORD not in printed
+    assert sql(bank.decisions, "SELECT to_regclass('prepared_commit__horizon')") == [(None,)]
