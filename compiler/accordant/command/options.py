@@ -141,10 +141,10 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="list the edits of a proved spec that none of its claims would notice",
         description=(
             "Change the code of a proved spec in one place at a time, and list the edits after "
-            "which every claim is still proved. Each shows a claim that may be missing. Exit code "
-            "0: the list is printed; 1: with --strict, a finding has no comment `# unclaimed: "
-            "REASON`; 2: invalid input, or the spec is not proved; 3: out of time, or with "
-            "--strict an edit is undecided; 4: there is no code to edit."
+            "which every claim is still proved. If such an edit would be a bug, a claim is "
+            "missing. Exit code 0: the list is printed; 1: with --strict, a finding has no "
+            "comment `# unclaimed: REASON`; 2: invalid input, or the spec is not proved; 3: out "
+            "of time, or with --strict an edit is undecided; 4: there is no code to edit."
         ),
         kinds=[settings.CoverageSettings],
         html=True,
@@ -174,9 +174,10 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "explore",
         help="explicit-state model checking of small instances",
         description=(
-            "Run explicit-state model checking on small instances, smallest first, until a claim "
-            "is violated. Exit code 0: no violation; 1: a violation, or no initial state; 2: "
-            "invalid input; 3: the search is incomplete, or a claim could not fail in it."
+            "Try every state of a spec with few nodes and values (explicit-state model checking). "
+            "Start with the smallest such instance, and enlarge it until a claim is violated. "
+            "Exit code 0: no violation; 1: a violation, or no initial state; 2: invalid input; 3: "
+            "the search is incomplete, or it covered too little for a claim to fail."
         ),
         kinds=[settings.ExploreSettings],
         html=True,
@@ -186,10 +187,10 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="verify specs and generate their Python modules",
         description=(
             "Verify each spec, recheck the proof independently, generate its Python module, and "
-            "validate that against the model. "
-            "Unproved specs are refused. If only a model-checked claim is undecided, the module is "
-            "written, its header names the claim, and the exit code is 3. So it is if the time "
-            "limit stops the proof checker or the validator."
+            "prove that the module implements the spec. A spec that is not proved is refused. In "
+            "two cases the module is written but the exit code is 3: if only model-checked claims "
+            "are undecided, which the module's header then names, and if the time limit stops the "
+            "proof checker or the validator."
         ),
         kinds=[settings.BuildSettings],
         html=False,
@@ -210,9 +211,8 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="run a spec or its module in the deterministic simulator, with fault injection",
         description=(
             "Simulate a cluster of generated code with many random seeds. The spec's properties "
-            "are evaluated, and every step is checked for conformance to the model. Exit code 0: "
-            "no violation; 1: a violation; 2: invalid input; 3: undecided; "
-            "4: no handler ran."
+            "are evaluated, and every step of the code is compared with the spec. Exit code 0: no "
+            "violation; 1: a violation; 2: invalid input; 3: undecided; 4: no handler ran."
         ),
         kinds=[settings.SimulateSettings],
         html=True,
@@ -251,17 +251,22 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "check-adapter",
         help="test an adapter of a service for linearizability",
         description=(
-            "Call a service from several connections at once, and check that the history is "
-            "linearizable to its declaration. This WRITES to the service: use a test instance that "
-            "nobody else uses. Exit code 0: no violation; 1: a violation; 2: invalid input; "
-            "3: unknown, or the check could not have failed."
+            "Call a service from several connections at once, and check that the answers are "
+            "linearizable: the operations in the spec, run one at a time, must be able to give "
+            "the same answers. This WRITES to the service: use a test instance that nobody else "
+            "uses. Exit code 0: no violation; 1: a violation; 2: invalid input; 3: unknown, or "
+            "the check could not have failed."
         ),
         kinds=[settings.AdapterSettings],
         html=False,
     )
     adapter.add_argument("file", type=library.spec, metavar="SPEC", help="a spec or its module")
     adapter.add_argument("service", metavar="SERVICE")
-    adapter.add_argument("place", metavar="URL", help="python:MODULE:FACTORY, or another URL")
+    adapter.add_argument(
+        "place",
+        metavar="URL",
+        help="python:MODULE:FACTORY for an adapter, or the URL of another store",
+    )
 
 
 def _show_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -292,8 +297,8 @@ def _export_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="translate a spec to TLA+",
         description=(
             "Write a spec's model and safety properties as a TLA+ module, and one finite instance "
-            "as a configuration for TLC. Exit code 2: the spec uses what has no translation. For "
-            "counterexamples as ITF, use `explore --itf` or `verify --itf`."
+            "as a configuration for TLC. Exit code 2: the spec uses a feature that cannot be "
+            "translated. For counterexamples as ITF, use `explore --itf` or `verify --itf`."
         ),
     )
     parser.add_argument("file", type=library.spec, metavar="SPEC")
@@ -302,8 +307,8 @@ def _export_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "--size",
         metavar="NAME=N,…",
         help=(
-            "the instance, as for `explore` (default: two nodes per role and three values per "
-            "ordered type, or what claims need; that can be too small for a bug)"
+            "the numbers of nodes and values, as for `explore` (default: two nodes per role and "
+            "three values per ordered type, or as many as the claims need; a bug may need more)"
         ),
     )
     parser.directory("--output", "output directory (default: the current directory)", Path())
@@ -325,7 +330,8 @@ def _state_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="print the state of a service as JSON lines",
         description=(
             "Print the state of a service as it was at one moment, and change nothing. Exit code "
-            "0: it was printed; 2: invalid input; 3: no such moment was found, so try again."
+            "0: it was printed; 2: invalid input; 3: no consistent snapshot could be read, so try "
+            "again."
         ),
     )
     _service_arguments(parser)
@@ -343,7 +349,9 @@ def _indexes_options(commands: argparse._SubParsersAction[Parser]) -> None:
     )
     _service_arguments(parser)
     parser.add_argument(
-        "--rebuild", action="store_true", help="first build them again; searches wait meanwhile"
+        "--rebuild",
+        action="store_true",
+        help="rebuild the indexes first; operations that search have to wait meanwhile",
     )
     parser.set_defaults(run=lazily("indexes"))
 
@@ -351,7 +359,7 @@ def _indexes_options(commands: argparse._SubParsersAction[Parser]) -> None:
 def _service_arguments(parser: Parser) -> None:
     parser.add_argument("module", type=library.module, metavar="MODULE")
     parser.add_argument("service", metavar="SERVICE")
-    parser.add_argument("place", metavar="URL", help="the URL that its nodes use")
+    parser.add_argument("place", metavar="URL", help="the URL at which the nodes use the service")
 
 
 def _certs_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -389,9 +397,9 @@ def _init_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "init",
         help="create a project with a small verified protocol and a test",
         description=(
-            "Write a spec, its generated module, a test that runs it in the simulator and, without "
-            "services, as processes, a CI workflow, and an AGENTS.md for coding agents to the "
-            "current directory."
+            "Start a project in the current directory. This writes a spec, its generated module, "
+            "a test, a CI workflow, and instructions for coding agents. The test runs the module "
+            "in the simulator and, if the spec has no services, also as real processes."
         ),
     )
     parser.add_argument(
@@ -432,8 +440,8 @@ def _step_options(commands: argparse._SubParsersAction[Parser]) -> None:
         nargs="?",
         const="",
         metavar="NAME",
-        help="start at the end of the first counterexample that `verify` finds, of that to the "
-        "claim NAME, or of the scenario NAME",
+        help="start at the end of the first counterexample that `verify` finds; with NAME, use "
+        "the counterexample to that claim, or the scenario of that name",
     )
     parser.add_argument(
         "--web", action="store_true", help="step through the instance in the browser"
@@ -520,8 +528,8 @@ def _mcp_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "mcp",
         help="run the MCP server for coding agents",
         description=(
-            "Serve check, verify, explore, simulate, explain and guide as tools of the Model "
-            "Context Protocol, over standard input and output. Needs `pip install 'mcp>=2.4,<3'`."
+            "Serve commands such as verify, coverage and simulate as tools of the Model Context "
+            "Protocol, over standard input and output. Needs `pip install 'mcp>=2.4,<3'`."
         ),
     )
     parser.add_argument(
@@ -529,7 +537,7 @@ def _mcp_options(commands: argparse._SubParsersAction[Parser]) -> None:
         nargs="?",
         default=".",
         metavar="DIRECTORY",
-        help="only specs under it can be read (default: the current directory)",
+        help="the server reads only specs under this directory (default: the current directory)",
     )
     parser.count("--jobs", "number of processes (default: one per core)")
     parser.set_defaults(run=lazily("mcp"), endless=True)

@@ -97,7 +97,7 @@ class UpgradeSettings(Settings):
     previous: tuple[Path, ...] = _previous(
         "an earlier version to upgrade from: a spec, or a module whose spec is unchanged"
     )
-    mode: Mode | None = _mode("require this kind of upgrade, and verify no other")
+    mode: Mode | None = _mode("verify only this kind of upgrade, and fail unless it is safe")
     timeout: float = option(SECONDS, TIME_LIMIT, 300.0)
 
 
@@ -110,8 +110,8 @@ class ProofSettings(UpgradeSettings):
     )
     size: tuple[tuple[str, int], ...] = option(
         kinds.SIZES,
-        "fix numbers of nodes and values, and values of parameters, in the instances for liveness "
-        "and linearizability",
+        "model check liveness and linearizability with these numbers of nodes and values, and "
+        "these values of parameters",
         (),
     )
     jobs: int | None = _jobs()
@@ -128,15 +128,16 @@ class VerifySettings(ProofSettings):
     )
     quick: bool = option(
         FLAG,
-        "give the first answer: prove with written, derived and cached lemmas, search only "
-        "briefly, and say what was not tried; this can miss a bug, and leave hard obligations "
-        "undecided",
+        "get an answer soon: use only written, derived and cached invariants, and search for bugs "
+        "only briefly. This can miss a bug, or leave a hard proof undecided; the report says what "
+        "was not tried",
         False,
     )
     search: float | None = option(
         SECONDS,
-        "limit of the counterexample search, as the work of so many seconds (default: as long as "
-        "inference may take, and without inference 60 per unproved property)",
+        "search for a counterexample for about this long; the limit counts work, not elapsed time "
+        "(default: as long as inference may take, or without inference 60 seconds for each "
+        "unproved property)",
     )
     infer: bool = option(FLAG, "do not infer missing invariants", True)
     infer_time: float | None = option(
@@ -149,7 +150,7 @@ class VerifySettings(ProofSettings):
         FLAG, "prove without the cache, and report the time of each stage and of the solver", False
     )
     skip: tuple[str, ...] = option(
-        kinds.NAMES, "leave out this stage of the proof, as `--profile` names it (repeatable)", ()
+        kinds.NAMES, "skip this stage of the proof; `--profile` shows the names (repeatable)", ()
     )
     details: bool = option(
         FLAG,
@@ -229,7 +230,7 @@ class CoverageSettings(Settings):
     """The options of `coverage`."""
 
     strict: bool = option(
-        FLAG, "fail unless a comment `# unclaimed: REASON` accepts each finding", False
+        FLAG, "fail if any finding is not marked with a comment `# unclaimed: REASON`", False
     )
     timeout: float | None = option(SECONDS, f"{TIME_LIMIT} (default: none)")
     jobs: int | None = _jobs()
@@ -243,17 +244,24 @@ class ExploreSettings(Settings):
     size: tuple[tuple[str, int], ...] = option(
         kinds.SIZES,
         "numbers of nodes and values, values of parameters, int=N for integers from -N to N, and "
-        "list=N for lists of up to N elements; the others keep growing",
+        "list=N for lists of up to N elements; the sizes that you leave out grow during the "
+        "search",
         (),
     )
     time: float | None = option(
         SECONDS, f"{TIME_LIMIT} (default 60, or none with `--size`)", None, "--timeout", "--time"
     )
     memory: float = option(
-        kinds.GIGABYTES, "memory limit for states, beyond which the queue spills to a file", 4.0
+        kinds.GIGABYTES,
+        "memory limit for states; beyond it, the queue of unexplored states moves to a file",
+        4.0,
     )
     symmetry: bool = option(
-        FLAG, "turn off symmetry reduction", True, "--no-symmetry", "--all-names"
+        FLAG,
+        "turn off symmetry reduction, which merges states that differ only in names",
+        True,
+        "--no-symmetry",
+        "--all-names",
     )
     resume: bool = option(
         FLAG, "continue from the checkpoint of an interrupted or timed-out search", False
@@ -300,21 +308,23 @@ class SimulateSettings(Settings):
     safety_only: bool = option(
         FLAG, "evaluate safety properties, not invariants or `eventually` properties", False
     )
-    on_demand: bool = option(FLAG, "also check the `eventually` properties `on demand`", False)
+    on_demand: bool = option(
+        FLAG, "also test the `eventually` properties marked `on demand`", False
+    )
     faults: Literal["all", "none"] = option(
         one_of("all", "none"), "inject every kind of fault, or none", "all"
     )
     call_time: int | Mapping[str, int] | str | None = option(
         unchecked("[NAME=]MS,…"),
-        "milliseconds that a call takes in the stable phase; NAME is a service or "
-        "`Service.operation` (default 0)",
+        "milliseconds that a call takes while liveness is tested, in the stable phase of a run; "
+        "NAME is a service or `Service.operation` (default 0)",
     )
     spec: Path | None = _module_spec()
     previous: tuple[Path, ...] = _previous(
         "start the nodes in this version, and upgrade them during each run"
     )
     mode: Mode | None = _mode(
-        "the kind of upgrade (default: the most that was proved, else rolling)"
+        "the kind of upgrade (default: the strongest kind that was proved, or else rolling)"
     )
     play: Mapping[str, Any] | None = option(
         unchecked("NAME=CODE", repeatable=True),
@@ -322,25 +332,31 @@ class SimulateSettings(Settings):
         "speaks JSON lines, or FILE.py:CLASS (repeatable)",
     )
     play_timeout: float | None = option(
-        SECONDS, "time limit for each step of that code (default 10)"
+        SECONDS, "with `--play`: time limit for each step of your code (default 10)"
     )
     allow_omissions: bool = option(
-        FLAG, "let that code ignore events, and omit messages and timers", False
+        FLAG, "with `--play`: let your code ignore events, and omit messages and timers", False
     )
-    large_integers: bool = option(FLAG, "also give that code integers beyond 2^53", False)
+    large_integers: bool = option(
+        FLAG, "with `--play`: also give your code integers beyond 2^53", False
+    )
     maelstrom: bool = option(
         FLAG,
-        "that code is an unmodified Maelstrom program: run it in real time, and check what its "
+        "with `--play`: run an unmodified Maelstrom program in real time, and check what its "
         "clients see; MODULE may then be a spec",
         False,
     )
     duration: float | None = option(
         SECONDS, "with `--maelstrom`: the length of each run (default 15)"
     )
-    replay: Any = option(unchecked("FILE", Path), "replay this schedule instead of running seeds")
+    replay: Any = option(
+        unchecked("FILE", Path),
+        "replay the run that is saved in this file, instead of making random runs",
+    )
     save: bool | Path = option(
         kinds.OPTIONAL_FILE,
-        "where to write the shrunk schedule of a violation (default: violation-SEED.json)",
+        "where to save a failing run for `--replay`, after shortening it (default: "
+        "violation-SEED.json)",
         False,
     )
     timeout: float | None = option(SECONDS, f"{TIME_LIMIT} (default: none)")
@@ -407,7 +423,8 @@ class TraceSettings(ConformanceSettings):
     safety_only: bool = option(FLAG, "evaluate safety properties, not invariants", False)
     service: Mapping[str, str] | Iterable[str] = option(
         unchecked("NAME=URL", repeatable=True),
-        "read a service's final state here (default: from the file that a local cluster leaves)",
+        "read a service's final state from this URL (default: from the file that a local cluster "
+        "writes when it stops)",
         (),
     )
 
@@ -417,7 +434,8 @@ class LogSettings(ConformanceSettings):
     """The options of `check-trace` for logs of other programs."""
 
     map: Callable[..., Any] | str | None = option(
-        unchecked("FILE.py:FUNCTION"), "for logs: a function from a line to its events"
+        unchecked("FILE.py:FUNCTION"),
+        "for logs: a Python function that translates a line into events",
     )
     nodes: Mapping[str, int | Sequence[str]] | str | None = option(
         unchecked("ROLE=NAME,…", repeatable=True),
@@ -425,7 +443,7 @@ class LogSettings(ConformanceSettings):
     )
     logged: Iterable[str] | str = option(
         unchecked("EVENT,…", repeatable=True),
-        "for logs: events that the program logs even if this log has none, or `all`",
+        "for logs: events that the program always logs, so that no line means no event; or `all`",
         (),
     )
     optional: Iterable[str] | str = option(
@@ -435,11 +453,14 @@ class LogSettings(ConformanceSettings):
     )
     unsynced: Iterable[str] | str = option(
         unchecked("EVENT,…", repeatable=True),
-        "for logs: events that are logged before their step is synced, or `all`",
+        "for logs: events that are logged before they are on disk, so that a crash can undo them; "
+        "or `all`",
         (),
     )
     mid_run: int | None = option(
-        COUNT, "for logs: begin in mid-run; a node's first N events may receive older messages"
+        COUNT,
+        "for logs: the nodes were already running when the log began; each node's first N events "
+        "may receive messages that were sent before that",
     )
     constants: Path | None = option(FILE, "for logs: the values of constants, as for `simulate`")
     search: int = option(COUNT, "for logs: how many steps to try for one line", 100_000)
@@ -483,10 +504,14 @@ class AdapterSettings(Settings):
     callers: int = option(COUNT, "number of callers, each with its own connection and name", 4)
     seed: int = option(INTEGER, "the random seed of the calls", 0)
     call_timeout: float = option(SECONDS, "a call that takes longer has an unknown outcome", 10.0)
-    search: int = option(COUNT, "how many runs of operations to try", 300_000)
+    search: int = option(
+        COUNT, "how many operations to evaluate in the search for a valid order", 300_000
+    )
     timeout: float = option(SECONDS, TIME_LIMIT, 300.0)
     nodes: Mapping[str, int] | str | None = option(
-        unchecked("ROLE=N,…"), "parameter values, and the nodes in arguments (default 3 per role)"
+        unchecked("ROLE=N,…"),
+        "parameter values, and how many nodes can appear as arguments of calls (default 3 per "
+        "role)",
     )
     constants: Path | None = option(FILE, "the values of shared constants, as for `simulate`")
 

@@ -14,9 +14,9 @@ def page() -> Iterator[str]:
     """Yield the blocks of the page."""
     yield "# Options"
     yield (
-        "This page has what `--help` prints for each command. Where an option has several names, "
-        "they mean the same. [Commands](../commands.md) has the exit codes, the environment "
-        "variables and notes on single commands."
+        "This page has the text that `--help` prints for each command. If an option has several "
+        "names, you can use any of them. [Commands](../commands.md) has the exit codes, the "
+        "environment variables and more about `state` and `indexes`."
     )
     commands = sorted(subcommands(command_line()).items())
     yield ", ".join(f"[{name}](#{anchor(parser.prog)})" for name, parser in commands)

@@ -31,15 +31,16 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
     path(
         "--data",
         "DIRECTORY",
-        "the node's data directory; without durable state or peers, omit it and --id",
+        "the node's data directory; a node that has no durable state and no peers needs neither "
+        "--data nor --id",
     )
     add(
         "--service",
         type=_pair,
         action="append",
         metavar="NAME=URL",
-        help="where a service runs, or one group of it, as in Store.a=URL (repeatable; default: "
-        "as in the cluster file, or on SQLite)",
+        help="where a service runs, as in Store=sqlite:///shop.db; for its group `a`, write "
+        "Store.a=URL (repeatable; default: as in the cluster file, or on SQLite)",
     )
     add(
         "--call-timeout",
@@ -52,7 +53,8 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         type=_pair,
         action="append",
         metavar="NAME=INSTANCE",
-        help="replace this recorded instance of a service by the one that is given (repeatable)",
+        help="accept that a service's URL now leads to a different instance; INSTANCE is the old "
+        "one, which the node names when it refuses to start. This moves no data (repeatable)",
     )
     add(
         "--setting",
@@ -61,7 +63,10 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         metavar="NAME=NUMBER",
         help="this node's value for a setting of the spec (repeatable)",
     )
-    flag("--stop-on-older-state", "stop if a service has gone back to an older state")
+    flag(
+        "--stop-on-older-state",
+        "stop if a service has gone back to an older state, as after a restore from a backup",
+    )
     add(
         "--stop-timeout",
         type=_seconds,
@@ -71,10 +76,14 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
     add(
         "--submissions",
         metavar="URL",
-        help="the database of submitted requests (default: that of the role's first service)",
+        help="the database in which `submit` stores requests (default: the database of the role's "
+        "first service)",
     )
     flag("--no-submissions", "run no submitted requests, and create no table for them")
-    flag("--show-keys", "put the keys of tasks, which are users' data, in logs and metrics")
+    flag(
+        "--show-keys",
+        "show the `by` keys of tasks in logs and metrics; they can contain your users' data",
+    )
     add("--role", metavar="ROLE", help="the node's role, if there is no cluster file")
     add(
         "--constant",
@@ -88,7 +97,8 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         "--app",
         type=lambda text: _APPLICATIONS.get(text, text),
         metavar="MODULE:FACTORY",
-        help="the factory of the node's application; or `kv`, or `service:MODULE:SERVICE` on Raft",
+        help="the function that creates the node's application; on Raft, `kv` runs the key-value "
+        "store, and `service:MODULE:SERVICE` runs a spec's service",
     )
     path("--trace", "FILE", "append every step to this trace file")
     add(
@@ -106,9 +116,12 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         "--outbox-limit",
         type=_positive,
         metavar="N",
-        help="MiB of unacknowledged fifo and reliable messages per peer (default 256)",
+        help="keep up to N MiB of unacknowledged fifo and reliable messages for each peer "
+        "(default 256)",
     )
-    flag("--join", "without data, join the running cluster, and never found a new one")
+    flag(
+        "--join", "if the node has no data yet, join the running cluster; never start a new cluster"
+    )
     flag("--init", "initialize the data directory of a new node, and exit")
     flag("--rollback", "convert the data back to the previous version of the spec, and exit")
     path(
