@@ -44,13 +44,15 @@ _SECTIONS = (
                 "levels of nesting, with functions and definitions expanded",
                 "accordant.typecheck.nesting.DEEPEST",
             ),
-            _Limit("loops within each other", "accordant.typecheck.loops.DEEPEST"),
+            _Limit("levels of nested loops", "accordant.typecheck.loops.DEEPEST"),
             _Limit(
-                "statements of one async handler or operation, after it is cut at each `await`",
+                "statements of one async handler or operation, after the compiler has split it at "
+                "each `await`",
                 "accordant.typecheck.tasks.segments.LARGEST",
             ),
             _Limit(
-                "statements in a loop that skips elements, after they are copied into its branches",
+                "statements in a loop that awaits for only some elements, after the compiler has "
+                "copied them into each branch",
                 "accordant.typecheck.skips.LARGEST",
             ),
             _Limit(
@@ -58,7 +60,9 @@ _SECTIONS = (
                 "accordant.typecheck.calls.LARGEST",
             ),
             _Limit("subterms of one formula in the model", "accordant.lower.limits.LARGEST"),
-            _Limit("levels of one formula in the model", "accordant.lower.limits.DEEPEST"),
+            _Limit(
+                "levels of nesting of one formula in the model", "accordant.lower.limits.DEEPEST"
+            ),
             _Limit("files in a chain of imports", "accordant.typecheck.imports._LONGEST_CHAIN"),
         ),
     ),
@@ -94,32 +98,46 @@ _SECTIONS = (
     ),
     _Section(
         "Finite instances",
-        "[Model checking](../model-checking.md) says what an instance leaves out. "
-        "The first rows say how far `explore` lets the sizes grow that `--size` does not fix.",
+        "[Model checking](../model-checking.md) works on an *instance* of a spec, which has fixed "
+        "numbers of nodes and values. If you do not give a size with `--size`, `explore` "
+        "increases it up to the limit below. The rows after `Call` are other limits of model "
+        "checking.",
         (
             _Limit("nodes of a role", f"{_GREATEST}.role"),
             _Limit("values of an opaque type", f"{_GREATEST}.opaque"),
             _Limit("values of an ordered type", f"{_GREATEST}.ordered"),
-            _Limit("values of a type of `fresh` that one statement draws", f"{_GREATEST}.fresh"),
-            _Limit("the size `int`", f"{_GREATEST}.integer"),
-            _Limit("the size `list`", f"{_GREATEST}.length"),
-            _Limit("the size `link`", f"{_GREATEST}.link"),
-            _Limit("the size `tick`", f"{_GREATEST}.ticks"),
-            _Limit("the size `Call`", f"{_GREATEST}.call"),
             _Limit(
-                "assignments of the constants", "accordant.modelcheck.initial_states._CONSTANTS"
+                "values of a type that one statement creates with `fresh`", f"{_GREATEST}.fresh"
             ),
             _Limit(
-                "the same, if there are shared constants and their values can be listed",
+                "`int`: an integer's distance from zero, a literal or a parameter",
+                f"{_GREATEST}.integer",
+            ),
+            _Limit("`list`: elements of a list", f"{_GREATEST}.length"),
+            _Limit("`link`: messages in flight on a link", f"{_GREATEST}.link"),
+            _Limit(
+                "`tick`: instants from which a state holds clock readings", f"{_GREATEST}.ticks"
+            ),
+            _Limit("`Call`: equal calls that can still take effect late", f"{_GREATEST}.call"),
+            _Limit(
+                "combinations of values that are tried for the constants",
+                "accordant.modelcheck.initial_states._CONSTANTS",
+            ),
+            _Limit(
+                "such combinations, if there are shared constants and their values can be listed",
                 "accordant.modelcheck.shared_constants.CLASSES",
             ),
             _Limit(
-                "values of a setting that steps can tell apart, for all to be tried",
+                "values of a setting, if all are to be tried; values that the code cannot tell "
+                "apart count as one",
                 "accordant.finite.settings.KINDS",
             ),
-            _Limit("values in the range of such a setting", "accordant.finite.settings.WIDEST"),
             _Limit(
-                "combinations of one step's integer inputs with all of those values",
+                "values in the range of a setting, if all are to be tried",
+                "accordant.finite.settings.WIDEST",
+            ),
+            _Limit(
+                "combinations of one step's integer inputs when all values of a setting are tried",
                 "accordant.finite.settings._COMBINATIONS",
             ),
             _Limit("sets of one type that messages can carry", "accordant.finite.unbounded.SETS"),
@@ -129,15 +147,17 @@ _SECTIONS = (
             ),
             _Limit("messages on a link in `step`", "accordant.modelcheck.interactive._LINK"),
             _Limit(
-                "steps that `step` offers of a handler whose input has a list, map or union",
+                "steps that `step` offers for a handler whose input has a list, map or union",
                 "accordant.modelcheck.interactive._OFFERS",
             ),
             _Limit(
-                "the magnitude of an integer, beyond which the search runs in Python",
+                "the magnitude of an integer in the fast search in C; beyond this, the search "
+                "runs in Python",
                 "accordant.native.integers._LIMIT",
             ),
             _Limit(
-                "values of a type of lists or maps, beyond which the search runs in Python",
+                "values of a list or map type in the fast search in C; beyond this, the search "
+                "runs in Python",
                 "accordant.native.source._RANGE",
             ),
         ),
@@ -152,12 +172,12 @@ _SECTIONS = (
                 in_bytes=True,
             ),
             _Limit(
-                "a request, which is half of `message_limit`",
+                "a request; the limit is half of `message_limit`",
                 "accordant_runtime.host.requests.LARGEST",
                 in_bytes=True,
             ),
             _Limit(
-                "a frame; a larger message travels in chunks",
+                "a frame on the network; a larger message travels in chunks",
                 "accordant_runtime.wire.frames.DEFAULT_LIMIT",
                 in_bytes=True,
             ),
@@ -217,7 +237,8 @@ _SECTIONS = (
     ),
     _Section(
         "The key-value store",
-        "[The key-value store](../kv.md) explains the work budget.",
+        "[The key-value store](../kv.md) explains the work budget, which limits expensive "
+        "commands.",
         (
             _Limit("a value", "accordant_runtime.kv.keyspace.LONGEST_VALUE", in_bytes=True),
             _Limit(

@@ -25,10 +25,10 @@ def page() -> Iterator[str]:
     """Yield the blocks of the page."""
     yield "# Metrics"
     yield (
-        "A [node](../node.md) with a `metrics` address serves these to Prometheus. It has only "
-        "those that apply to its spec and its application. `PREFIX` is `accordant_kv` for the "
-        "key-value store, `accordant_service` for a service on Raft, and `accordant_replicated` "
-        "for a replicated class."
+        "A [node](../node.md) with a `metrics` address serves the following metrics to "
+        "Prometheus, as far as they apply to its spec and its application. In the names, `PREFIX` "
+        "stands for `accordant_kv` for the key-value store, `accordant_service` for a service on "
+        "Raft, and `accordant_replicated` for a replicated class."
     )
     rows = [
         row

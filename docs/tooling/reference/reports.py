@@ -15,9 +15,10 @@ def page() -> Iterator[str]:
     """Yield the blocks of the page."""
     yield "# JSON Schema of reports"
     yield (
-        "`--json` prints a [Document](#document), or a list of them for several inputs. "
-        "[JSON reports](../formats.md) explains how to read one. This page shows "
-        "[reports.schema.json](../reports.schema.json). A key that is not required may be absent."
+        "`--json` prints a [Document](#document), or a list of them for several inputs. [JSON "
+        "reports](../formats.md) has an example, and explains the values. This page lists the "
+        "keys of every object, as defined in [reports.schema.json](../reports.schema.json). A key "
+        "that is not required may be absent."
     )
     definitions = json_schema()["$defs"]
     for name in sorted(definitions, key=lambda name: (name != "Document", name)):
