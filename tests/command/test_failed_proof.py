@@ -245,7 +245,7 @@ def test_long_names_and_a_large_state_still_fit():
 
 
 def test_verdicts_that_were_held_back_are_printed_on_interrupt(monkeypatch):
-    def interrupted(one, settings, pool, observer):
+    def interrupted(one, settings, pool, observer, **options):
         observer.early(decide_claims(one.model, VerifyOptions()).properties[0])
         raise KeyboardInterrupt
 

@@ -60,4 +60,4 @@ def test_an_outline_that_the_step_itself_violates_is_to_be_proved_first():
     )
     model = report.model
     claim = next(one for one in model.properties if one.name == "reads_agree")
-    assert "first prove" in already_excluded(model, claim.span, found.counterexample)
+    assert "first prove" in already_excluded(report, claim.span, found.counterexample)
