@@ -141,11 +141,12 @@ def test_an_undecided_claim_does_not_look_as_if_it_failed(drift: Drift) -> None:
 
 
 @pytest.mark.parametrize("cut_short", [False, True])
-def test_the_advice_after_a_timeout_is_not_only_more_time(drift: Drift, cut_short: bool) -> None:
+def test_the_advice_after_a_timeout_is_one_step(drift: Drift, cut_short: bool) -> None:
     report = drift.undecided(CLAIMS, "out of time")
     report = replace(report, inferred=replace(report.inferred, cut_short=cut_short))
     document = verification(report, "drift.accord")
-    assert "--only" in document.failure.advice
+    assert document.failure.advice.endswith(" with more time:")
+    assert document.failure.command == "accordant verify drift.accord --timeout 300"
     assert "preserve" not in render.text(document)
 
 

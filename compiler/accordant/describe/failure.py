@@ -23,15 +23,12 @@ from accordant.verdict import TIME_RAN_OUT, NotReached, ObligationResult, Refute
 _LONGER, _LEAST_SECONDS = 4, 300
 """After a timeout, the next run gets so many times the time, and at least the default."""
 
-_AFTER_TIMEOUT = "`--only CLAIM` works on one claim at a time, and `--profile` shows where the time"
-_AFTER_TIMEOUT += " goes."
+_SEARCH_FIRST = (
+    "No instance of a useful size was searched completely, so a claim may simply be false. "
+    "Look for a bug before you write an invariant:"
+)
 
-_SEARCH_FIRST = "No instance of a useful size was searched completely, so first look for a bug with"
-_SEARCH_FIRST += " the command below. If it finds none:"
-
-_GUIDE = "docs/guide/service-proofs.md"
-_BY_OUTLINES = "An outline, which is an `invariant` in a task's code, often helps more than"
-_BY_OUTLINES += f" inference: see {_GUIDE}."
+_OUTLINES = "docs/guide/service-proofs.md shows how to write an `invariant` in a task's code."
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,21 +89,11 @@ def failure_of(report: Report, path: str) -> Failure | None:
     steps = failing_steps(nodes)
     shown = None if chosen is None else stated_name(nodes[chosen.obligation.name])
     others = tuple(max(own, key=priority) for name, own in steps.items() if name != shown)
-    advice, command, *options = _next(report, chosen, nodes)
-    if report.inferred.spellings:
-        advice = f"{' '.join(report.inferred.spellings)} Otherwise: {advice}"
-    line = common.command(command, path, *options)
     search, searched = _search(report)
+    advice, command, *options = _next(report, chosen, nodes, search)
     if _is_late(report, chosen):
         advice = f"{_may_be_wrong(report, search)} {advice}"
-    if search is not None and search.shallow and _advises_invariant(report, chosen):
-        further = _further_search(report, path)
-        then = f"{advice.removesuffix(':')}." if line == further else f"{advice} `{line}`."
-        advice = f"{_SEARCH_FIRST} {then}"
-        line = further
-    if chosen is not None and not (_is_late(report, chosen) or report.inferred.facts):
-        open_ = (chosen, *(result for node in nodes.values() for result in node.open))
-        advice = f"{late_effects(report.model, open_)} {advice}".lstrip()
+    line = common.command(command, path, *options)
     return Failure(report, nodes, chosen, others, search, searched, advice, line)
 
 
@@ -129,25 +116,19 @@ def _may_be_wrong(report: Report, search: NotReached | None) -> str:
     return f"The design may be wrong: the search for a bug has only taken {deep_text(deep)}."
 
 
-def _advises_invariant(report: Report, chosen: ObligationResult | None) -> bool:
-    """Whether `_next` asks for an invariant, which cannot help if a claim is false."""
-    if report.inferred.facts or report.inferred.cut_short:
-        return False
-    if report.inferred.nearly:
-        return True
-    if chosen is None or chosen.verdict == Unknown("out of time"):
-        return False
+def _lacks_invariant(report: Report, chosen: ObligationResult) -> bool:
+    """Whether `_for_obligation` asks for an invariant, which cannot help if a claim is false."""
     if not isinstance(chosen.verdict, Refuted):
         return "inference" not in report.not_tried  # after `--quick`, it asks for a full run
     return chosen.verdict.counterexample.real and chosen.obligation.kind != "initial"
 
 
-def _further_search(report: Report, path: str) -> str:
-    """Return a command that gives the search for a bug more than this run has."""
+def _further_search(report: Report) -> tuple[str, ...]:
+    """Return a command and its options that give the search for a bug more than this run has."""
     if "inference" in report.not_tried:
-        return common.command("verify", path)
+        return ("verify",)
     minutes = math.ceil(report.seconds / 60)
-    return common.command("explore", path, *(("--time", str(60 * minutes)) if minutes > 1 else ()))
+    return ("explore", "--time", str(60 * minutes)) if minutes > 1 else ("explore",)
 
 
 def _priority(
@@ -219,79 +200,90 @@ def _search(report: Report) -> tuple[NotReached | None, tuple[str, ...]]:
 
 
 def _next(
-    report: Report, chosen: ObligationResult | None, nodes: Mapping[str, Node]
+    report: Report,
+    chosen: ObligationResult | None,
+    nodes: Mapping[str, Node],
+    search: NotReached | None,
 ) -> tuple[str, ...]:
-    """Return the advice, then the command's name and its options."""
-    seconds = str(60 * math.ceil(max(_LEAST_SECONDS, _LONGER * report.seconds) / 60))
-    longer = ("verify", "--timeout", seconds)
-    gave_up = report.inferred.reason
-    later = "continue from the cached proofs" if report.keeps_proofs else "allow more time"
-    after_timeout = f"{_AFTER_TIMEOUT} Or {later}:"
-    again = "continues from there" if report.keeps_proofs else "then begins again"
-    if report.inferred.facts:
-        advice = "The proof needs a `fact` about these quorums. What follows is proved from the"
-        return f"{advice} thresholds, and closes an open obligation. Add it, then run:", "verify"
-    if report.inferred.cut_short:
-        advice = "The time limit ended the selection of derived lemmas, which may suffice."
-        return f"{advice} {after_timeout}", *longer
-    if report.inferred.nearly:
-        advice = "The proof would use the lemmas below. A short search did not refute them, but"
-        advice += " they may be false. Add those that you believe, to see the step that"
-        advice += " each one fails in."
-        if report.model.tasks and not report.model.outlines:
-            advice += f" {_BY_OUTLINES}"
-        if report.inferred.exhausted or report.inferred.stalled:
-            return f"{advice} Inference {again}:", "verify"
-        return f"{advice} Inference {again}, and may need more time:", *longer
+    """Return the one best step, then the name and the options of the command that it leads to."""
+    inferred = report.inferred
+    if inferred.facts:
+        advice = (
+            "The proof needs a `fact` about these quorums. The fact below is proved from their "
+            "thresholds, and closes an open obligation. Add it, then run:"
+        )
+        return advice, "verify"
+    if inferred.spellings:
+        return f"{' '.join(inferred.spellings)} Then run:", "verify"
+    if inferred.cut_short:
+        cause = "The time limit ended the selection of derived lemmas, which may suffice."
+        return _more_time(report, cause)
+    if chosen is not None and not _is_late(report, chosen):
+        open_ = (chosen, *(result for node in nodes.values() for result in node.open))
+        if advice := late_effects(report.model, open_):
+            return f"{advice} Complete it, add it to the spec, and run:", "verify"
+    if inferred.nearly:
+        advice = (
+            "The proof would use the lemmas below. A short search did not refute them, but they "
+            "may be false. Add those that you believe, to see the step in which each one fails:"
+        )
+        return advice, "verify"
     if chosen is None or chosen.verdict == Unknown("out of time"):
-        return f"Time ran out, and no claim is known to fail. {after_timeout}", *longer
+        return _more_time(report, "Time ran out, and no claim is known to fail.")
+    # A service's instances are rarely exhausted, so its author would never get beyond this advice.
+    is_unsearched = search is not None and search.shallow and not report.model.tasks
+    if is_unsearched and _lacks_invariant(report, chosen):
+        return _SEARCH_FIRST, *_further_search(report)
+    return _for_obligation(report, chosen, nodes)
+
+
+def _more_time(report: Report, cause: str) -> tuple[str, ...]:
+    seconds = 60 * math.ceil(max(_LEAST_SECONDS, _LONGER * report.seconds) / 60)
+    step = "Continue from the cached proofs" if report.keeps_proofs else "Run again"
+    return f"{cause} {step} with more time:", "verify", "--timeout", str(seconds)
+
+
+def _for_obligation(
+    report: Report, chosen: ObligationResult, nodes: Mapping[str, Node]
+) -> tuple[str, ...]:
+    """Return the step for an obligation that has failed or is undecided, as `_next` does."""
     name = chosen.obligation.name
+    gave_up = report.inferred.reason
+    is_quick = "inference" in report.not_tried
     # `--only` infers nothing, and knows only the spec's own names.
     named = not gave_up and any(r.property.name == name for r in results_of(report))
     alone = ("verify", "--only", name) if named else ("verify",)
-    if not isinstance(chosen.verdict, Refuted) and "inference" in report.not_tried:
-        advice = "No claim is known to fail, and a run without `--quick` may prove what is open."
-        advice += " If it does not, state what those steps rely on in an invariant. First run:"
-        return advice, "verify"
     if not isinstance(chosen.verdict, Refuted):
-        advice = "No claim is known to fail. Most undecided obligations lack an invariant: state"
-        advice += " what their steps rely on, such as how two variables agree. If one is too hard,"
-        advice += " split the claim, or `assert` a lemma in the handler."
-        return f"{advice} This shows where the solver spends its time:", *alone, "--profile"
-    if not chosen.verdict.counterexample.real and uses_sums(report.model):
+        if is_quick:
+            advice = "No claim is known to fail. A run without `--quick` may prove what is open:"
+            return advice, "verify"
+        advice = (
+            "No claim is known to fail, and an undecided step usually lacks an invariant. State "
+            "what these steps rely on, such as how two variables agree. Then run:"
+        )
+        return advice, *alone, "--profile"
+    if lacks_fact(chosen) and uses_sums(report.model):
         advice = "The prover does not relate a count to a quorum. Keep the nodes in a set, and test"
         advice += " `SET includes QUORUM`. If the spec does that, it lacks a `fact` about quorums."
         return f"{advice} Then run:", *alone
-    if not chosen.verdict.counterexample.real:
+    if lacks_fact(chosen):
         advice = "The proof needs a `fact` about these quorums. No invariant is missing: no small"
         advice += " state like this has quorums that meet the thresholds. Add the fact, then run:"
         return advice, *alone
     if chosen.obligation.kind == "initial":
         return "Correct the claim or the initial values, then run:", *alone
+    if gave_up == TIME_RAN_OUT and not report.model.tasks:
+        return _more_time(report, "Inference may still find the missing invariant.")
     advice = "If the state before the step is unreachable, "
+    if not (gave_up or is_quick or report.model.tasks):
+        return f"{advice}the proof lacks an invariant. Let inference look for it:", "infer"
     excluded = already_excluded(report, nodes[name].span, chosen.verdict.counterexample)
     advice += excluded or remedy(report.model, nodes[name].span, chosen.obligation.action)
-    if later := _later_violation(report, nodes[name], nodes):
-        advice = f"{later} {advice}"
-    # Someone who has written outlines needs no introduction to them.
-    outlines = f"See {_GUIDE}." if report.model.outlines else _BY_OUTLINES
-    if "inference" in report.not_tried:
-        return f"{advice}, or let a run without `--quick` look for one, and for a bug:", "verify"
-    if not gave_up:
-        return f"{advice}, or let inference look for one:", "infer"
-    if gave_up == TIME_RAN_OUT and report.model.tasks:
-        advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
-        return f"{advice}. {outlines} Then run:", "verify", "--quick"
-    if gave_up == TIME_RAN_OUT:
-        advice += ". If it is reachable, a `scenario` can lead the search for a bug there"
-        return f"{advice}. Or give both searches more time:", *longer
-    if report.inferred.exhausted:
-        advice += "; more time will not help inference"
-    elif report.inferred.stalled:
-        advice += "; more time is unlikely to help inference"
+    sentences = [_later_violation(report, nodes[name], nodes), f"{advice}."]
     if report.model.tasks:
-        return f"{advice}. {outlines} Then run:", "verify"
-    return f"{advice}. Inference {again}:", "verify"
+        sentences.append(_OUTLINES)
+    sentences.append("A full run also searches longer for a bug:" if is_quick else "Then run:")
+    return " ".join(filter(None, sentences)), "verify"
 
 
 def _later_violation(report: Report, claim: Node, nodes: Mapping[str, Node]) -> str:
