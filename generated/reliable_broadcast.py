@@ -29,8 +29,8 @@ Claims: `agreement`, `integrity`, `delivered_for_good`, `delivered_once`, `a_val
 `two_faces`.
 Proof checked: yes. The proof checker has confirmed every obligation with cvc5.
 Validated: yes. Z3 has shown that every step of this code is a step of the spec's model.
-Trusted: the spec's translation to the model; the validator's semantics of Python; CPython; Z3; the
-driver; the module's library routines, tables and cluster checks.
+Trusted: these checks rely on the spec's translation to the model; the validator's semantics of
+Python; CPython; Z3; the driver; the module's library routines, tables and cluster checks.
 """
 
 from __future__ import annotations

@@ -30,7 +30,7 @@ Assumed, not proved:
 - three_phase_commit.accord:205: all_have_answered(transaction, self)
 - three_phase_commit.accord:41: asking `can_commit` has no effect, and may be repeated
 - each of `ended_by_the_backup` and `ended` assumes fairness: crashes and duplicates end, nodes come
-  up, armed timers fire, endless resends arrive
+  up, armed timers fire, a message that is resent for ever arrives
 - `decided` assumes cooperation: any request can be made; a question can get any answer; any timer
   can fire, armed or not; every message that was sent can still arrive
 
@@ -40,8 +40,8 @@ Claims: `agreement`, `unanimity`, `decided_for_good`, `decided`, `ended_by_the_b
 Upgrade from version e72bdc6f: proved to roll. Rollback: not proved.
 Proof checked: yes. The proof checker has confirmed every obligation with cvc5.
 Validated: yes. Z3 has shown that every step of this code is a step of the spec's model.
-Trusted: the spec's translation to the model; the validator's semantics of Python; CPython; Z3; the
-driver; the module's library routines, tables and cluster checks.
+Trusted: these checks rely on the spec's translation to the model; the validator's semantics of
+Python; CPython; Z3; the driver; the module's library routines, tables and cluster checks.
 """
 
 # Earlier versions are defined inside functions.

@@ -300,7 +300,7 @@ def test_the_header_and_the_report_state_the_result():
     assert re.search(
         r"Proved: yes.\nClaims: `one_value`.\nProof checked: yes.*\nValidated: yes.", result.source
     )
-    assert "Trusted: the spec's translation to the model;" in header()
+    assert "Trusted: these checks rely on the spec's translation to the model;" in header()
     assert re.match(
         r"generated/once.py: written\n.*\n.*\n  validated \(\d+ parts\)\n  trusted: ", result.text
     )

@@ -128,12 +128,15 @@ SHOWN = {
     "eventually Model.eventualities": (live(), "assumes fairness: crashes and duplicates end"),
     "timer Model.timers": (live(), "armed timers fire"),
     "stable when Eventuality.stable": (live("when stable"), "assumes a stable network"),
-    "after every TimerLayout.delay": (live("when stable"), "timers keep delays"),
+    "after every TimerLayout.delay": (live("when stable"), "their declared delays"),
     "CallSite.grouped VariableLayout.grouped": (GROUPED, "reach the same instance"),
-    "CallSite.unknown": (live(spec=CALLING), "one repeated for ever gets answers"),
+    "CallSite.unknown": (live(spec=CALLING), "the same arguments gets answers"),
     "CallSite.answered": (live("when stable", CALLING), "calls take no time"),
     "fair with Eventuality.fair": (live("with fair Go"), "assumes a fair `Go`: a node that keeps"),
-    "Choice.kind=ask": (live("with fair ready", ASKING), "a fair `ready`: it gets each answer"),
+    "Choice.kind=ask": (
+        live("with fair ready", ASKING),
+        "a fair `ready`: a question that is asked",
+    ),
     "without Eventuality.without": (live("without retry"), "nothing is required of retry"),
     "recover": (live("without recover", RECOVERING), "Node nodes must restart after a crash"),
     "possible Model.possibilities": (
@@ -300,7 +303,9 @@ def test_a_plain_spec_assumes_nothing():
 
 def test_a_proof_on_a_stable_network_also_assumes_that_calls_take_no_time():
     model = model_of(live("when stable", CALLING))
-    (line,) = (line for line in statements(model, model.eventualities) if "no time" in line)
+    (line,) = (
+        line for line in statements(model, model.eventualities) if "calls take no time" in line
+    )
     assert "simulate --call-time" in line
 
 

@@ -273,7 +273,7 @@ def _fairness(model: Model, claim: Eventuality) -> Iterator[str]:
     if model.clocks is not None:
         parts.append("time passes")
     if lossy:
-        parts.append("endless resends arrive")
+        parts.append("a message that is resent for ever arrives")
     excused = [
         name for name in claim.without if name != "recover" or not model.lacks_recovery(claim)
     ]
@@ -297,9 +297,10 @@ def _fair_inputs(model: Model, claim: Eventuality) -> Iterator[str]:
     requests = {request.name for request in model.requests}
     for name in claim.fair:
         if name in requests:
-            yield f"assumes a fair `{name}`: a node that keeps accepting this request gets it"
+            meaning = "a node that keeps accepting this request eventually receives it"
         else:
-            yield f"assumes a fair `{name}`: it gets each answer if it is asked again and again"
+            meaning = "a question that is asked infinitely often gets each possible answer"
+        yield f"assumes a fair `{name}`: {meaning}"
 
 
 def _calls(model: Model, claim: Eventuality) -> Iterator[str]:
@@ -310,16 +311,22 @@ def _calls(model: Model, claim: Eventuality) -> Iterator[str]:
         )
     elif model.calls:
         yield (
-            "assumes answers: an awaited call ends, and one repeated for ever gets answers "
-            "if its arguments stay the same"
+            "assumes answers: every awaited call ends, and a call that is repeated for ever "
+            "with the same arguments gets answers"
         )
 
 
 def _stable_network(model: Model, claim: Eventuality, proved: bool) -> Iterator[str]:
     if not claim.stable:
         return
-    yield "assumes a stable network: faults end, messages precede timeouts, timers keep delays"
-    yield "assumes instant steps: that hides livelocks in which two timers always fire together"
+    yield (
+        "assumes a stable network: faults end, messages arrive before timers fire, "
+        "and timers keep to their declared delays"
+    )
+    yield (
+        "assumes instant steps: steps take no time, "
+        "which hides livelocks in which two timers always fire together"
+    )
     timers = model.timers
     if not proved and any(b.is_random and a.delay[1] < b.delay[0] for a in timers for b in timers):
         yield "assumes random delays: a slower timer does not win the same race for ever"

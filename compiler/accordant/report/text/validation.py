@@ -44,7 +44,8 @@ def statement(checks: Sequence[Part], late: bool = False) -> str:
         result = f"in part. Not validated: {', '.join(f'{c.title} ({c.status})' for c in rest)}."
     else:
         result = "yes. Z3 has shown that every step of this code is a step of the spec's model."
-    return f"{_fill(f'Validated: {result}')}\n{_fill(_trusted('Trusted', checks))}"
+    lines = (f"Validated: {result}", _trusted("Trusted: these checks rely on", checks))
+    return "\n".join(map(_fill, lines))
 
 
 def without_statement(module: str) -> str:
@@ -60,7 +61,7 @@ def validation_lines(document: Validation) -> Iterator[str]:
     if document.out_of_time:
         yield f"  note: {_LATE}"
     if document.status != "differs" and len(_open(checks)) < len(checks):
-        yield _fill(_trusted("trusted", checks), "  ")
+        yield _fill(_trusted("trusted:", checks), "  ")
 
 
 def build_lines(validated: Validated, path: str) -> Iterator[str]:
@@ -70,7 +71,7 @@ def build_lines(validated: Validated, path: str) -> Iterator[str]:
     yield from (line for check in _open(checks) for line in _entry(check, path))
     if validated.out_of_time:
         yield f"  note: {_LATE}. The header says so, and differs from that of a full build"
-    yield _fill(_trusted("trusted", checks), "  ")
+    yield _fill(_trusted("trusted:", checks), "  ")
 
 
 def miscompiled(checks: Sequence[Part], path: str) -> str:
@@ -116,7 +117,7 @@ def _count(checks: Sequence[Part]) -> str:
 
 
 def _trusted(label: str, checks: Sequence[Part]) -> str:
-    return f"{label}: {'; '.join(trusted(checks))}."
+    return f"{label} {'; '.join(trusted(checks))}."
 
 
 def _fill(text: str, indent: str = "") -> str:
