@@ -97,7 +97,7 @@ def sync(descriptor: int) -> None:
 
 
 def sync_directory(directory: Path) -> None:
-    """Make durable which files are in a directory."""
+    """Sync a directory, so that the creation, renaming or deletion of its files is durable."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         sync(descriptor)

@@ -174,7 +174,7 @@ class Role(Protocol):
 
 
 class Module(Protocol):
-    """A generated module. Names of tables are those of the spec."""
+    """A generated module. The keys of mappings such as `MESSAGES` are the names in the spec."""
 
     __name__: str
     PROTOCOL: str

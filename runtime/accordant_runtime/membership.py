@@ -35,11 +35,12 @@ def make_cluster(
     left out has three nodes, or one if it is `single`. Every parameter must be given, since only
     the spec knows which values it may have.
 
-    Nodes are named after their role, such as `a1` and `a2` for acceptors. A name has more letters
-    if one would be ambiguous.
+    Nodes are named after their role, such as `a1` and `a2` for acceptors. More letters are used if
+    the first letter would be ambiguous.
 
-    `shared` has the shared constants by name. A set of nodes that is left out has all nodes, and a
-    function to a role is round robin. Other values are chosen if the spec's assumptions need them.
+    `shared` has the shared constants by name. If you leave out a set of nodes, it has all nodes. If
+    you leave out a function that returns a node, it cycles through the role's nodes. Other values
+    are chosen if the spec's assumptions need them.
 
     Raises `ClusterError` if the sizes or constants do not fit the spec.
     """

@@ -75,7 +75,7 @@ _C = TypeVar("_C", bound=type)
 
 
 class PayloadError(AccordantError, ValueError):
-    """A value cannot be a payload, or bytes do not encode one."""
+    """A Python object cannot be encoded as an opaque value, or bytes cannot be decoded as one."""
 
 
 class _ByEncoding:

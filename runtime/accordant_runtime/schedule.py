@@ -117,9 +117,9 @@ class Stabilization:
 class Schedule:
     """An execution of `protocol` on `cluster`.
 
-    `constants` maps a node to its constants by name. `spec_sha256` is that of the module
-    that the schedule was made with; an empty one fits any. `clocks` are the readings before the
-    first step, in nanoseconds; a clock that is left out starts at 0.
+    `constants` maps a node to its constants by name. `spec_sha256` identifies the version of the
+    spec that the schedule was made with. If it is empty, the schedule fits any version. `clocks`
+    are the readings before the first step, in nanoseconds; a clock that is left out starts at 0.
     """
 
     protocol: str

@@ -174,7 +174,7 @@ class Execution:
 
     @classmethod
     def of(cls, data: Mapping[str, Any] | None) -> Execution | None:
-        """Return an execution of a JSON report, if there is one."""
+        """Convert an execution from a JSON report. Return None if `data` is None."""
         return None if data is None else cls(data["text"], tuple(data["steps"]), data["final"])
 
     def __str__(self) -> str:
@@ -220,7 +220,8 @@ class VerifyResult(Result):
     def claims(self) -> tuple[Claim, ...]:
         """The verdicts on quorum facts, properties, liveness properties and scenarios.
 
-        Those on an upgrade come first: `stop`, `rolling` and `rollback`, of the kind `upgrade`.
+        If an upgrade was checked, its verdicts come first. They have the kind `upgrade`, and the
+        names `stop`, `rolling` and `rollback`.
         """
         upgrade = self.data.get("upgrade", {})
         modes = tuple(
@@ -241,7 +242,7 @@ class VerifyResult(Result):
 
     @property
     def counterexample(self) -> Execution | None:
-        """An execution that refutes a claim: a safety property, if one is refuted."""
+        """An execution that refutes a claim. A refuted safety property takes precedence."""
         refuted = [c for c in self.claims if c.status == "refuted" and c.execution is not None]
         refuted.sort(key=lambda claim: (claim.kind != "safety", claim.kind == "invariant"))
         return refuted[0].execution if refuted else None
@@ -254,7 +255,10 @@ class VerifyResult(Result):
 
 @dataclass(frozen=True)
 class Obligation:
-    """The proof checker's verdict on one obligation. `part` is `spec` or a mode of upgrading."""
+    """The proof checker's verdict on one obligation, which is one step of a proof.
+
+    `part` is `spec` for the proof of the spec itself, or else a mode of upgrading.
+    """
 
     part: str
     name: str
@@ -263,7 +267,10 @@ class Obligation:
 
 
 class ProofResult(Result):
-    """The result of `check_proof`. `uncovered` are the claims that only `verify` checks."""
+    """The result of `check_proof`.
+
+    `uncovered` lists the claims that the certificate does not cover. Only `verify` checks those.
+    """
 
     command = "check-proof"
     status: Literal["confirmed", "undecided", "rejected", "nothing checked"]
@@ -303,7 +310,11 @@ class Edit:
 
 
 class CoverageResult(Result):
-    """The result of `coverage`. What a comment accepts is only in its `data`."""
+    """The result of `coverage`.
+
+    `edits` and `outputs` leave out the findings that a comment `# unclaimed: REASON` accepts. You
+    can find those in `data`.
+    """
 
     command = "coverage"
     status: Literal["findings", "weak findings", "no findings", "nothing checked", "unknown"]
@@ -335,7 +346,10 @@ class Instance:
 
 
 class ExploreResult(Result):
-    """The result of `explore`. `holds` covers the complete `instances` only: it is no proof."""
+    """The result of `explore`.
+
+    The status `holds` is not a proof. It covers only the instances that were searched completely.
+    """
 
     command = "explore"
     status: Literal["holds", "refuted", "vacuous", "unknown"]
@@ -362,7 +376,10 @@ class BuildResult(Result):
     open: tuple[str, ...]
     """Undecided model-checked claims. The module is written, but the result does not pass."""
     out_of_time: bool = False
-    """Whether the time limit has stopped the proof checker or the validator. Likewise no pass."""
+    """Whether the time limit has stopped the proof checker or the validator.
+
+    If it has, the result does not pass.
+    """
 
     @property
     def exit_code(self) -> int:
@@ -400,7 +417,10 @@ class SimulateResult(Result):
 
 
 class TraceResult(Result):
-    """The result of `check_trace`: how many `steps` conform, and what deviates in `detail`."""
+    """The result of `check_trace`.
+
+    `steps` counts the steps that conform. If a step deviates, `detail` says how.
+    """
 
     command = "check-trace"
     status: Literal["conforms", "deviates", "unknown"]
@@ -427,7 +447,10 @@ class HistoryResult(Result):
 
 
 class AdapterResult(Result):
-    """The result of `check_adapter`."""
+    """The result of `check_adapter`.
+
+    `outputs_compared` is false if there was no record of the service's outputs to compare.
+    """
 
     command = "check-adapter"
     status: Literal["no violation", "violation", "unknown"]

@@ -23,13 +23,13 @@ _DRIVEN = (
     ("restart", "restart nodes; a running node is killed first", "NODE", "+"),
     ("pause", "pause nodes with SIGSTOP", "NODE", "+"),
     ("resume", "resume paused nodes", "NODE", "+"),
-    ("partition", "partition the network into groups, such as 1,2/3", "GROUPS", None),
+    ("partition", "split the network; 1,2/3 cuts nodes 1 and 2 off from 3", "GROUPS", None),
     ("heal", "heal all partitions", None, None),
     ("clog", "hold back the messages from one node to another", "NODE", 2),
     ("release", "release the messages that `clog` holds back", "NODE", 2),
-    ("remove", "remove a node for ever, while the others serve", "NODE", 1),
-    ("promote", "make a learner of Raft a voter", "NODE", 1),
-    ("transfer", "make a voter of Raft the leader", "NODE", 1),
+    ("remove", "remove a node permanently, while the cluster keeps running", "NODE", 1),
+    ("promote", "in Raft, turn a learner (a node without a vote) into a voter", "NODE", 1),
+    ("transfer", "in Raft, hand leadership to this node, which must be a voter", "NODE", 1),
     ("status", "show the status of the nodes", None, None),
     ("down", "stop the cluster", None, None),
 )
@@ -68,7 +68,8 @@ def add_cluster(
         "--app",
         type=library.application,
         metavar="MODULE:FACTORY",
-        help="the factory of each node's application; or `kv`, or `service:MODULE:SERVICE` on Raft",
+        help="the function that creates each node's application; on Raft, `kv` runs the key-value "
+        "store, and `service:MODULE:SERVICE` runs a spec's service",
     )
     up.add_argument(
         "--answer",
@@ -99,8 +100,8 @@ def add_cluster(
         help="take a consistent snapshot of all nodes",
         description=(
             "Copy a consistent snapshot of all nodes to a new directory. The cluster may be "
-            "running or stopped. With --cluster, back up a serving Raft cluster over the network, "
-            "for `accordant node --restore`."
+            "running or stopped. With --cluster, back up a running Raft cluster over the network "
+            "instead. Restore such a backup with `accordant node --restore`."
         ),
     )
     _data(backup)
@@ -124,11 +125,11 @@ def add_cluster(
         help="replace a node while the others serve, or rebuild lost data while they are down",
         usage="%(prog)s [--data DIRECTORY] (NODE | MODULE NODE…)",
         description=(
-            "With NODE alone, add a new node to the running cluster and remove that one. With a "
-            "MODULE, rebuild the data of nodes that lost their disks "
-            "from the other nodes, without losing "
-            "acknowledged writes. The cluster must run Raft, as the key-value store does, and be "
-            "stopped, and a majority must still have its data. Start it with `up` afterwards."
+            "This command has two forms. `replace NODE` adds a new node to the running cluster, "
+            "and removes NODE. `replace MODULE NODE…` is for nodes that have lost their disks. It "
+            "rebuilds their data from the other nodes, without losing acknowledged writes. The "
+            "second form needs a stopped Raft cluster, such as the key-value store, in which a "
+            "majority still has its data. Start the cluster with `up` afterwards."
         ),
     )
     replace.add_argument("nodes", nargs="+", metavar="NODE")
@@ -136,9 +137,11 @@ def add_cluster(
     add = kinds.add_parser(
         "add",
         help="add a node while the others serve",
-        description="Start a new node of an open role. In Raft, wait until it is a voter.",
+        description="Add a node to the running cluster. Its role must be open, which means that "
+        "the spec does not depend on a fixed set of its nodes. In Raft, wait until "
+        "the node is a voter.",
     )
-    add.add_argument("role", nargs="?", metavar="ROLE", help="needed if several roles are open")
+    add.add_argument("role", nargs="?", metavar="ROLE", help="the node's role, if several are open")
     add.flag("--learner", "in Raft, leave it a learner, which has no vote")
     add.add_argument(
         "--constant", action="append", metavar="NAME=VALUE", help="a constant of the new node"
@@ -167,8 +170,9 @@ def _upgrades(kinds: argparse._SubParsersAction[Parser]) -> None:
         "upgrade",
         help="move a cluster to a new version of its spec",
         description=(
-            "Move a running or stopped cluster to a module that was built with --from: one node at "
-            "a time if that is proved, otherwise by a full stop. Repeat the command to resume."
+            "Upgrade a running or stopped cluster to the module NEW, which must be built with "
+            "--from. If a rolling upgrade is proved safe, the nodes restart one at a time. "
+            "Otherwise all of them stop first. If the command is interrupted, repeat it."
         ),
     )
     upgrade.add_argument("module", type=library.module, metavar="NEW")
@@ -182,7 +186,8 @@ def _upgrades(kinds: argparse._SubParsersAction[Parser]) -> None:
     rollback = kinds.add_parser(
         "rollback",
         help="move a cluster back to the previous version of its spec",
-        description="Undo a complete or partial upgrade, one node at a time, if that is proved.",
+        description="Go back to the module OLD after a complete or partial upgrade, one node at a "
+        "time. The rollback must be proved safe.",
     )
     rollback.add_argument("module", type=library.module, metavar="OLD")
     _data(rollback)
@@ -212,7 +217,8 @@ def override_options(parser: Parser) -> None:
         "--spec",
         type=library.spec,
         metavar="SPEC",
-        help="the spec for that check (default: the path recorded in the module)",
+        help="with --unproved-upgrade: the spec to check the stored state against (default: the "
+        "path recorded in the module)",
     )
 
 
@@ -291,7 +297,7 @@ def add_torture(
         "--app",
         type=library.application,
         metavar="MODULE:FACTORY",
-        help="the service to test (default: the bundled key-value store, or none)",
+        help="the application to test (default: the bundled key-value store, or none)",
     )
     parser.directory(
         "--data", "directory for data, traces and results (default: a new temporary directory)"

@@ -12,10 +12,10 @@ from accordant.options.kinds import seconds
 _COMMANDS = (
     ("list", "show all nodes that are or were members"),
     ("add", "wait for a node that was started with --join; in Raft, make it a voter"),
-    ("promote", "make a learner a voter, once it has caught up"),
+    ("promote", "in Raft, give a vote to a non-voting node, once it has caught up"),
     ("remove", "remove a node for ever; it stops if it is running"),
-    ("replace", "add a node that was started with --join, and remove another"),
-    ("transfer", "make a voter the leader"),
+    ("replace", "add the node NEW, which was started with --join, and remove OLD"),
+    ("transfer", "in Raft, hand leadership to this node, which must be a voter"),
 )
 
 
@@ -27,8 +27,9 @@ def add_members(
         "members",
         help="list and change the members of a running cluster",
         description=(
-            "Change the members while the cluster serves. Exit code 0: done; 2: impossible or not "
-            "permitted; 3: not done in time, and the command can be repeated."
+            "List or change the members of a cluster while it keeps running. Exit code 0: done; "
+            "2: impossible or not permitted; 3: not done in time, and the command can be "
+            "repeated."
         ),
     )
     kinds = parser.add_subparsers(
@@ -67,5 +68,5 @@ def administration_options(parser: Parser) -> None:
         "--timeout",
         type=seconds,
         metavar="S",
-        help="time limit (default: none, but at most 60 for each stage)",
+        help="time limit in seconds (default: no overall limit, but 60 seconds for each stage)",
     )

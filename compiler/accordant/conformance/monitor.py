@@ -251,7 +251,7 @@ class Monitor:
     def permits(self, step: Step) -> bool:
         """Whether the step keeps to what the spec assumes of the environment.
 
-        It does not if only a false `assume` keeps its handler from being enabled.
+        The result is False if the step's handler could run, except that an `assume` in it is false.
         """
         return not self._assuming or not self.broken(step)
 

@@ -57,7 +57,9 @@ class Fix(str):
 
 @dataclass(frozen=True, slots=True)
 class Diagnostic:
-    """One mistake: its code, what is wrong in one sentence, where, and what to do.
+    """An error or a warning about a spec.
+
+    `message` says what is wrong, `span` says where, and `help` says what to do.
 
     If `help` is given as a `Fix`, it is split into its text and an `edit`.
     """

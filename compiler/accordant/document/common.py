@@ -61,7 +61,7 @@ class Error(Document, frozen=True, kw_only=True, tag="error"):
 
 
 class Claim(Record, frozen=True):
-    """A claim of the spec. The `object` is that of a claim of linearizability."""
+    """A claim of the spec. For a `linearizable` claim, `object` names its object."""
 
     kind: Literal["safety", "invariant", "assertion"]
     name: str
@@ -70,7 +70,10 @@ class Claim(Record, frozen=True):
 
 
 class Finding(Record, frozen=True):
-    """An error, such as vacuity, or a note. One that is `undecided` keeps the spec from passing."""
+    """An error or a note about the spec, such as that its assumptions contradict each other.
+
+    If `undecided` is true, the spec does not pass.
+    """
 
     severity: Literal["error", "note"]
     kind: str
@@ -81,9 +84,10 @@ class Finding(Record, frozen=True):
 
 
 class DeepSearch(Record, frozen=True):
-    """How far novelty search has looked: its instances in words, and its `steps` in all.
+    """How far the random search for deep bugs (novelty search) has looked.
 
-    `depth`: the steps of the longest execution that has led to a new kind of state.
+    `sizes` describes the instances that it searched, and `steps` counts all its steps. `depth` is
+    the length of the longest execution that led to a new kind of state.
     """
 
     sizes: list[str]
@@ -94,7 +98,8 @@ class DeepSearch(Record, frozen=True):
 class Action(Record, frozen=True):
     """An action of the model: a handler, or an event such as a crash.
 
-    One that is a part of a task or of a call has a `title`, which reports use for its name.
+    If the action is part of a task or a call, `title` describes it, as in "a late effect of
+    Store.pay". Reports show the title in place of the name.
     """
 
     name: str
@@ -103,11 +108,14 @@ class Action(Record, frozen=True):
 
 
 class State(Record, frozen=True):
-    """The `variables` that differ from before, and `records` of messages, requests and outputs.
+    """A state of an execution, or the changes that one step makes.
 
-    The changes that are `implied` only say where a task waits, and with which locals. A step of an
-    execution also has the `previous` value of each variable, such as one that a crash has erased,
-    and of those that an upgrade drops.
+    - `variables` has the variables that differ from their initial values. For a step, it has those
+      that the step changed.
+    - `records` lists messages, requests and outputs.
+    - `implied` names the changed variables that only say where a task waits, and with which locals.
+    - `previous` has the values before the step, such as one that a crash has erased. It includes
+      the variables that an upgrade drops.
     """
 
     variables: dict[str, str]
@@ -117,12 +125,22 @@ class State(Record, frozen=True):
 
 
 class Call(Record, frozen=True, kw_only=True):
-    """What a step does to the call at `place`, which a `task` of the `caller` has made.
+    """What happens to a call to a service in one step.
 
-    Its operation runs `now`, ran `earlier`, is still `pending`, or `never` runs; a step that is
-    shown alone may leave that `effect` open, and also who made a late call. `since` is the step in
-    which it ran, or in which a late call was held up. `result` is there even if nobody learns it.
-    `group` names the instance of a service that has many.
+    - `caller` and `task` are the node and the task that made the call, and `place` is the call's
+      location in the spec.
+    - `outcome` is `runs` if the operation runs and is not yet answered, and `delayed` if the call
+      is held up on its way. It is `late` when a delayed call takes effect. It is `answered` or
+      `unknown` when the task stops waiting.
+    - `effect` says when the operation runs: `now`, `earlier` or `never`. `pending` means that it
+      may still run.
+    - `since` is the number of the step in which the operation ran. For a late call, it is the step
+      in which the call was held up.
+    - `result` is the operation's result, even if the caller never learns it.
+    - `group` names the instance that was called, if the service has groups.
+
+    If a step is shown without the steps before it, `effect` can be null. So can the `caller` of a
+    late call.
     """
 
     caller: str | None
@@ -139,9 +157,10 @@ class Call(Record, frozen=True, kw_only=True):
 
 
 class Event(Record, frozen=True, kw_only=True, omit_defaults=False):
-    """A step of a node. `duplicate_of` is the step that first delivered the same message.
+    """A step of a node.
 
-    A `call` that runs and is answered is one step, whose `action` is the caller's.
+    For a duplicated message, `duplicate_of` is the number of the step that first delivered it. If a
+    call runs and is answered at once, that is shown as one step, with the caller's `action`.
     """
 
     action: str
@@ -163,10 +182,11 @@ class Step(Event, frozen=True, kw_only=True):
 
 
 class Witness(Record, frozen=True):
-    """Why a claim, whose `text` is as in the spec, is false at the end of an execution.
+    """Why a claim is false at the end of an execution.
 
-    It is false for the `instance` of its variables, given these `values` of the state. `nodes` are
-    the nodes that either mentions.
+    `text` is the claim as written. `instance` has the values of its variables for which it is
+    false, and `values` the parts of the state that make it false. `nodes` lists the nodes that
+    appear in either.
     """
 
     text: str
@@ -177,7 +197,10 @@ class Witness(Record, frozen=True):
 
 
 class Exclusion(Record, frozen=True):
-    """A link declaration or `clocks`, which would exclude an execution because of its `step`."""
+    """A declaration that would rule out an execution: a link guarantee, or `clocks`.
+
+    `step` is the number of the step that could then not happen.
+    """
 
     declaration: str
     step: int
@@ -185,7 +208,11 @@ class Exclusion(Record, frozen=True):
 
 
 class Execution(Record, frozen=True):
-    """An execution of the model. `text` has its steps, an empty line, and a sequence diagram."""
+    """An execution of the model.
+
+    `elements` names the nodes of each role and the values of each type. `initial` has the values of
+    the variables at the start. `text` has the steps, an empty line, and a sequence diagram.
+    """
 
     elements: dict[str, list[str] | dict[str, str]]
     parameters: dict[str, int]

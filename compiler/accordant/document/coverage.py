@@ -8,17 +8,19 @@ Outcome = Literal["unclaimed", "lemma only", "caught", "undecided", "not tried"]
 
 
 class Edit(Record, frozen=True, omit_defaults=False):
-    """An edit of a `unit` of the code, in the spec's words as `text`.
+    """An edit that `coverage` makes in the code.
 
-    To apply it, put the `replacement` for the `original` text at `place`. Its `outcome` is one of:
+    `text` describes the edit, and `unit` names the part of the code, such as a handler. To apply
+    the edit, replace the text `original` at `place` with `replacement`. `outcome` is one of:
 
     - `unclaimed`: every claim is still proved.
-    - `lemma only`: it breaks the lemma `by`, but a short search has found no violated claim.
-    - `caught`: it breaks the claim `by`, or the proof of that.
-    - `undecided`: neither is known of the claim `by`.
+    - `lemma only`: the edit breaks the lemma named in `by`, but a short search has found no
+      violated claim.
+    - `caught`: the edit breaks the claim named in `by`, or its proof.
+    - `undecided`: it is not known whether the edit breaks the claim named in `by`.
     - `not tried`: the time limit came first.
 
-    If a comment accepts it, `accepted` is the reason, and `mark` the line of that comment.
+    If a comment accepts the edit, `accepted` has its reason, and `mark` its line.
     """
 
     unit: str
@@ -52,8 +54,10 @@ class Mark(Record, frozen=True):
 class Coverage(Document, frozen=True, kw_only=True, tag="coverage"):
     """The result of `coverage`.
 
-    `edits` has all that compile and change the model. Claims that are `on_demand` were left out.
-    If it is `strict`, an unclaimed edit or output without a mark fails the command.
+    - `edits` lists every edit that compiles and changes the model.
+    - `on_demand` lists the claims that were skipped because they are marked `on demand`.
+    - `strict` says whether `--strict` was given. An unclaimed edit or output then fails the
+      command, unless a comment accepts it.
     """
 
     strict: bool

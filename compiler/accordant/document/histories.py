@@ -4,10 +4,12 @@ from accordant.document.common import Document, Record
 
 
 class ShownOperation(Record, frozen=True):
-    """An operation that is invoked in `line`, and in a history of events completed in `end_line`.
+    """An operation in a violation that `check-history` has found.
 
-    `order` is its place in a longest valid order. It is `unexplained` if it has a result but no
-    such place.
+    - `line` is the line of the history in which it begins. `end_line` is the line in which it ends,
+      if the history has a separate event for that.
+    - `order` is its position in a longest valid order of the operations.
+    - `unexplained` is true if it has a result, but does not fit into that order.
     """
 
     line: int
@@ -19,7 +21,11 @@ class ShownOperation(Record, frozen=True):
 
 
 class Window(Record, frozen=True):
-    """Operations on a `key` that no order explains from any of the `states`. `drawing` is SVG."""
+    """A part of a history that is not linearizable.
+
+    `states` lists the states that `key` could have had before these operations. No order of the
+    operations is valid from any of those states. `drawing` shows the operations as SVG.
+    """
 
     key: str | None
     states: list[str]
@@ -28,11 +34,15 @@ class Window(Record, frozen=True):
 
 
 class HistoryCheck(Document, frozen=True, kw_only=True, tag="check-history"):
-    """The result of `check-history`; `protocol` is the model or object.
+    """The result of `check-history`.
 
-    Some `operations` have `failed` without an effect, or are `indeterminate`. A violation has a
-    `window`, whose drawing may be `saved`. An unknown result has a `reason`. `notes` say what
-    the check left out or assumed.
+    - `protocol` names the model or object.
+    - `operations` counts the operations. `failed` counts those that had no effect, and
+      `indeterminate` those whose outcome is unknown.
+    - `window` is the part of the history that shows a violation. `saved` is the file with its
+      drawing, if that was saved.
+    - `reason` says why the status is `unknown`.
+    - `notes` says what the check left out or assumed.
     """
 
     operations: int
@@ -47,9 +57,13 @@ class HistoryCheck(Document, frozen=True, kw_only=True, tag="check-history"):
 
 
 class ShownCall(Record, frozen=True):
-    """A call, with the ranks of its start and end in time; `responded` is null if it is unknown.
+    """A call in a violation that `check-adapter` has found.
 
-    It is `unexplained` if it cannot follow the others, which are in a valid order.
+    `invoked` and `responded` are the positions of its start and its end in the order of events.
+    `responded` is null if the outcome is unknown.
+
+    The calls for which `unexplained` is false are listed in a valid order. None of the other calls
+    can come next.
     """
 
     caller: str
@@ -62,10 +76,16 @@ class ShownCall(Record, frozen=True):
 class AdapterCheck(Document, frozen=True, kw_only=True, tag="check-adapter"):
     """The result of `check-adapter`.
 
-    Of the `calls`, some were `overlapping` the previous one; `unknown` counts unknown outcomes by
-    cause. Unless `start_read`, the service was assumed to begin in its initial state. `clock` is
-    whether it reads `now`. An unknown result has a `reason`. `history` has calls without an order.
-    The calls would also have an order if one of the operations `unseen` had no effect.
+    - `calls` counts all calls, and `overlapping` those that overlapped the previous call.
+    - `unknown` counts the calls with an unknown outcome, by cause.
+    - `outputs_compared` is false if there was no record of the service's outputs to compare.
+    - `start_read` says whether the service's state was read before the test. If not, the check
+      assumed the initial state.
+    - `clock` says whether the service reads `now`.
+    - `reason` says why the status is `unknown`.
+    - `history` shows a violation: calls whose answers no order explains.
+    - `unseen` lists the operations whose effect was not tested. The answers would also be valid if
+      such an operation did nothing.
     """
 
     service: str

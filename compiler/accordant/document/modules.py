@@ -17,7 +17,7 @@ class Difference(Record, frozen=True):
 
 
 class Part(Record, frozen=True):
-    """The verdict on a part of a module, at a `line` of it."""
+    """The validator's verdict on one part of a module. `line` is a line of the module."""
 
     role: str
     name: str
@@ -61,7 +61,7 @@ class Growth(Record, frozen=True):
 
 
 class Renamed(Record, frozen=True):
-    """A name of the spec that is another in Python."""
+    """A name of the spec that had to change in the module. `python` is the new name."""
 
     kind: str
     name: str
@@ -69,12 +69,15 @@ class Renamed(Record, frozen=True):
 
 
 class Build(Document, frozen=True, kw_only=True, tag="build"):
-    """The result of `build` on one spec. Without `validation`, the module is not proved.
+    """The result of `build` on one spec.
 
-    `open` claims are undecided, and `next` has a command for each. `upgrades` are recorded in the
-    module, and hold within the `limits`. Claims `on_demand` were not checked. Nodes of the
-    `anonymous` roles need no name and no data directory. If it ran `out_of_time`, the time limit
-    has stopped the proof checker, the interpreter or the validator.
+    - `validation` is null if the module is not proved.
+    - `open` lists the undecided claims, and `next` has a command to run for each.
+    - `upgrades` lists the upgrades that the module records, and `limits` has caveats about them.
+    - `on_demand` lists the claims that were skipped because they are marked `on demand`.
+    - `anonymous` lists the roles whose nodes need no name and no data directory.
+    - `out_of_time` is true if the time limit stopped the proof checker, the interpreter or the
+      validator.
     """
 
     module: str

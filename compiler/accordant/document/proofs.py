@@ -22,7 +22,10 @@ from accordant.document.common import Finding as Finding
 
 
 class Assumption(Record, frozen=True):
-    """What the spec assumes: its `text` there, and its `meaning` in words if that differs."""
+    """An assumption of the spec.
+
+    `text` is the assumption as written. `meaning` says it in words, if that differs from the text.
+    """
 
     text: str
     place: Place
@@ -44,9 +47,13 @@ class Declaration(Record, frozen=True):
 
 
 class Fact(Record, frozen=True):
-    """The verdict on a declared fact, or on the availability or monotonicity of a quorum.
+    """The verdict on a fact about quorums.
 
-    A refuted one has the `quantities` of nodes and parameters, and the sizes of Venn `regions`.
+    `kind` is `fact` for a written fact. Each quorum also has two implicit facts: `available` says
+    that a quorum can be formed, and `monotone` that every superset of a quorum is a quorum.
+
+    If the fact is refuted, `quantities` has the numbers of nodes and the parameters in the
+    counterexample. `regions` counts the nodes in each region of a Venn diagram of its sets.
     """
 
     kind: Literal["fact", "available", "monotone"]
@@ -64,7 +71,8 @@ class Fact(Record, frozen=True):
 class Explored(Record, frozen=True):
     """An instance whose states were all checked.
 
-    It `lacks` the types of which an execution would need another value, and still `decides` or not.
+    `lacks` lists the types that ran out of values, so that some execution could not continue.
+    `decides` says whether the instance decides the claim even so.
     """
 
     sizes: str
@@ -90,7 +98,7 @@ class Searched(Record, frozen=True):
 
 
 class Alternative(Execution, frozen=True):
-    """A further counterexample, and its `difference` from the first."""
+    """A further counterexample to a claim. `difference` says how it differs from the first."""
 
     difference: str
     excluded_by: list[Exclusion]
@@ -99,11 +107,14 @@ class Alternative(Execution, frozen=True):
 class Property(Record, frozen=True):
     """The verdict on a safety property, an invariant or an assertion.
 
-    Its proof `depends_on` other claims and `depends_on_assumptions`; `leans_on` and `rests_on` are
-    the same. `fails`: an obligation of its own is not proved. `lemmas` counts the inferred
-    invariants. `searched` says which executions were searched, and `checked` lists the instances.
-    `notes` say which outcome of a call the execution needs. A `vacuous` one is true in every state.
-    `warnings` name the premises of a proved one that never hold.
+    - The status `vacuous` means that the property is true in every state, whatever the code does.
+    - `depends_on` lists the claims that its proof uses, and `depends_on_assumptions` the
+      assumptions. `leans_on` and `rests_on` are their former keys.
+    - `fails` is true if one of the property's own obligations is not proved.
+    - `lemmas` counts the inferred invariants.
+    - `execution` is a counterexample. `notes` says which outcomes of calls it depends on.
+    - `searched` says how far the search for a bug went, and `checked` lists its instances.
+    - `warnings` names the premises of a proved property that never hold.
     """
 
     kind: Literal["safety", "invariant", "assertion"]
@@ -135,11 +146,16 @@ class Loss(Record, frozen=True):
 
 
 class Lasso(Record, frozen=True):
-    """How an execution continues forever.
+    """How a counterexample to a liveness claim continues forever.
 
-    The premise holds for `values` from state `since`, and the steps after state `again` repeat,
-    each time with greater values of the `raised` types. If the network is `stable` from state
-    `again` on, `reason` says why nothing moves.
+    States are numbered by the step that leads to them, and 0 is the initial state.
+
+    - `since` is the state in which the claim's premise holds, so that the wait for the goal begins.
+      `values` has the values of the claim's variables.
+    - `again` is the state after which the remaining steps repeat.
+    - `raised` lists the types of which each repetition uses greater or new values.
+    - `stable` says whether the network is stable from the state `again` on. If so, `reason` says
+      why there is still no progress.
     """
 
     since: int
@@ -161,10 +177,12 @@ class LossWarning(Record, frozen=True):
 
 
 class LivenessProof(Record, frozen=True):
-    """The written proof of an `eventually`: its proved `obligations`, or why it does not count.
+    """The result of checking the written proof of an `eventually` claim.
 
-    `place` is the step that fails, and `counterexample` a state in which it does, as text. A proof
-    that `waits_for` other claims, which are not proved, was not checked.
+    - `obligations` counts the proved obligations.
+    - `failure` says why the proof is not accepted. `place` is the line of the proof that fails, and
+      `counterexample` describes a state in which it fails.
+    - `waits_for` lists unproved claims that the proof needs. If there are any, it was not checked.
     """
 
     obligations: int
@@ -180,12 +198,15 @@ class LivenessProof(Record, frozen=True):
 
 
 class ModelChecked(Record, frozen=True, kw_only=True):
-    """The verdict on a `possible` or an `eventually`. `endless` is the same as `lasso`.
+    """The verdict on a `possible` or `eventually` claim.
 
-    `next` is a command that may decide it. `provisos`: the clauses after an `eventually`'s name.
-    `budget`: the bounds with which it holds, on the environment or on values: `up to 2 crashes`.
-    `next_caveat` is present if the `next` command checks less than this run tried to.
-    `deep`: the search from deep states. `cautions`: why a claim that holds says little.
+    - `provisos` has the words between the claim's name and its colon, such as `when stable`.
+    - `lasso` says how a counterexample continues forever. `endless` is its former key.
+    - `next` is a command that may decide the claim. `next_caveat` is present if that command checks
+      less than this run tried to.
+    - `budget` gives the bounds within which the claim holds, such as `up to 2 crashes`.
+    - `deep` describes the search that starts from states deep in a random run.
+    - `cautions` lists reasons not to rely on the verdict `holds`.
     """
 
     name: str
@@ -224,7 +245,11 @@ class ModelChecked(Record, frozen=True, kw_only=True):
 
 
 class Operation(Record, frozen=True):
-    """An operation, with the numbers of its steps. Without a `request`, it is a stray output."""
+    """An operation on a linearizable object.
+
+    `invoked` and `answered` are the numbers of the steps in which it began and ended. If `request`
+    is null, this is an output that answers no operation.
+    """
 
     node: str
     request: str | None
@@ -234,7 +259,11 @@ class Operation(Record, frozen=True):
 
 
 class Linearizability(ModelChecked, frozen=True):
-    """The verdict on a `linearizable`. `marks` is that on its linearization points."""
+    """The verdict on a `linearizable` claim.
+
+    `marks` is the verdict on its linearization points. `history` lists the operations of a
+    counterexample. Most other keys are as in `ModelChecked`.
+    """
 
     object: str
     by: str | None
@@ -252,7 +281,10 @@ class Linearizability(ModelChecked, frozen=True):
 
 
 class Scenario(Record, frozen=True):
-    """The verdict on a scenario. `impossible` is its first line that cannot follow the others."""
+    """The verdict on a scenario.
+
+    `impossible` is the first line of the scenario that cannot happen after the lines before it.
+    """
 
     name: str
     status: Literal["happens", "does not happen", "unknown"]
@@ -266,7 +298,11 @@ class Scenario(Record, frozen=True):
 
 
 class Counterexample(Record, frozen=True):
-    """A counterexample to induction. Unless it is `real`, its quorums cannot exist."""
+    """A counterexample to induction: a step that breaks a claim, from a possibly unreachable state.
+
+    `real` is false if the state has quorums that do not meet their declared conditions. The proof
+    then needs a `fact` about quorums.
+    """
 
     elements: dict[str, list[str] | dict[str, str]]
     constants: dict[str, str]
@@ -293,7 +329,11 @@ class Goal(Record, frozen=True):
 
 
 class Obligation(Goal, frozen=True):
-    """The verdict on a proof obligation. `untouched`: the action changes nothing in the claim."""
+    """The verdict on one part of a proof, such as that `action` preserves the claim `name`.
+
+    `by` says how it was proved. `untouched` means that the action changes nothing that the claim
+    reads.
+    """
 
     status: Literal["proved", "refuted", "unknown"]
     by: Literal["solver", "cache", "untouched"] | None = None
@@ -303,10 +343,13 @@ class Obligation(Goal, frozen=True):
 
 
 class Node(Record, frozen=True):
-    """A claim in the dependency graph, with the actions for which it is `open`.
+    """A claim in the graph that shows which claims each proof uses.
 
-    `blocked`: its own obligations are proved, but a claim that it `needs` is open. An `inferred`
-    claim that is also `derived` was read off the code.
+    - `needs` lists the claims that its proof uses.
+    - `open` lists the actions for which it is not proved. Null stands for the initial state.
+    - The status `blocked` means that its own obligations are proved, but it needs an open claim.
+    - `inferred` is true if the spec does not state the claim. `derived` is also true if the claim
+      was read off the code.
     """
 
     name: str
@@ -321,7 +364,10 @@ class Node(Record, frozen=True):
 
 
 class Relevant(Record, frozen=True):
-    """The part of a counterexample that matters. The claim is false for the `instance`."""
+    """The part of a counterexample that matters.
+
+    `instance` has the values of the claim's variables for which the claim is false.
+    """
 
     where: list[str]
     before: list[str]
@@ -333,7 +379,11 @@ class Relevant(Record, frozen=True):
 
 
 class Lemma(Record, frozen=True):
-    """An inferred declaration. A `bookkeeping` one names an answer under way or a late call."""
+    """An inferred declaration.
+
+    `bookkeeping` is true if it is about the mechanics of calls, such as an answer under way or a
+    late call. In a spec, you would write an outline instead.
+    """
 
     name: str
     text: str
@@ -341,7 +391,7 @@ class Lemma(Record, frozen=True):
 
 
 class FailingStep(Record, frozen=True):
-    """A counterexample to induction of a `claim`, of which the `relevant` part is shown."""
+    """A counterexample to induction for `claim`. `relevant` is the part that a report shows."""
 
     claim: Node
     obligation: Obligation
@@ -362,15 +412,21 @@ class Undecided(Record, frozen=True):
 
 
 class Failure(Record, frozen=True):
-    """The obligation of a failed proof to work on, and the `command` to run next.
+    """Why a proof is incomplete, and what to do next.
 
-    `inference` is why that gave up. The search that is described by `searched` and `checked` found
-    no violation of the claims `not_violated`. `additions` are declarations that the advice says to
-    add: proved quorum facts, or lemmas that are nearly inductive. `exhausted`: inference ran out of
-    candidates, not of time. `stalled`: it was stopped, since nothing had improved for a while.
-    `cut_short`: the time limit ended the selection of derived lemmas. `lemmas` are proved, and
-    the spec does not state them. `other_steps` has a failing step for each further claim that has
-    one. The steps are `provisional` if time ran out in the search for lemmas that exclude them.
+    - `obligation` is the part of the proof to work on first. `name` is its claim, and `action` its
+      step. `other_steps` has a failing step for each further claim that has one.
+    - `advice` says what to do, and `command` is the command to run next.
+    - `additions` has the declarations that the advice says to add: proved facts about quorums, or
+      lemmas that are nearly inductive.
+    - `lemmas` lists the lemmas that are proved, but that the spec does not state.
+    - `inference` says why inference gave up. `exhausted` is true if it ran out of candidates, and
+      `stalled` if it was stopped because nothing had improved for a while.
+    - `cut_short` is true if time ran out while derived lemmas were selected.
+    - `provisional` is true if time ran out in the search for lemmas. A lemma that was not yet found
+      might then exclude the failing steps.
+    - `not_violated` lists the claims for which the search for a bug found no violation. `searched`
+      and `checked` say how far that search went.
     """
 
     name: str | None
@@ -398,10 +454,11 @@ class ProvisionalStep(FailingStep, frozen=True):
 
 
 class SlowObligation(Goal, frozen=True):
-    """An obligation that was proved again.
+    """A slow obligation, which `--profile` has proved again to measure it.
 
-    `applied` counts the instantiations of each hypothesis; it `needed` some of those `given`.
-    The empty name stands for the obligation itself.
+    `given` counts the hypotheses that the solver got, and `needed` names those that the proof used.
+    `applied` says how often the solver instantiated each hypothesis. There, the empty name stands
+    for the obligation itself.
     """
 
     attempts: int
@@ -412,17 +469,22 @@ class SlowObligation(Goal, frozen=True):
 
 
 class StageTime(Record, frozen=True):
-    """The CPU seconds of a stage or a part of one. Its `path` begins with the parts around it."""
+    """The CPU seconds of a stage of the proof, or of a part of a stage.
+
+    `path` names the stage first, and then each nested part down to this one.
+    """
 
     path: list[str]
     seconds: float
 
 
 class Profile(Record, frozen=True):
-    """The seconds of solving: in all, by action and by claim.
+    """Where the time of a proof went, in seconds.
 
-    `stages` has the time of each stage that ran. `proofs` are the seconds of the attempts that
-    proved an obligation, in any stage. `titles` has words for the names that the spec lacks.
+    - `seconds` is the solver's total time. `actions` splits it by action, and `claims` by claim.
+    - `stages` has the time of each stage that ran.
+    - `proofs` is the time of the attempts that proved an obligation, in all stages.
+    - `titles` describes the actions and formulas whose names do not appear in the spec.
     """
 
     seconds: float
@@ -442,9 +504,10 @@ class UpgradeStep(Step, frozen=True, kw_only=True):
 
 
 class UpgradeExecution(Execution, frozen=True):
-    """A counterexample to an upgrade, with the `versions` that the nodes start in.
+    """A counterexample to an upgrade.
 
-    `title` is what reports call the claim that it `violates`, if the spec does not state that.
+    `versions` has the version in which each node starts, and `violates` names the violated claim.
+    If the check of the upgrade has added that claim itself, `title` describes it.
     """
 
     steps: list[UpgradeStep]  # type: ignore[assignment]  # narrowed, and never changed
@@ -474,10 +537,14 @@ class Version(Record, frozen=True):
 
 
 class Upgrade(Record, frozen=True):
-    """The verdicts on an upgrade that is `declared` in the spec, or given as `arguments`.
+    """The verdicts on an upgrade.
 
-    `mode` was asked for, and `unsafe` is a version that is refuted by itself. `spec_seconds` is the
-    time for the new version alone. `services` are those that it shares with the one before.
+    - `declared` is true if the spec names its earlier versions. Otherwise `arguments` has the
+      command's arguments that name them.
+    - `mode` is the value of `--mode`.
+    - `unsafe` names a version that is refuted even without an upgrade.
+    - `spec_seconds` is the time for verifying the new version alone.
+    - `services` lists the services that the new version shares with the previous one.
     """
 
     status: str
@@ -501,7 +568,10 @@ class Upgrade(Record, frozen=True):
 
 
 class Unconfirmed(Record, frozen=True):
-    """An obligation that the proof checker has not confirmed. `part` is `spec` or a mode."""
+    """An obligation that the proof checker has not confirmed.
+
+    `part` is `spec` for the proof of the spec itself, or else a mode of upgrading.
+    """
 
     part: str
     name: str
@@ -521,7 +591,11 @@ class Checker(Record, frozen=True):
 
 
 class Interpreter(Record, frozen=True):
-    """The interpreter's random `executions`, and how many of the report's it has `replayed`."""
+    """The result of the independent interpreter.
+
+    `executions` counts its random runs. `replayed` counts the executions from the report that it
+    has run again.
+    """
 
     executions: int
     steps: int
@@ -531,7 +605,7 @@ class Interpreter(Record, frozen=True):
 
 
 class Certificate(Record, frozen=True):
-    """The file of a certificate, and the `reason` if it was not `written`."""
+    """The file of a proof certificate. If `written` is false, `reason` says why."""
 
     file: str
     written: bool
@@ -539,7 +613,10 @@ class Certificate(Record, frozen=True):
 
 
 class Checks(Record, frozen=True, omit_defaults=False):
-    """The independent checks. A `doubt` has turned a pass into `unknown`."""
+    """The results of the independent checks of a proof.
+
+    If these checks have turned a pass into `unknown`, `doubt` says why.
+    """
 
     checker: Checker
     interpreter: Interpreter | None
@@ -550,15 +627,23 @@ class Checks(Record, frozen=True, omit_defaults=False):
 class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     """The result of `verify` on one spec.
 
-    `selected` is `--only`, and `given` are the properties that it assumed. `inferred` names the
-    invariants that the spec does not state, whether inferred or derived from its code. A proof
-    holds for any number of nodes of the `roles`, except that the assumptions in some lines may
-    limit the `restricted_roles`. `cycles` take it out of the decidable fragment, and are listed if
-    the solver gave up. `rests_on` is the same as `depends_on_assumptions`. A run that was
-    interrupted lists the claims that are `not_decided`, and may have a `provisional` step, with
-    those of further claims in `other_provisional`. A quick run lists the work that was `not_tried`,
-    if that could change the report. A report that is `cached` repeats that of an earlier run, with
-    its `seconds`. After a proof, `unclaimed_outputs` are those that no claim mentions.
+    The verdicts on its claims are in `facts`, `properties`, `linearizabilities`, `possibilities`,
+    `eventualities` and `scenarios`. If the proof is incomplete, `failure` says what to do next.
+
+    - `selected` has the names given to `--only`. `given` lists the properties that such a run has
+      assumed.
+    - `inferred` names the invariants that the spec does not state, whether inferred or derived from
+      its code.
+    - `roles` lists the roles for which a proof covers any number of nodes. If assumptions may limit
+      that number, `restricted_roles` has their lines for each role.
+    - `cycles` is filled in if the solver gave up. It shows the cycles of quantifiers that take the
+      proof out of the decidable fragment of logic.
+    - `not_decided` lists the claims that an interrupted run has left without a verdict. Such a run
+      may have a failing step in `provisional`, and steps for further claims in `other_provisional`.
+    - `not_tried` lists the work that `--quick` has skipped, if that could change the report.
+    - `cached` is true if the report repeats that of an earlier run, including its `seconds`.
+    - `unclaimed_outputs` lists the outputs that no claim mentions, once the spec is proved.
+    - `rests_on` is the former key of `depends_on_assumptions`.
     """
 
     selected: list[str]
@@ -647,7 +732,11 @@ class InferredProof(Record, frozen=True):
 
 
 class InferredOutline(Record, frozen=True):
-    """An inferred statement `invariant F`, to stand before or `after` a line with some `code`."""
+    """An inferred outline, which is an `invariant` statement in a task's code.
+
+    Insert `text` before the line numbered `line`, or after that line if `after` is true. `code` is
+    the code in that line.
+    """
 
     line: int
     after: bool
@@ -656,7 +745,11 @@ class InferredOutline(Record, frozen=True):
 
 
 class OutlinedProof(Record, frozen=True):
-    """A proof by `outlines` and the declarations in `text`, of which so many are `invariants`."""
+    """An inferred proof that uses outlines.
+
+    `text` has the declarations that it needs besides them. `invariants` counts the invariants among
+    these declarations.
+    """
 
     outlines: list[InferredOutline]
     invariants: int
@@ -664,11 +757,16 @@ class OutlinedProof(Record, frozen=True):
 
 
 class Inference(Document, frozen=True, kw_only=True, tag="infer"):
-    """The result of `infer`. `text` has the `definitions` and `invariants`, for the spec.
+    """The result of `infer`.
 
-    If they are not `complete`, they suffice for the claims `proved`, `state` could not be excluded,
-    and `attempt` is the verification with them. Otherwise `proofs` has a result for each
-    `eventually`. `outlined` is another form of the same proof, which is the one that is printed.
+    `text` has the inferred definitions and invariants, ready to add to the spec. `complete` says
+    whether they prove all safety claims.
+
+    If they do, `proofs` has a result for each `eventually` claim. `outlined` may have the same
+    safety proof in the form of outlines, and the command then prints that form.
+
+    If they do not, `proved` lists the claims that they do prove. `state` shows a state that
+    inference could not exclude, and `attempt` is the result of verifying with these invariants.
     """
 
     complete: bool
@@ -685,7 +783,10 @@ class Inference(Document, frozen=True, kw_only=True, tag="infer"):
 
 
 class Scripts(Record, frozen=True):
-    """How many SMT-LIB scripts were written, and how many of an earlier run removed."""
+    """The SMT-LIB scripts in a directory.
+
+    `written` counts the new scripts, and `removed` the deleted scripts of an earlier run.
+    """
 
     directory: str
     written: int
@@ -693,7 +794,11 @@ class Scripts(Record, frozen=True):
 
 
 class ProofCheck(Document, frozen=True, kw_only=True, tag="check-proof"):
-    """The result of `check-proof`. The certificate has `upgrades`, and lacks `uncovered` claims."""
+    """The result of `check-proof`.
+
+    `upgrades` lists the upgrades that the certificate covers. `uncovered` lists the claims that it
+    does not cover.
+    """
 
     certificate: str
     solver: str

@@ -19,10 +19,14 @@ from accordant.document.common import (
 
 
 class Instance(Record, frozen=True):
-    """A finite instance: its reachable `states`, and how many are `distinct` up to symmetry.
+    """A finite instance that `explore` has searched.
 
-    `missing` is what it omits. It is `limited` if steps would leave the range of its `integers`.
-    It is too small to count if some reachable handlers `never_ran` in it.
+    - `states` counts the reachable states. `distinct` counts states as one if they differ only in
+      the names of nodes or values.
+    - `missing` says what the instance leaves out.
+    - `integers` has the ranges of its integers. `limited` is true if some steps would leave them.
+    - `never_ran` lists the reachable handlers that never ran in the instance. If there are any, it
+      is too small to count towards a pass.
     """
 
     sizes: dict[str, int]
@@ -39,11 +43,15 @@ class Instance(Record, frozen=True):
 
 
 class Exploration(Document, frozen=True, kw_only=True, tag="explore"):
-    """The result of `explore`. `reason` says why complete instances do not make it pass.
+    """The result of `explore`.
 
-    `too_small_for` has the sizes that a violation of a claim needs. `unsure` claims fail only for
-    lack of further values. `broken` is the same as `violated`. `deep`: the search of larger
-    instances. `cautions`: why a pass says little.
+    - `violated` names the violated claim. `broken` is its former key.
+    - `reason` says why the result is not a pass, although some instances were searched completely.
+    - `too_small_for` has the claims that could not fail in such small instances, each with the
+      sizes that a violation needs.
+    - `unsure` lists the claims that fail only because an instance has run out of values.
+    - `deep` describes the random search of larger instances.
+    - `cautions` lists reasons not to rely on a pass.
     """
 
     reason: str | None
@@ -81,17 +89,22 @@ class Violation(Record, frozen=True):
 
 
 class FoundViolation(Violation, frozen=True):
-    """A violation with its `seed`, which is null if no seed found it, and its run's `origin`."""
+    """A violation, and the run that found it.
+
+    `origin` says where the run came from. `seed` is null if it did not come from a seed.
+    """
 
     seed: int | None
     origin: str | None = None
 
 
 class Listing(Record, frozen=True):
-    """A schedule as text: how the nodes `start`, and a line for each step.
+    """A simulated run as text.
 
-    If a stable phase follows, `stable` has its first steps. If the spec calls services, the
-    `transcript` has all these in its words, under the same numbers.
+    - `start` says how the nodes start, and `steps` has a line for each step.
+    - `stable` has the first steps of the stable phase, if one follows.
+    - `transcript` is present if the spec calls services. It has the same steps under the same
+      numbers, with each call written as in the spec.
     """
 
     start: list[str]
@@ -111,10 +124,13 @@ class Distribution(Record, frozen=True):
 
 
 class Liveness(Record, frozen=True):
-    """The `runs` that ended in a stable phase for an `eventually` claim, and the phases' `steps`.
+    """The simulator's test of an `eventually` claim.
 
-    In the runs that `recovered`, a goal was due in the phase and was met. That took `milliseconds`
-    of simulated time and so many delivered `messages`; both are null if no run recovered.
+    `runs` counts the runs that ended in a stable phase, and `steps` the steps of those phases.
+
+    `recovered` counts the runs that had to reach a goal in that phase, and did. `milliseconds` is
+    the simulated time that this took, and `messages` the number of delivered messages. Both are
+    null if no run recovered.
     """
 
     name: str
@@ -153,11 +169,14 @@ class Delay(Record, frozen=True):
 
 
 class Simulation(Run, frozen=True, kw_only=True, tag="simulate"):
-    """The result of `simulate` on seeds, of which some were `repeated` to check determinism.
+    """The result of `simulate`.
 
-    `unchecked` is what could not have failed, and `retry` has options for a longer run. `untaken`
-    and `put_off` are the same as `never_ran` and `delayed`. `replay` is a command. With
-    `out_of_time`, the time limit came before the violation had a schedule and a diagnosis.
+    - `seeds` counts the runs, and `repeated` those that ran twice to check determinism.
+    - `unchecked` lists what the runs did too little to test. `retry` has options for longer runs.
+    - `replay` is the command that repeats a failing run.
+    - `out_of_time` is true if a violation was found, but time ran out before its schedule and
+      diagnosis were ready.
+    - `untaken` and `put_off` are the former keys of `never_ran` and `delayed`.
     """
 
     check: Literal["every", "end", "off"]
@@ -195,7 +214,7 @@ class Running(Document, frozen=True, kw_only=True, tag="running"):
 
 
 class Output(Record, frozen=True):
-    """An output of a node, in a step that counts from 1."""
+    """An output of a node. `step` is the number of its step, counted from 1."""
 
     node: str
     step: int
@@ -203,9 +222,10 @@ class Output(Record, frozen=True):
 
 
 class Replay(Run, frozen=True, kw_only=True, tag="replay"):
-    """The result of `simulate --replay`. The code `ignored` the steps with these indices.
+    """The result of `simulate --replay`.
 
-    The schedule has no stable phase for the claims in `unchecked_liveness`, so it cannot fail them.
+    `ignored` has the indexes of the steps that the code ignored. `unchecked_liveness` lists the
+    claims that could not fail, because the schedule has no stable phase for them.
     """
 
     ignored: list[int]
@@ -215,7 +235,11 @@ class Replay(Run, frozen=True, kw_only=True, tag="replay"):
 
 
 class Directed(Record, frozen=True):
-    """The schedules that were chosen to expose mutants of the generated code."""
+    """The runs that were chosen because they detect deliberate bugs in the generated code.
+
+    A copy of the code with such a bug is a mutant. `schedules` counts the runs, `mutants` all
+    mutants, and `exposed` the mutants that the runs detect.
+    """
 
     schedules: int
     mutants: int
@@ -231,10 +255,13 @@ class Branch(Record, frozen=True):
 
 
 class RealTime(Record, frozen=True):
-    """The runs of `--maelstrom`: their requests, and all `messages`, of which some were `lost`.
+    """The runs of `simulate --maelstrom`.
 
-    The command `rerun` repeats the requests and partitions of a violation, but not what is
-    `not_replayable`. A run that does not pass has the end of each node's `stderr`.
+    - `updates` and `reads` count the clients' requests.
+    - `messages` counts all messages, and `lost` those that were lost.
+    - `rerun` is a command that repeats the requests and partitions of a failing run.
+      `not_replayable` lists what it cannot repeat.
+    - `stderr` has the end of each node's standard error, if a run does not pass.
     """
 
     updates: int
@@ -248,11 +275,15 @@ class RealTime(Record, frozen=True):
 
 
 class ModelBasedTest(Run, frozen=True, kw_only=True, tag="play"):
-    """The result of `simulate --play`. `handled` counts the steps of each played role.
+    """The result of `simulate --play`.
 
-    With the status `unknown`, a `violation` is a step that could not be decided. A `flaky` one did
-    not recur. A `replayed` schedule has `skipped` steps that the code does not make possible. With
-    `out_of_time`, the time limit came before the failure was shrunk.
+    - `handled` counts the steps of each role that your code plays.
+    - `violation` is the step that failed. If the status is `unknown`, it is a step that could not
+      be decided.
+    - `flaky` is true if the violation did not recur when its run was repeated.
+    - `replayed` is the schedule that was replayed. `skipped` counts the steps of it that were not
+      possible with your code.
+    - `out_of_time` is true if time ran out before the failing run was shrunk.
     """
 
     played: dict[str, str]
@@ -281,7 +312,7 @@ class ModelBasedTest(Run, frozen=True, kw_only=True, tag="play"):
 
 
 class Recorded(Record, frozen=True):
-    """A node's step in a trace. Without an `event`, it is the start of an incarnation."""
+    """A node's step in a trace. If `event` is null, the node starts or restarts there."""
 
     node: str
     step: int
@@ -298,7 +329,10 @@ class Remark(Record, frozen=True):
 
 
 class Mismatch(Remark, frozen=True):
-    """A `range` of the spec that a step does not fit, with its `text` and its first line."""
+    """A part of the spec that a recorded step contradicts.
+
+    `range` is its location, `text` its text, and `source_line` the whole line in which it begins.
+    """
 
     range: Place
     text: str
@@ -306,10 +340,12 @@ class Mismatch(Remark, frozen=True):
 
 
 class ServiceCalls(Record, frozen=True):
-    """The calls to a service in a recorded run.
+    """The numbers of calls to a service in a recorded run.
 
-    Of the `unknown` ones, `applied` take effect in the reconstructed execution, `late` of them
-    after their task has stopped waiting. At least `lost` calls were lost or contradicted.
+    - `acknowledged` counts the answered calls, and `unknown` those with an unknown outcome.
+    - `applied` counts the unknown calls that take effect in the reconstructed execution. `late`
+      counts those that do so after their task has stopped waiting.
+    - `lost` is a lower bound on the calls that the service has lost or contradicted.
     """
 
     acknowledged: int
@@ -320,12 +356,16 @@ class ServiceCalls(Record, frozen=True):
 
 
 class TraceCheck(Document, frozen=True, kw_only=True, tag="check-trace"):
-    """The result of `check-trace` on traces. `steps` of `total` conform.
+    """The result of `check-trace` on the traces of Accordant's nodes.
 
-    `undone` steps were lost in a crash, and `lives` is the same as `incarnations`. A deviation is
-    at `place`, `nearest` to an action. An unknown result has a `reason` and an `explanation`;
-    no order may satisfy the lines `assumed`. `unchecked` are bounds that a trace does not show.
-    `calls` are by service, and `unread` are the services whose final state cannot be read.
+    - `steps` counts the steps that conform, and `undone` those that were lost in a crash.
+    - `incarnations` counts the starts and restarts of nodes. `lives` is its former key.
+    - `place` is the step that deviates, and `nearest` the model's action that comes closest to it.
+    - `reason` and `explanation` say why the status is `unknown`, and `total` then counts all steps.
+      If no order of the steps satisfies some assumptions, `assumed` has their lines.
+    - `unchecked` lists the spec's bounds on time, which a trace cannot confirm.
+    - `calls` counts the calls to each service.
+    - `unread` lists the services whose final state cannot be read.
     """
 
     verdict: str
@@ -368,12 +408,17 @@ class LogLine(Record, frozen=True):
 
 
 class LogCheck(Document, frozen=True, kw_only=True, tag="check-log"):
-    """The result of `check-trace` on another program's log. `steps` of `total` are explained.
+    """The result of `check-trace` on another program's log.
 
-    `place` is a line that is not, and `first` says that all before it are. `bounds` say why the
-    result is unknown. `hidden` events are not logged, and `inferred` counts their steps.
-    `lost` are lines whose steps a crash undid. A log that begins in `mid_run` has `assumed` values
-    and messages from before it. `guards` keep the spec from having the effect at `place`.
+    - `total` counts the logged events, and `steps` those that the spec explains.
+    - `place` is a line that is not explained. `first` is true if all earlier lines are explained.
+    - `guards` lists the conditions in the spec that forbid the effect in that line.
+    - `bounds` says why the status is `unknown`.
+    - `hidden` lists the events that each role does not log. `inferred` counts the steps with such
+      events that the search has filled in.
+    - `lost` lists the lines whose steps a crash undid.
+    - `mid_run` is the value of `--mid-run`. `assumed` then lists the values and messages that the
+      check has assumed from before the log.
     """
 
     verdict: str
@@ -407,12 +452,16 @@ class LogCheck(Document, frozen=True, kw_only=True, tag="check-log"):
 
 
 class Torture(Document, frozen=True, kw_only=True, tag="torture"):
-    """The result of `torture`. `outcome` is the status as `right`, `wrong` or `unknown`.
+    """The result of `torture`.
 
-    `lost` has what was found in place of acknowledged writes, and `stuck` why the cluster did not
-    recover. `history` and `trace` are verdicts in words, and `picture` is a file. `timed_out` is
-    whether the time limit shortened the load. `acknowledged` counts the key-value store's writes,
-    so it is 0 for the workload `random`; `trace_check` counts the calls to services.
+    - `outcome` repeats the status as `right`, `wrong` or `unknown`.
+    - `acknowledged` counts the key-value store's acknowledged writes, so it is 0 for the workload
+      `random`. Calls to services are counted in `trace_check`.
+    - `lost` says what was found in place of each lost write.
+    - `stuck` says why the cluster did not recover.
+    - `history` and `trace` are the verdicts on the client history and on the traces, in words.
+    - `picture` is the file with a drawing of a violation.
+    - `timed_out` is true if the time limit ended the load early.
     """
 
     outcome: str

@@ -24,7 +24,8 @@ if TYPE_CHECKING:
 def load(module: PathLike | ModuleType) -> Any:
     """Import a generated module by its path or bundled name. Raises `LoadError`.
 
-    Its classes depend on the spec; import it normally to have them type-checked.
+    A type checker cannot see the classes of a module that is loaded this way. If you want them
+    checked, use an `import` statement.
     """
     if isinstance(module, ModuleType):
         return load_file(module)

@@ -337,7 +337,7 @@ _TABLE: Final = (
     Builtin(
         "range",
         ("range(a: T, b: T): set T", "range(b: T): set T"),
-        "The integers, or values of a counter, from `a` (by default zero) up to but without `b`.",
+        "The integers or counter values from `a` (by default zero) up to, but not including, `b`.",
         "2 in range(1, 3) and 3 not in range(1, 3)",
         lambda place, call, _: lists.interval(place, call) if 0 < len(call.arguments) < 3 else None,
     ),
@@ -352,7 +352,8 @@ _TABLE: Final = (
     Builtin(
         "set",
         ("set(s: list T): set T", "set(): set T"),
-        "The set of the elements of a list or of the keys of a map to options, or the empty set.",
+        "The elements of a list, as a set. For a map to options, the keys that have a value. "
+        "Without an argument, the empty set.",
         "set([1, 2, 2]) = {1, 2}",
         _set,
         lambda place, call, hint: generators.set_of(place, call.generator, call.span, hint),
@@ -407,7 +408,8 @@ _TABLE: Final = (
     Builtin(
         "age",
         ("age(sent M(…) from a to b): int", "age(pending M(…) from a to b): int"),
-        "In an invariant's inequality, the real time since a message was sent, in milliseconds.",
+        "The real time since a message was sent, in milliseconds. Use it only in an inequality in "
+        "an invariant.",
         "forall n: Node: not age(sent Ping to n) < 0",
         lambda place, call, _: time_bounds.age(place, call),
         contextual=True,

@@ -38,7 +38,7 @@ class Check:
 
     `name` is a handler of the model, such as `on_prepare`, or `dispatch` (the events that no
     handler takes), `initial state`, `recovery` or `indexes`. `role` is empty for the module as a
-    whole. `line` is a line of the module. Only `differs` has a `difference`.
+    whole. `line` is a line of the module. `difference` is set only if the status is `differs`.
     """
 
     role: str

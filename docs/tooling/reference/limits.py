@@ -110,13 +110,14 @@ _SECTIONS = (
                 "values of a type that one statement creates with `fresh`", f"{_GREATEST}.fresh"
             ),
             _Limit(
-                "`int`: an integer's distance from zero, a literal or a parameter",
+                "`int`: how far an integer may be from zero, from a literal or from a parameter",
                 f"{_GREATEST}.integer",
             ),
             _Limit("`list`: elements of a list", f"{_GREATEST}.length"),
             _Limit("`link`: messages in flight on a link", f"{_GREATEST}.link"),
             _Limit(
-                "`tick`: instants from which a state holds clock readings", f"{_GREATEST}.ticks"
+                "`tick`: different instants whose clock readings one state can store",
+                f"{_GREATEST}.ticks",
             ),
             _Limit("`Call`: equal calls that can still take effect late", f"{_GREATEST}.call"),
             _Limit(
@@ -128,12 +129,12 @@ _SECTIONS = (
                 "accordant.modelcheck.shared_constants.CLASSES",
             ),
             _Limit(
-                "values of a setting, if all are to be tried; values that the code cannot tell "
-                "apart count as one",
+                "values of a setting that the code can tell apart; beyond this, only some are "
+                "tried",
                 "accordant.finite.settings.KINDS",
             ),
             _Limit(
-                "values in the range of a setting, if all are to be tried",
+                "values in the range of a setting; beyond this, only some are tried",
                 "accordant.finite.settings.WIDEST",
             ),
             _Limit(

@@ -35,8 +35,11 @@ class Databases:
     """PostgreSQL databases that commit together. Threads can share it, and it survives a fork.
 
     - `urls` has the URL of each database, under a name that all processes use for it.
-    - `decisions` is the URL of the database that keeps the decisions. It can be one of the others.
-    - `grace` is the number of seconds for which a sweeper spares a prepared branch.
+    - `decisions` is the URL of the database that records whether each transaction commits. It can
+      be one of the others.
+    - `grace` is the number of seconds that a sweeper waits before it finishes a prepared branch. A
+      branch is the part of a transaction in one database. A sweeper is any process that calls
+      `sweep` or `sweeping`.
     - `retention` is the number of seconds for which a sweeper keeps a decision, counted from the
       start of its block. A block that takes longer may be aborted.
     - `create=False` refuses to create the tables of the decisions.
@@ -61,16 +64,16 @@ class Databases:
     def transaction(self, *connections: object) -> AbstractContextManager[Transaction]:
         """Return a block whose work on these connections commits in all databases, or in none.
 
-        Each is a `Connection` of psycopg 3 or a `Session` of SQLAlchemy, outside a transaction.
-        An exception in the block rolls all back. Its end can raise `Aborted` and `OutcomeUnknown`.
-        After `UsageError` and `Unavailable`, nothing has committed.
+        Each connection is a `Connection` of psycopg 3 or a `Session` of SQLAlchemy, outside a
+        transaction. An exception in the block rolls back all of them. Leaving the block can raise
+        `Aborted` or `OutcomeUnknown`. After `UsageError` and `Unavailable`, nothing has committed.
         """
         if not connections:
             raise UsageError("give `transaction` the connections or sessions that the block uses")
         return Writer(self._sites, self._log).block(connections)
 
     def outcome(self, id: str) -> Outcome:
-        """Return what became of a transaction, which is final. One that is undecided is aborted.
+        """Return the final outcome of a transaction. If it is still undecided, this aborts it.
 
         Raises `Unavailable`, and `UsageError` for an id that is not from these databases.
         """
@@ -131,7 +134,7 @@ class Databases:
         return in_background(self._sweepers(), _seconds("interval", interval))
 
     def close(self) -> None:
-        """Close its own connections."""
+        """Close the connections that this object has opened."""
         self._log.close()
         for site in self._sites.values():
             site.close()

@@ -6,7 +6,7 @@ from accordant_common.errors import AccordantError
 
 
 class UsageError(AccordantError):
-    """An argument, a connection or a server's setting is unfit. Trying again will not help."""
+    """An argument, a connection or a server's setting is wrong. Trying again will not help."""
 
 
 class Unavailable(AccordantError):

@@ -15,7 +15,11 @@ class Transaction:
 
 
 class Outcome(enum.Enum):
-    """What became of a transaction. One that is `FORGOTTEN` began more than `retention` ago."""
+    """What became of a transaction: `COMMITTED`, `ABORTED` or `FORGOTTEN`.
+
+    `FORGOTTEN` means that the outcome is no longer known, because the transaction began more than
+    `retention` seconds ago.
+    """
 
     COMMITTED = "committed"
     ABORTED = "aborted"
@@ -24,7 +28,10 @@ class Outcome(enum.Enum):
 
 @dataclass(frozen=True, slots=True)
 class Branch:
-    """The part of the transaction `id` in one `database`, prepared `since` then by its clock."""
+    """The part of a transaction in one database, which is prepared but not yet finished.
+
+    `since` is the time at which it was prepared, by that database's clock.
+    """
 
     id: str
     database: str

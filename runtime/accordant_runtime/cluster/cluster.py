@@ -154,7 +154,7 @@ class Cluster(Membership, CallSteering):
         self.events: list[ClusterEvent] = []
         self.happenings = self.events  # its former name
         self.deaths: list[str] = []
-        """Accounts of nodes that died by themselves, though nobody had asked for it."""
+        """A description of each unexpected exit of a node."""
         self._module: Module | None = None
         self.layout: Layout
         self.config: ClusterConfig
@@ -425,7 +425,7 @@ class Cluster(Membership, CallSteering):
             return await self.versions.roll_back(module, unproved)
 
     def adopt(self, module: Module, path: Path, config: ClusterConfig) -> None:
-        """Make another version the cluster's own; for `Versions`."""
+        """Record that the cluster now runs another version. Upgrades and rollbacks call this."""
         self._module, self._given, self._path, self.config = module, path, path, config
         self._codec = Codec(module)
         self._requests = Requests(module, {id: node.role for id, node in config.everyone.items()})
@@ -495,10 +495,10 @@ class Cluster(Membership, CallSteering):
         delay: float = 0.1,
         only: str | None = None,
     ) -> None:
-        """Give shares of a node's calls an unknown outcome, until the node restarts.
+        """Give some of a node's calls an unknown outcome, until the node restarts.
 
-        The share `lost` runs and loses its answer. The share `late` runs after `delay` seconds.
-        `only` limits this to one operation, such as `Table.swap`.
+        `lost` is the fraction of calls that run but lose their answer. `late` is the fraction that
+        run only after `delay` seconds. `only` limits this to one operation, such as `Table.swap`.
         """
         known = {f"{s}.{name}" for s, names in services(self.module).items() for name in names}
         if not known or only not in (None, *known):

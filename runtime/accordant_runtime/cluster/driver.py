@@ -93,19 +93,21 @@ class Driver(Protocol):
     async def pick(self, operation: str, *values: object) -> None:
         """Choose what an operation, such as `Bank.charge`, picks from now on.
 
-        Its first `pick` takes the first value, and so on. The others are free, so a call without
-        values ends the choice. A value that is no candidate fails the run with `ClusterFailure`.
+        Its first `pick` takes the first value, and so on. Any further picks are not fixed, so pass
+        no values to undo your choice. If a `pick` cannot take its value, the run fails with
+        `ClusterFailure`.
         """
 
     async def drop_call(self, node: NodeId, operation: str) -> None:
-        """Let a node's next call of an operation end unknown, and never run.
+        """Lose a node's next call of an operation, so that it never runs.
 
-        Faults for one operation strike its calls in turn, also after a restart. One that no call
-        has met raises `ClusterFailure` at the end of the cluster's block.
+        The task gets an unknown outcome. If you set up several faults for one operation, each call
+        takes the next one, even after a restart. If a fault is still unused at the end of the
+        cluster's block, `ClusterFailure` is raised.
         """
 
     async def drop_answer(self, node: NodeId, operation: str) -> None:
-        """Like `drop_call`, but the call runs before it ends unknown."""
+        """Like `drop_call`, but the call runs, and only its answer is lost."""
 
     async def delay_call(self, node: NodeId, operation: str) -> None:
         """Like `drop_call`, but the call runs at `land_call`. It outlasts a crash of its node."""

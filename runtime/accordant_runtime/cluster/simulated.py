@@ -206,15 +206,15 @@ class SimulatedCluster:
         self._picks[operation] = encode_picks(self.module, operation, values)
 
     async def drop_call(self, node: NodeId, operation: str) -> None:
-        """Let a node's next call of an operation end unknown, and never run; see `Driver`."""
+        """Lose a node's next call of an operation, so that it never runs; see `Driver`."""
         self._plan(node, operation, "drop_call")
 
     async def drop_answer(self, node: NodeId, operation: str) -> None:
-        """Let a node's next call of an operation run, and end unknown; see `Driver`."""
+        """Let a node's next call of an operation run, but lose its answer; see `Driver`."""
         self._plan(node, operation, "drop_answer")
 
     async def delay_call(self, node: NodeId, operation: str) -> None:
-        """Let a node's next call of an operation end unknown, and hold it back; see `Driver`."""
+        """Hold back a node's next call of an operation until `land_call`; see `Driver`."""
         self._plan(node, operation, "delay_call")
 
     async def land_call(self, node: NodeId, operation: str) -> None:

@@ -48,7 +48,7 @@ class Blocking:
         self._endpoint = endpoint
 
     def request(self, request: Message, *, timeout: float | None = TIMEOUT) -> bool:
-        """Submit a request; see `Endpoint.request`."""
+        """Make a request, and return whether a handler took it; see `Client.request`."""
         with self._using(timeout) as left:
             return self._run(lambda: self._endpoint.request(request, timeout=left), left)
 
@@ -86,7 +86,7 @@ class Blocking:
         wait_if_ignored: bool = False,
         queue: bool = False,
     ) -> Any:
-        """Submit a request and return its answer; see `Endpoint.call`."""
+        """Make a request, and return the output that answers it; see `Client.call`."""
         try:
             with self._using(timeout) as left:
                 return self._run(
@@ -128,7 +128,8 @@ class Blocking:
     def run(self, work: Callable[[], Awaitable[T]], timeout: float | None = None) -> T:
         """Await something on the event loop, and return its result.
 
-        The work has to observe `timeout` itself. This enforces it if the event loop is stalled.
+        `work` must keep to the time limit itself. `timeout` only guards against a stalled event
+        loop.
         """
         with self._using(timeout) as left:
             return self._run(work, left)

@@ -123,8 +123,9 @@ class _Thread:
 class BlockingNode(Blocking):
     """A running node whose methods block, and which any thread may use. It comes from `start`.
 
-    In the child of a fork, a node without a name of its own starts again under a new one, at its
-    first use. Any other node belongs to the process that has opened it.
+    If you gave the node no name, you can also use it after a fork. The child process then starts
+    its own node, under a new name, at the first use. A node that you have named works only in the
+    process that opened it.
     """
 
     def __init__(
@@ -222,7 +223,7 @@ class BlockingNode(Blocking):
 
     @property
     def host(self) -> Host:
-        """What runs the node. Most of its methods are only for its own thread."""
+        """The `Host` that runs the node. Most of its methods work only in the node's thread."""
         with self._using(None):
             return self._usable.host
 

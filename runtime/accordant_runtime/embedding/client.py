@@ -130,7 +130,7 @@ class Client(Endpoint):
         return self._channel if self._channel is not None and self._channel.usable else None
 
     async def channel(self) -> Channel:
-        """Return the connection; try to make one until that succeeds or cannot."""
+        """Return the connection. If there is none, keep trying until an error is permanent."""
         if (channel := self.connected) is not None:
             return channel
         try:

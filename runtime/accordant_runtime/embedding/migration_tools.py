@@ -15,10 +15,10 @@ _KEPT: Final = 45
 def alembic_filter(
     module: ModuleLike, *others: ModuleLike, metadata: Any = None
 ) -> Callable[..., bool]:
-    """Return an `include_name` for Alembic, with which it drops no table of these protocols.
+    """Return an `include_name` function that keeps Alembic from dropping these protocols' tables.
 
-    That covers the tables of their earlier versions. It hides no table that is in `metadata`,
-    which is one `MetaData` or a sequence of them, like Alembic's `target_metadata`.
+    It also protects the tables of their earlier versions. Alembic still sees every table that is in
+    `metadata`, which is one `MetaData` or a sequence of them, like Alembic's `target_metadata`.
     """
     protocols = [load(one, prefer_imported=True).PROTOCOL for one in (module, *others)]
     prefixes = tuple(prefix for protocol in protocols for prefix in _prefixes(protocol))

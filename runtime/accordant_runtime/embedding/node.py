@@ -74,8 +74,8 @@ def start(
     - `answers` has the answer to each question, under its name or class. An answer is a value, or a
       function that takes the question.
     - `serve_clients` lets remote clients make requests and see outputs.
-    - `keep` is the most outputs that wait until an iterator first asks for them. None means no
-      limit.
+    - `keep` limits how many outputs the node keeps for you until you first ask for them with
+      `outputs`. None means no limit.
     - `pause_on_stop` makes a graceful stop a pause instead of a crash, as for an `Application`.
       `goes_on` is its older name.
 
@@ -198,7 +198,7 @@ class EmbeddedNode(LocalNode):
         self._made_by = os.getpid()
 
     def successor(self) -> EmbeddedNode | None:
-        """Return a node like this one under a new name; None if it has a name of its own."""
+        """Return a node like this one under a new name, or None if you have named this one."""
         if self._make is None:
             return None
         host, program = self._make()
@@ -206,7 +206,7 @@ class EmbeddedNode(LocalNode):
         return EmbeddedNode(host, program, self._make)
 
     def open(self, timeout: float | None = None) -> BlockingNode:
-        """Start the node in a thread, until Python exits; return its blocking methods.
+        """Run the node in a thread until Python exits, and return it as a `BlockingNode`.
 
         After `timeout` seconds, it gives up the start and raises `Unavailable`.
         """
@@ -316,7 +316,7 @@ class EmbeddedNode(LocalNode):
     def health(self, *, keys: bool = False) -> Health:
         """Return whether the node works, and what may be stuck; from any thread.
 
-        With `keys`, the running tasks have their keys, which are users' data.
+        With `keys`, the result includes the `by` key of each task, which may hold your users' data.
         """
         if self.loop is None:
             return Health(self.id, False, ("the node has not been started",))

@@ -28,7 +28,8 @@ from accordant_runtime.history.window import Window, smallest
 class Bounds:
     """The limits of a search for a linearization.
 
-    Finding the smallest window of a violation may cost as much again.
+    After a violation, finding the smallest part of the history that shows it may cost as much
+    again.
     """
 
     steps: int = 10_000_000

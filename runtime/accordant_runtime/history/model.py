@@ -53,19 +53,22 @@ _HIGHEST: Final = 2**63 - 1
 
 
 class KeyValue:
-    """A store of texts by key, each key a part of its own; a state is a text, or None.
+    """The model of a key-value store of strings, for `check_history`.
 
-    Numbers have 64 bits, and are written in one way: `05`, `+5` and `5_0` are none.
+    Each key is checked separately. Its state is a string, or None if it has no value.
+
+    Numbers have 64 bits, and must be in plain decimal form. So `05`, `+5` and `5_0` are not
+    numbers.
 
     | operation | result |
     | --- | --- |
     | `get key` | the value, None if there is none |
     | `exists key` | whether there is a value |
     | `set key value` | True |
-    | `setnx key value` | whether it was set: not where there is a value already |
+    | `setnx key value` | whether it was set, which happens only if the key had no value |
     | `append key value` | the length after it, in bytes of UTF-8 |
     | `cas key old new` | whether `old` was the value, and was replaced |
-    | `incr key by` | the number after it, or `NOT_A_NUMBER`; nothing counts as 0 |
+    | `incr key by` | the number after it, or `NOT_A_NUMBER`; a missing value counts as 0 |
     | `del key` | whether there was a value |
     """
 

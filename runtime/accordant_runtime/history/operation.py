@@ -69,7 +69,7 @@ def encode(operation: Operation) -> dict[str, object]:
 
 
 def write(path: Path, operations: Sequence[Operation]) -> None:
-    """Write a history."""
+    """Write operations to a file that `read_history` and `accordant check-history` can read."""
     lines = [json.dumps(header())]
     lines += [json.dumps(encode(operation)) for operation in operations]
     lines.append(json.dumps({"end": len(operations)}))

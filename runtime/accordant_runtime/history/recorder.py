@@ -24,8 +24,8 @@ from accordant_runtime.history.operation import Operation, encode
 class Recorder:
     """Collects operations; may be used by any number of threads and tasks at once.
 
-    `clock` gives nanoseconds of a clock that never goes back. The default is the same for all
-    processes of one machine, so histories of several recorders on it can be read as one.
+    `clock` gives nanoseconds of a clock that never goes back. All processes of a machine share the
+    default clock, so you can merge their histories with `read_history`.
     """
 
     def __init__(self, clock: Callable[[], int] = time.monotonic_ns) -> None:
@@ -39,7 +39,10 @@ class Recorder:
         return Recording(self, client, name, arguments)
 
     def operations(self) -> list[Operation]:
-        """Return what was recorded so far, by time of invocation; what is still open is pending."""
+        """Return the operations so far, in the order in which they began.
+
+        An operation that has not ended yet has an unknown outcome.
+        """
         with self._lock:
             pending = [recording.outcome() for recording in self._open]
             return sorted([*self._closed, *pending], key=lambda operation: operation.invoked)

@@ -92,7 +92,7 @@ _NODE_KEYS: Final = (
 
 
 class ConfigError(AccordantError):
-    """A cluster file cannot be used; the message says what in it, and why."""
+    """A cluster file or a node's option is invalid. The message says which part, and why."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -420,7 +420,7 @@ def _pairs(shape: ConstantShape, value: Any) -> Any:
 
 
 def read_config(path: Path) -> ClusterConfig:
-    """Read a cluster file; `ConfigError` if it cannot be read or is none."""
+    """Read a cluster file. Raises `ConfigError` if it is unreadable or invalid."""
     return _read(path, lambda data: replace(_config(data, path.parent), path=path.absolute()))
 
 

@@ -180,7 +180,7 @@ class DriftMonitor:
         )
         rate = GaugeMetricFamily(
             "accordant_clock_drift",
-            "Estimated rate of a peer's clock relative to this node's, less 1.",
+            "Estimate of how much faster a peer's clock runs than this node's; 0.01 is 1 percent.",
             labels=["peer"],
         )
         for peer, count in self.violations.items():

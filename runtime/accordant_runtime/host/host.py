@@ -515,7 +515,7 @@ class Host:
             raise self.error()
 
     async def ended(self) -> None:
-        """Wait until the node has ended. Unlike `wait`, this does not count as watching it."""
+        """Wait until the node has ended. Unlike `wait`, this does not set `is_watched`."""
         await asyncio.shield(self._ended)
 
     def error(self) -> HostError:
@@ -623,14 +623,18 @@ class Host:
 
     @property
     def failed(self) -> bool:
-        """Whether the node has failed. An embedding program that reads this is not told again."""
+        """Whether the node has failed.
+
+        Once your program has seen True here, leaving the block of `start` does not raise the
+        failure.
+        """
         self.is_watched = True
         self.is_failure_known = self._failure is not None
         return self.is_failure_known
 
     @property
     def failure(self) -> BaseException | None:
-        """Why the node has failed, if it has. The runtime itself reads this, and not `failed`."""
+        """Why the node has failed, if it has. Unlike `failed`, reading this has no effect."""
         return self._failure
 
     def link_counts(self) -> dict[NodeId, tuple[int, int]]:

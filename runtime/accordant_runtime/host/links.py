@@ -480,7 +480,8 @@ class Links:
         """Yield the metrics, for a registry."""
         size = GaugeMetricFamily(
             "accordant_outbox_bytes",
-            "Charged size of the unacknowledged fifo and reliable messages to a node.",
+            "Bytes of the unacknowledged fifo and reliable messages to a node, including a fixed "
+            "overhead for each.",
             labels=["peer"],
         )
         count = GaugeMetricFamily(
@@ -490,7 +491,7 @@ class Links:
         )
         blocked = GaugeMetricFamily(
             "accordant_link_blocked",
-            "1 while a message over the limits blocks the link.",
+            "1 while the link to a peer is blocked by a message that exceeds a limit.",
             labels=["peer"],
         )
         repeated = CounterMetricFamily(
@@ -509,6 +510,7 @@ class Links:
         yield from (size, count, blocked, repeated)
         yield GaugeMetricFamily(
             "accordant_backpressure",
-            "0 if nothing waits for an outbox, 1 if requests do, 2 if all events do.",
+            "What the node holds back because an outbox to a peer is filling up: 0 for nothing, 1 "
+            "for requests, 2 for all events.",
             value=self.level,
         )

@@ -33,7 +33,7 @@ class Options:
     batch_limit: int = 1000
     """The most events whose steps share one commit."""
     inbox_limit: int = 20_000
-    """The number of waiting events from which peers have to wait."""
+    """If more events than this wait at the node, its peers must wait before they send more."""
     outbox_limit: int = 256 * 1024 * 1024
     """The most bytes of unacknowledged fifo and reliable messages to each node."""
     serve_clients: bool = False
@@ -41,7 +41,8 @@ class Options:
     unproved_upgrade: bool | str = False
     """Migrate the node's data and its services even if that upgrade is not proved.
 
-    A text says how the services' states have been checked, and is recorded with them.
+    In place of True, you can give a string that says how you have checked the services' data. It is
+    recorded in the services.
     """
     join: bool = False
     """If the node has no data, join a running cluster, and never found a new one."""
@@ -52,7 +53,10 @@ class Options:
     call_timeout: float = 5.0
     """The seconds after which the outcome of a call to a service is unknown."""
     rebind: Mapping[str, str] = field(default_factory=dict, repr=False, hash=False)
-    """By service, a recorded instance to replace by the one that this node is given."""
+    """Accept that a service's URL now leads to a different instance. This moves no data.
+
+    It maps the service's name to the old instance, which the node names when it refuses to start.
+    """
     stop_on_older_state: bool = False
     """Stop the node if a service has gone back to an older state than the node has seen."""
     queue_limit: int = 1000

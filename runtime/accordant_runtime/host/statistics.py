@@ -185,8 +185,8 @@ class Variables:
             return
         variables = GaugeMetricFamily(
             "accordant_variable",
-            "A numeric variable of the spec, or the number of an ordered one. Beyond the range of "
-            "a float it is infinite.",
+            "The value of a variable of the spec that has a numeric or ordered type. A value "
+            "beyond the range of a float is shown as infinite.",
             labels=["variable"],
         )
         for name, attribute in code.VARIABLES.items():

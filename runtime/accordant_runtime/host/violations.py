@@ -42,7 +42,8 @@ class Violations:
         else:
             counter = CounterMetricFamily(
                 "accordant_delay_violations",
-                "Probes that took longer than `messages within` allows.",
+                "Test messages to a peer that took longer than the spec's `messages within` "
+                "allows.",
                 labels=["peer"],
             )
         for which, count in self.counts.items():

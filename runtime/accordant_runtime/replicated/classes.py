@@ -43,11 +43,11 @@ def version(number: int, *, previous: Callable[[], object] | None = None) -> Cal
     takes over the attributes of the old one.
 
     If the class has a method `upgrade(self, old)`, that converts the old instance instead. It must
-    account for each attribute that holds data. Otherwise `previous` keeps running.
+    explicitly keep or drop each attribute that holds data. Otherwise `previous` keeps running.
 
-    The method starts from a new instance, so it must redirect references to the old one itself. To
-    keep an attribute's data, read it, as in `self.balance = old.cents`. To drop it, assign the new
-    attribute, or write `del old.cents`. An inherited `upgrade` does not run again.
+    In `upgrade`, `self` is a new instance. If your data refers to `old`, change it to refer to
+    `self`. To keep an attribute's data, read it, as in `self.balance = old.cents`. To drop it,
+    assign the new attribute, or write `del old.cents`. An inherited `upgrade` does not run again.
 
     The leader first tries `upgrade` on copies, and logs `upgrade failed` if that raises or would
     lose data. It logs `upgrade waits` while `upgrade` or `__init__` differs between members. After

@@ -54,7 +54,10 @@ def _moment(name: str) -> Moment:
 
 
 def now() -> float:
-    """Return the log's time in seconds since 1970. In a write, it is the same on all replicas."""
+    """Return the time in seconds since 1970. A replicated class uses it instead of `time.time`.
+
+    The time comes from the Raft log, so in a method that writes, it is the same on all replicas.
+    """
     return _moment("now").time / 1000
 
 

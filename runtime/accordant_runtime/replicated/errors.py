@@ -22,7 +22,7 @@ class Unavailable(AccordantError):
 
 
 class Uncertain(AccordantError):
-    """A call has no result. It may have been executed, or may still be, at most once."""
+    """The outcome of a call is unknown. It may have run, or may still run, but never twice."""
 
 
 class RemoteError(AccordantError):

@@ -52,7 +52,10 @@ class Lease:
 
     @property
     def held(self) -> bool:
-        """Whether the lease is valid now. Unlike `lost`, it is right straight after a pause."""
+        """Whether the lease is valid now.
+
+        This is right even just after the process was paused, when `lost` may not be set yet.
+        """
         return not self._over and elapsed() < self._until
 
     async def _renew(self) -> None:
@@ -228,7 +231,10 @@ class Lock:
 
 
 class Election(Lock):
-    """Elects one leader among the candidates that enter it. Losing the lease raises nothing."""
+    """A lock whose holder is the leader. A candidate enters its `with` block to be elected.
+
+    Unlike a `Lock`, it does not raise `LeaseLost` if the lease ends before the block does.
+    """
 
     _prefix = "election "
 

@@ -56,9 +56,10 @@ def start(
 ) -> Runner:
     """Return a context manager that runs one replica, and yields a proxy for the object.
 
-    In `async with` its methods are awaited; in `with` they block, and the node has a thread.
-    `class_` is a class, a function that returns an instance, or None if you need only locks.
-    `cluster` is a cluster file, or the address of each node. `data` is this node's directory.
+    With `async with`, you await the proxy's methods. With a plain `with`, they block, and the node
+    runs in its own thread. `class_` is a class, a function that returns an instance, or None if you
+    need only locks. `cluster` is a cluster file, or the address of each node. `data` is this node's
+    directory.
 
     A call waits for `timeout` seconds. With `join`, the node joins a running cluster, and refuses
     calls until it is added. `module` is the Raft module. docs/embedding.md#replicated-classes
@@ -300,7 +301,7 @@ def runner_of(proxy: object) -> tuple[Runner, bool]:
 
 
 def blocking(proxy: object) -> Any:
-    """Return a proxy for the same object whose methods block, for other threads."""
+    """Return a proxy with blocking methods, so that other threads can call the same object."""
     return Proxy(runner_of(proxy)[0], blocks=True)
 
 

@@ -29,7 +29,10 @@ class Tuning:
     in_flight: int = 8
     """The most batches that are under way at once."""
     gathering: float = 0.01
-    """If no batch is under way, how long the next waits for clients that were just answered."""
+    """How long a batch waits for further commands from clients that were just answered.
+
+    This applies only if no other batch is under way.
+    """
     spacing: float = 0.005
     """If a batch has been under way for longer than this, another is sent."""
     reads_in_flight: int = 2

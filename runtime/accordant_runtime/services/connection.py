@@ -19,7 +19,10 @@ ADAPTED: Final = "adapter"
 
 
 class Unknown(AccordantError):
-    """A call has run once, will run once at some later time, or will never run."""
+    """The outcome of a call to a service is unknown.
+
+    The call has run once, will run once at some later time, or will never run.
+    """
 
 
 class ServiceError(StorageError):

@@ -27,8 +27,8 @@ class Latency:
 class Faults:
     """The rates of the simulator's faults. A rate of 0 turns a fault off.
 
-    An interval is a mean, and a range has the least and the greatest duration. Both are in virtual
-    milliseconds.
+    A field that ends in `_interval` is a mean time. One that ends in `_range` has the shortest and
+    the longest duration. Both are in virtual milliseconds.
     """
 
     latency: Latency = Latency()

@@ -22,7 +22,7 @@ APPLICATION: Final = "application"
 
 
 class StorageError(AccordantError):
-    """A directory cannot be used as a node's; the message says why, and what can be done."""
+    """A node's data directory cannot be used. The message says why, and what to do."""
 
 
 class DirectoryInUse(StorageError):

@@ -30,7 +30,7 @@ LIMIT: Final = 32 * 1024 * 1024
 
 
 class ClientError(AccordantError):
-    """An operation on a node has failed. `code` names the class on the wire."""
+    """An operation on a node has failed. `code` identifies the error in the client protocol."""
 
     code: ClassVar[str] = "failed"
 
