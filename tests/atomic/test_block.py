@@ -230,3 +230,60 @@ def test_a_fork_has_its_own_connections(bank, databases):
     assert os.waitpid(child, 0)[1] == 0
     bank.transfer(databases)
     assert (bank.moved(), bank.prepared()) == ((42, 42), [])
+
+
+def test_a_pipeline_can_be_inside_the_block_but_not_around_it(bank, databases):
+    """In a pipeline, PREPARE would return before the server has answered."""
+    with bank.connections() as (east, west):
+        with databases.transaction(east, west), west.pipeline():
+            move(east, west)
+        with (
+            west.pipeline(),
+            pytest.raises(UsageError, match="pipeline"),
+            transfer(databases, (east, west)),
+        ):
+            pass
+    assert (bank.moved(), bank.prepared()) == ((1, 1), [])
+
+
+def test_a_caught_failure_of_a_flush_aborts_although_the_session_has_no_branch(bank, databases):
+    def refuse(*_):
+        raise psycopg.OperationalError("too many clients")
+
+    with Session(engine(bank.east)) as east, Session(engine(bank.west)) as west:
+        with pytest.raises(Aborted, match="flush"), databases.transaction(east, west):  # noqa: PT012
+            run(east, PAY)
+            event.listen(west.bind, "do_connect", refuse)
+            west.add(account_class()(id=-1, balance=1))
+            with suppress(DBAPIError):
+                west.flush()
+        assert (bank.moved(), bank.prepared()) == ((0, 0), [])
+
+
+def test_the_connection_of_a_session_cannot_commit_in_the_block(bank, databases):
+    with (
+        engine(bank.east).connect() as connection,
+        Session(connection) as east,
+        Session(engine(bank.west)) as west,
+    ):
+        for session in (east, west):
+            with (
+                pytest.raises(UsageError, match="cannot commit"),
+                transfer(databases, (east, west)),
+                suppress(UsageError),
+            ):
+                session.connection().commit()
+        with transfer(databases, (east, west)):
+            pass
+    assert (bank.moved(), bank.prepared()) == ((1, 1), [])
+
+
+def test_a_block_that_has_committed_does_not_raise(bank, databases, caplog):
+    """Its caller would take it for rolled back, and run it again."""
+    with Session(engine(bank.east)) as east, Session(engine(bank.west)) as west:
+        event.listen(east, "after_commit", lambda _: 1 / 0)
+        for _ in range(2):
+            with transfer(databases, (east, west)):
+                pass
+    assert bank.moved() == (2, 2)
+    assert "ZeroDivisionError" in caplog.text

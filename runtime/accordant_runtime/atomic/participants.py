@@ -18,6 +18,7 @@ REOPEN: Final = "; BEGIN"
 class Enlisted(Protocol):
     """The transaction, as its participants see it."""
 
+    id: str
     sites: Sites
 
     def enlist(self, login: Login, execute: Execute) -> None:

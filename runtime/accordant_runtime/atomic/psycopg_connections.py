@@ -7,7 +7,7 @@ from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 import psycopg
-from psycopg.pq import TransactionStatus
+from psycopg.pq import PipelineStatus, TransactionStatus
 from psycopg.rows import tuple_row
 
 from accordant_runtime.atomic.errors import UsageError
@@ -22,6 +22,7 @@ class ConnectionParticipant:
 
     def __init__(self, connection: psycopg.Connection[Any], transaction: Enlisted) -> None:
         self._connection = connection
+        self._refuse_pipeline()
         if connection.info.transaction_status not in (
             TransactionStatus.IDLE,
             TransactionStatus.UNKNOWN,  # it is closed, which psycopg reports
@@ -37,7 +38,8 @@ class ConnectionParticipant:
         self._block.__enter__()
 
     def flush(self) -> bool:
-        """A connection has no pending writes."""
+        """A connection has no pending writes, unless the block has left a pipeline open."""
+        self._refuse_pipeline()
         return False
 
     def release(self, *, committed: bool) -> None:
@@ -47,6 +49,11 @@ class ConnectionParticipant:
                 self._block.__exit__(None, None, None)
             else:
                 self._block.__exit__(psycopg.Rollback, psycopg.Rollback(), None)
+
+    def _refuse_pipeline(self) -> None:
+        """In a pipeline, PREPARE would count as a vote before the server has answered."""
+        if self._connection.pgconn.pipeline_status != PipelineStatus.OFF:
+            raise UsageError("a connection is in a pipeline; begin and end that inside the block")
 
     def _execute(self, text: str) -> None:
         self._connection.execute(text + REOPEN, prepare=False)

@@ -1,6 +1,6 @@
 """A SQLAlchemy session as a participant, with a branch for each engine that it uses.
 
-The listeners are on the class, since adding them to each session would cost more than a statement.
+A session's listeners are on the class, since adding them to each would cost more than a statement.
 They ignore a session that is not in one of our transactions.
 """
 
@@ -14,7 +14,7 @@ from sqlalchemy import Connection, Engine, event
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session, SessionTransaction
 
-from accordant_runtime.atomic.errors import UsageError
+from accordant_runtime.atomic.errors import Aborted, UsageError
 from accordant_runtime.atomic.participants import REOPEN, Enlisted
 from accordant_runtime.atomic.sites import EXAMINE, Login, Sites
 
@@ -22,6 +22,7 @@ _KEY: Final = "accordant_runtime.atomic"
 """In a session's `info` it has the participant, and in a connection's the `Login`."""
 
 _ENDED: Final = "the block has ended a session's transaction; to roll back, raise an exception"
+_COMMITS: Final = "a session cannot commit inside the block, which commits at its end"
 
 _checked: Final = WeakSet[Engine]()
 
@@ -53,6 +54,7 @@ class SessionParticipant:
         self._session = session
         self._transaction = transaction
         self._refusal: Exception | None = None
+        self._connections: list[Connection] = []
         self._root = session.begin()
         session.info[_KEY] = self
 
@@ -63,6 +65,9 @@ class SessionParticipant:
             raise self._refusal
         if session.get_transaction() is not self._root:
             raise UsageError(_ENDED)
+        if not session.is_active:  # if it could not even connect, no branch would refuse
+            id = self._transaction.id
+            raise Aborted(f"the transaction {id} is aborted, since a flush has failed", id)
         had_writes = bool(session.new or session.dirty or session.deleted)
         session.flush()
         return had_writes
@@ -70,10 +75,17 @@ class SessionParticipant:
     def release(self, *, committed: bool) -> None:
         """Let the session's objects and listeners know the outcome."""
         del self._session.info[_KEY]
+        for connection in self._connections:
+            event.remove(connection, "commit", self._refuse_commit)
         if committed:
-            with suppress(DBAPIError):  # a connection has broken after its branch was prepared
+            try:
                 self._session.commit()
                 return
+            except DBAPIError:
+                pass  # a connection has broken after its branch was prepared
+            except Exception:
+                self._session.close()  # after an error of a listener, it cannot roll back
+                raise
         with suppress(DBAPIError):
             self._session.rollback()
 
@@ -95,6 +107,14 @@ class SessionParticipant:
         except Exception as error:
             self._refusal = error
             raise
+        event.listen(connection, "commit", self._refuse_commit)
+        self._connections.append(connection)
+
+    def _refuse_commit(self, connection: Connection) -> None:
+        """Stop `session.connection().commit()`, of which the session's listeners hear nothing."""
+        self._refusal = UsageError(_COMMITS)
+        connection.connection.rollback()  # SQLAlchemy sends none after a commit that has failed
+        raise self._refusal
 
 
 def _binds(session: Session) -> set[Any]:
@@ -124,7 +144,7 @@ def _after_begin(session: Session, begun: SessionTransaction, connection: Connec
 
 def _before_commit(session: Session) -> None:
     if _KEY in session.info and not session.in_nested_transaction():
-        raise UsageError("a session cannot commit inside the block, which commits at its end")
+        raise UsageError(_COMMITS)
 
 
 event.listen(Session, "after_begin", _after_begin)

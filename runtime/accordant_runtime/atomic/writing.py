@@ -36,7 +36,7 @@ class Writer:
         self._committed = False
         self._node = Node("Writer", {"Db": self, "Log": log})
         [begun] = self._node.request(spec.Begin(time.time_ns() // 1_000_000))
-        self._id = names.transaction_id(log.instance, begun.tx)
+        self.id = names.transaction_id(log.instance, begun.tx)
 
     @contextmanager
     def block(self, connections: Sequence[object]) -> Iterator[Transaction]:
@@ -46,7 +46,7 @@ class Writer:
             for connection in connections:
                 participants.append(self._participant(connection))
                 stack.callback(self._release, participants[-1])
-            yield Transaction(self._id)
+            yield Transaction(self.id)
             _flush(participants)
             self._log.connect()  # without the log, prepared branches would only hold their locks
             self._end()
@@ -79,26 +79,26 @@ class Writer:
         failures = self._node.failures
         if not outputs:
             raise OutcomeUnknown(
-                f"the outcome of the transaction {self._id} is unknown: {failures[0]}. A sweeper "
+                f"the outcome of the transaction {self.id} is unknown: {failures[0]}. A sweeper "
                 "will finish it, and `outcome` says how",
-                self._id,
+                self.id,
             ) from failures[0]
         self._committed = outputs[0].committed
         for failure in failures:
             if self._refusal is None or failure is not self._refusal[1]:
-                _logger.warning("a sweeper must finish the transaction %s: %s", self._id, failure)
+                _logger.warning("a sweeper must finish the transaction %s: %s", self.id, failure)
         if self._refusal is not None:
             site, error = self._refusal
             reason = f"`{site}` did not prepare it: {error}"
             raise Aborted(
-                f"the transaction {self._id} is aborted, since {reason}", self._id
+                f"the transaction {self.id} is aborted, since {reason}", self.id
             ) from error
         if not self._committed:
             raise Aborted(
-                f"the transaction {self._id} was aborted before it could commit: it was prepared "
+                f"the transaction {self.id} was aborted before it could commit: it was prepared "
                 "for longer than a sweeper's `grace`, somebody asked for its outcome, or by this "
                 "machine's clock it began more than `retention` ago",
-                self._id,
+                self.id,
             )
 
     def _participant(self, connection: Any) -> Participant:
@@ -118,7 +118,13 @@ class Writer:
         )
 
     def _release(self, participant: Participant) -> None:
-        participant.release(committed=self._committed)
+        try:
+            participant.release(committed=self._committed)
+        except Exception:
+            if not self._committed:
+                raise
+            # The caller would take an exception for a rollback, and might run the block again.
+            _logger.exception("the transaction %s is committed, despite this error", self.id)
 
 
 def _flush(participants: Sequence[Participant]) -> None:
