@@ -1,5 +1,7 @@
 """Each finding is certain, and every kind of claim can catch an edit."""
 
+from functools import partial
+
 import accordant
 import pytest
 from accordant.pipeline.proof import mutants
@@ -149,6 +151,34 @@ def test_an_edit_that_is_not_decided_is_no_finding_and_no_pass(monkeypatch):
     assert (strict.status, strict.exit_code) == ("unknown", 3)
 
 
+@pytest.mark.ci
+def test_a_model_check_with_too_many_states_does_not_catch_an_edit(monkeypatch):
+    monkeypatch.setattr(mutants, "VerifyOptions", partial(mutants.VerifyOptions, liveness_states=1))
+    result = covered(FLAG + CLAIMS["possible"], strict=True)
+    assert outcomes(result)["delete `up := true`"] == "undecided"
+    assert not result.ok
+
+
+@pytest.mark.ci
+def test_a_proof_that_needs_a_law_of_lists_does_not_catch_every_edit():
+    text = """\
+protocol P
+request Go(n: int)
+role R single:
+    log: list int
+    size: int
+    copy: int
+    x: int
+    on request Go(n) when n > 0 and n < 9: x := copy + n
+safety s: R.x >= 0
+invariant sized: R.size = len(R.log)
+invariant copied: R.copy = R.size
+"""
+    edits = outcomes(covered(text))
+    assert edits["treat `n < 9` as true"] == "unclaimed"
+    assert edits["treat `n > 0` as true"] == "caught"
+
+
 # Each of these has an edit after which `verify` fails, though no obligation of a claim does.
 OUTLINE = """\
 protocol P
@@ -189,6 +219,15 @@ role Node:
 safety ok: forall a: Node: valid(a.n)
 safety low: forall a: Node: a.n >= 0 implies valid(a.n)
 """
+OF_STEPS = """\
+protocol P
+request Set(v: int)
+function later(a: int, b: int): bool = a <= b and a - 1 <= a
+role Node:
+    durable n: int
+    on request Set(v) when later(n, v): n := v
+safety ok: forall a: Node: later(old(a.n), a.n)
+"""
 
 
 @pytest.mark.ci
@@ -198,8 +237,9 @@ safety low: forall a: Node: a.n >= 0 implies valid(a.n)
         (OUTLINE, "treat `n > 1` as true"),
         (ENABLING, "delete `b := true`"),
         (SHARED, "treat `v <= 9` as true"),
+        (OF_STEPS, "treat `a <= b` as true"),
     ],
-    ids=["an outline after two lines", "an unreachable handler", "a vacuous claim"],
+    ids=["an outline after two lines", "an unreachable handler", "a vacuous claim", "with old"],
 )
 def test_an_edit_that_verify_would_notice_is_not_unclaimed(text, edit):
     assert outcomes(covered(text))[edit] in ("caught", "lemma only")

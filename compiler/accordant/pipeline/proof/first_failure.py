@@ -80,10 +80,23 @@ class Goals:
             status = light.prove(goal, every, allowance(inf)).status
             if status == "unsat":
                 continue
-            if status != "unknown" or self._has_failing_step(goal, _GLANCE):
+            if status == "sat" or self._has_failing_step(goal, _GLANCE):
                 return goal, []
-            hard.append(goal)
+            if status == "unknown":
+                hard.append(goal)
+            elif not self._is_proved_after_all(goal):
+                return goal, []
         return None, hard
+
+    def _is_proved_after_all(self, goal: Goal) -> bool:
+        """Whether the prover's first attempts prove a goal that is `probably sat`.
+
+        A proof may need a law of sets, lists or counters that the light encoding lacks. Every edit
+        of its handler would then seem to be caught.
+        """
+        alone = replace(self._work, goals=(goal,))
+        (answer,) = solve(alone, timeout=inf, cache=self._cache, effort="low", light=False)
+        return isinstance(answer.outcome, Proved)
 
     def _by_prover(self, goals: Sequence[Goal], attempts: Attempts) -> EditResult | None:
         while goals:

@@ -36,7 +36,7 @@ from accordant.model.liveness.additions import extended
 from accordant.model.liveness_rule import reduced
 from accordant.model.system import Action, Axiom, Model, Requested
 from accordant.model.term import symbols_of
-from accordant.modelcheck import LIVENESS_STATES
+from accordant.modelcheck import LATE, LIVENESS_STATES
 from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.scenarios.search import decide
@@ -165,6 +165,11 @@ class _Version:
         model = self.plain.model
         waiting = frozenset(one.name for one in model.actions if _waits(model, one))
         return waiting and waiting - EvaluatedSearch(model).walks.actions(waiting, _WALKS)
+
+    @cached_property
+    def stated(self) -> object:
+        """What the properties say. The `formula` of one about steps is only a hidden variable."""
+        return [(claim, claim.of_steps) for claim in self.plain.model.properties]
 
     @cached_property
     def code(self) -> str:
@@ -305,9 +310,7 @@ class _Mutant:
 
     def _vacuity(self) -> Iterator[EditResult]:
         """Ask `verify` itself if a handler may have become unreachable, or a claim is another."""
-        has_same_claims = (
-            self._edited.plain.model.properties == self._original.plain.model.properties
-        )
+        has_same_claims = self._edited.stated == self._original.stated
         if has_same_claims and self._edited.unseen <= self._original.unseen:
             return
         options = VerifyOptions(
@@ -337,10 +340,16 @@ class _Mutant:
             if one.name not in self._proof.proved
         )
         for result in chain(results, objects):
-            if isinstance(result.verdict, Unknown) and result.verdict.out_of_time:
+            if isinstance(result.verdict, Unknown) and _is_at_limit(result.verdict):
                 yield EditResult("undecided", name_of(result))
             elif result.status != "holds":  # also if it could no longer have failed
                 yield EditResult("caught", name_of(result))
+
+
+def _is_at_limit(verdict: Unknown) -> bool:
+    """Whether a model check lacked work, states or memory, which says nothing about the edit."""
+    advice = " ".join((verdict.reason, *verdict.options))
+    return verdict.out_of_time or LATE in verdict.reason or "--liveness-states" in advice
 
 
 def _claims(model: Model, lemmas: Sequence[Declaration]) -> list[str]:
