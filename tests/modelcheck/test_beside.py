@@ -16,8 +16,9 @@ from accordant.modelcheck.background import Beside, Question, answers
 from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.replay import broken_properties
 from accordant.modelcheck.search import Search
+from accordant.pipeline import verify
 from accordant.pipeline.proof.claims import VerifyOptions
-from accordant.pipeline.proof.stages import budget, of_spec
+from accordant.pipeline.proof.stages import budget
 from accordant.pipeline.proof.stages import inference as found
 from accordant.pipeline.verify import run_stages
 from accordant.verdict import NotReached, Reachable
@@ -76,7 +77,7 @@ def test_the_search_for_invariants_is_in_the_time_that_is_told(
         return find(*told)
 
     monkeypatch.setattr(found, "_find", slow)
-    monkeypatch.setattr(of_spec, "time", SimpleNamespace(monotonic=lambda: clock[0]))
+    monkeypatch.setattr(verify, "time", SimpleNamespace(monotonic=lambda: clock[0]))
     one = compile_text(ALARM)
     report = run_stages(one, VerifyOptions(), inference=60.0)
     assert (report.status, report.seconds) == ("proved", 100.0)

@@ -5,7 +5,7 @@ from accordant.diagnostics import SpecError
 from accordant.model.term import symbols_of
 from accordant.model.text import show_term
 from accordant.modelcheck.search import Search
-from accordant.pipeline import upgrade_modes
+from accordant.pipeline import verify as pipeline
 from accordant.upgrade import compose
 from accordant.upgrade.gates import symbol_of
 from accordant.verdict import Reachable
@@ -206,7 +206,7 @@ def test_a_bucket_cannot_change_its_types():
 
 
 def test_a_change_is_refused_before_any_proof(tmp_path, monkeypatch):
-    monkeypatch.setattr(upgrade_modes, "prove", lambda *_, **__: pytest.fail("a proof has begun"))
+    monkeypatch.setattr(pipeline, "report_on", lambda *_, **__: pytest.fail("a proof has begun"))
     result = verify(tmp_path, COUNT, edited(COUNT, ("total: int", "total: int = 1")))
     assert (result.code, "E333" in result.err) == (2, True)
     result = verify(tmp_path, ORDERS, changes.MIGRATION, "--mode", "rolling")
@@ -287,7 +287,7 @@ def test_a_migration_of_a_role_needs_a_new_version(tmp_path, monkeypatch, comman
 
 
 def test_an_error_in_a_loop_of_a_migration_comes_before_any_proof(tmp_path, monkeypatch):
-    monkeypatch.setattr(upgrade_modes, "prove", lambda *_, **__: pytest.fail("a proof has begun"))
+    monkeypatch.setattr(pipeline, "report_on", lambda *_, **__: pytest.fail("a proof has begun"))
     migration = (
         "    total: int\n    cents_of: map Id to int\n    on upgrade:\n        for id in orders:\n"
         "            if orders[id] is some o: cents_of[id] := o.cents\n"

@@ -158,7 +158,7 @@ def test_the_editor_shows_an_imported_error_at_the_import(tmp_path: Path) -> Non
 def test_the_editor_verifies_with_the_imported_files(tmp_path: Path) -> None:
     content = write(tmp_path).read_bytes()
     imports = {Path("lib/logs.accord"): LOGS, Path("lib/terms.accord"): TERMS}
-    work = verification.verify(Path("main.accord"), content, tmp_path / "page.html", imports)
+    work = verification.verified(Path("main.accord"), content, tmp_path / "page.html", imports)
     assert asyncio.run(work)["status"] == "proved"
 
 
