@@ -20,6 +20,19 @@ role Node:
         assert not broken
         output Gone
 """
+ALARM = """
+protocol Alarm
+role Node single never crashes:
+    ready: bool
+    rung: bool
+    timer bell
+    on start:
+        ready := true
+        arm bell
+    on timeout bell: rung := true
+eventually starts: true leads to Node.ready
+eventually rings: true leads to Node.rung
+"""
 FEW = ("--seeds", "3", "--steps", "40", "--jobs", "1")
 
 
@@ -35,6 +48,19 @@ def test_a_protocol_that_is_right(work: Path) -> None:
     assert (result.code, result.err) == (0, "")
     assert result.out.startswith("Once: 3 seeds, 120 steps (")
     assert result.out.endswith("no violation\n")
+
+
+def test_the_steps_of_the_liveness_checks_are_counted(work: Path) -> None:
+    """Every run has two steps, the start and the timeout, wherever its stable phase begins."""
+    Path("alarm.accord").write_text(ALARM)
+    arguments = ("simulate", "alarm.accord", "--seeds", "10", "--jobs", "1")
+    document = json.loads(run(*arguments, "--json").out)
+    assert (document["steps"], document["liveness_steps"]) == (20, 40)
+    headline, steps, *_ = run(*arguments).out.splitlines()
+    assert headline.startswith("Alarm: 10 seeds, 60 steps, ")
+    assert steps.startswith("  steps     20 under faults (")
+    assert steps.endswith("), 40 for liveness")
+    assert run(*arguments, "--safety-only").out.startswith("Alarm: 10 seeds, 20 steps (")
 
 
 def test_a_request_that_no_node_is_there_for(work: Path) -> None:

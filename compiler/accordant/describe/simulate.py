@@ -89,6 +89,7 @@ def simulation(
         saved=None if saved is None else str(saved),
         replay=None if saved is None else f"accordant simulate {named} --replay {saved}",
         out_of_time=broken is not None and broken.out_of_time,
+        liveness_steps=sum(tally.handler_steps for tally in result.liveness.values()),
     )
 
 

@@ -158,6 +158,9 @@ class Simulation(Run, frozen=True, kw_only=True, tag="simulate"):
     `unchecked` is what could not have failed, and `retry` has options for a longer run. `untaken`
     and `put_off` are the same as `never_ran` and `delayed`. `replay` is a command. With
     `out_of_time`, the time limit came before the violation had a schedule and a diagnosis.
+
+    `steps` and `steps_per_second` describe the runs under faults. For each `eventually` claim, a
+    seed replays a part of its run and adds a stable phase. `liveness_steps` counts those steps.
     """
 
     check: Literal["every", "end", "off"]
@@ -184,6 +187,12 @@ class Simulation(Run, frozen=True, kw_only=True, tag="simulate"):
     saved: str | None
     replay: str | None
     out_of_time: bool = False
+    liveness_steps: int = 0
+
+    @property
+    def total_steps(self) -> int:
+        """The steps under faults and those of the liveness checks."""
+        return self.steps + self.liveness_steps
 
 
 class Running(Document, frozen=True, kw_only=True, tag="running"):

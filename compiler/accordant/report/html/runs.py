@@ -113,7 +113,7 @@ def _instance(one: Instance) -> Claim:
 
 def simulation_part(run: Simulation) -> Part:
     """Return the part on the seeds of a campaign."""
-    summary, violated = f"{plural(run.seeds, 'seed')}, {plural(run.steps, 'step')}", {}
+    summary, violated = f"{plural(run.seeds, 'seed')}, {plural(run.total_steps, 'step')}", {}
     if (violation := run.violation) is not None:
         violated = {violation.name: violation.detail}
         place = "found by model checking" if violation.seed is None else f"in seed {violation.seed}"
@@ -132,7 +132,7 @@ def simulation_part(run: Simulation) -> Part:
         summary=summary,
         figures={
             "seeds": f"{run.seeds:,}",
-            "steps": f"{run.steps:,}",
+            "steps": f"{run.total_steps:,}",
             "steps per second": f"{run.steps_per_second:,.0f}",
         },
         remarks=(

@@ -45,10 +45,13 @@ def tally(counts: Mapping[str, int]) -> str:
 
 def simulation_lines(run: Simulation) -> Iterator[str]:
     """Yield the summary of a campaign, and its violation with the schedule."""
-    yield (
-        f"{run.protocol}: {plural(run.seeds, 'seed')}, {plural(run.steps, 'step')} ("
-        f"{run.steps_per_second:,.0f} per second per process), {run.seconds:.1f} s"
-    )
+    size = f"{run.protocol}: {plural(run.seeds, 'seed')}, {plural(run.total_steps, 'step')}"
+    rate = f"({run.steps_per_second:,.0f} per second per process)"
+    if run.liveness_steps:
+        yield f"{size}, {run.seconds:.1f} s"
+        yield f"  steps     {run.steps:,} under faults {rate}, {run.liveness_steps:,} for liveness"
+    else:
+        yield f"{size} {rate}, {run.seconds:.1f} s"
     yield f"  checked   {_CHECKED[run.check]}"
     for claim in (claim for claim in run.claims if claim.object is not None):
         yield f"            {claim.name}: the history of each run checked against {claim.object}"

@@ -11,7 +11,8 @@ from accordant_runtime.contract import Module, clock_drift, stopping
 from accordant_runtime.membership import nodes
 from accordant_runtime.schedule import Schedule, Stabilization
 from accordant_runtime.simulation.faults import Faults
-from accordant_runtime.step import Crash, Entry
+from accordant_runtime.simulation.record import steps_of
+from accordant_runtime.step import Crash, Entry, Handled
 
 from accordant.conformance import Monitor
 from accordant.testing.liveness.runs import Recovery, StableRun
@@ -72,6 +73,7 @@ class Tally:
     """The stable phases for one claim. In `premise` of the `runs` the premise held at some time.
 
     `undecided` has seeds. The other runs without a recovery had no open goal in their phase.
+    `steps` has only the phases. `handler_steps` has the whole runs, with their replayed beginnings.
     """
 
     runs: int = 0
@@ -80,11 +82,14 @@ class Tally:
     stuck: int = 0
     undecided: list[int] = field(default_factory=list)
     recoveries: list[Recovery] = field(default_factory=list)
+    handler_steps: int = 0
 
     def count(self, run: StableRun) -> None:
         """Add a run."""
         self.runs += 1
         self.steps += len(run.records)
+        taken = steps_of(run.result.records)
+        self.handler_steps += sum(isinstance(step, Handled) for step in taken)
         self.premise += run.goals.held
         self.stuck += run.stuck
         if run.ending == "undecided":
@@ -96,6 +101,7 @@ class Tally:
         """Add other runs."""
         self.runs += other.runs
         self.steps += other.steps
+        self.handler_steps += other.handler_steps
         self.premise += other.premise
         self.stuck += other.stuck
         self.undecided += other.undecided
