@@ -71,6 +71,28 @@ def test_agents_get_instructions_unless_the_project_has_its_own(work: Path) -> N
     assert "AGENTS.md: left unchanged" in result.out
 
 
+def test_the_skill_has_its_header_and_its_commands_exist() -> None:
+    text = library.SKILL.read_text("utf-8")
+    assert re.match(rf"---\nname: {library.SKILL.parent.name}\ndescription: [^:\n]+\n---\n", text)
+    assert rejected(text) == []
+
+
+@pytest.mark.ci
+def test_the_skill_is_installed_where_there_is_room_for_it(work: Path) -> None:
+    shared = work / ".agents/skills/accordant/SKILL.md"
+    (work / ".claude").write_text("a file in the folder's place")
+    result = run("init", "first")
+    assert result.code == 0
+    assert "note: cannot write .claude/skills/accordant/SKILL.md" in result.out
+    assert shared.read_bytes() == library.SKILL.read_bytes()
+
+    (work / ".claude").unlink()
+    shared.write_text("mine")
+    assert run("init", "second").code == 0
+    assert shared.read_text() == "mine"
+    assert (work / ".claude/skills/accordant/SKILL.md").read_bytes() == library.SKILL.read_bytes()
+
+
 def test_nothing_is_written_over(work: Path) -> None:
     (work / "test_lock.py").write_text("mine")
     result = run("init")

@@ -7,12 +7,16 @@ import os
 import re
 from pathlib import Path
 from string import Template
+from typing import Final
 
 from accordant import library
 from accordant.command.options import command_line
 from accordant.command.origin import installed_requirement
 from accordant.command.publish import run_published
 from accordant.errors import UsageError
+
+_SKILL_FOLDERS: Final = (".agents/skills", ".claude/skills")
+"""Where coding agents look for a project's skills. No one folder is read by all of them."""
 
 
 def run(options: argparse.Namespace) -> int:
@@ -39,6 +43,8 @@ def run(options: argparse.Namespace) -> int:
             print(f"{path}: written", flush=True)
     except OSError as error:
         raise UsageError(f"cannot write {error.filename}: {error.strerror}") from None
+    for folder in _SKILL_FOLDERS:
+        _install_skill(Path(folder, "accordant", "SKILL.md"))
     if agents not in files:
         print(f"{agents}: left unchanged; tell coding agents there to read `accordant guide`")
     if requirements not in files:
@@ -51,6 +57,20 @@ def run(options: argparse.Namespace) -> int:
     if code == 0:
         print(f"next: `pytest`, then change {spec} and run `accordant verify {spec}`")
     return code
+
+
+def _install_skill(path: Path) -> None:
+    """Copy the skill, unless one is there. The project works without it, so a failure is a note."""
+    if os.path.lexists(path):
+        print(f"{path}: left unchanged")
+        return
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(library.SKILL.read_bytes())
+    except OSError as error:
+        print(f"note: cannot write {path}: {error.strerror}; the skill is in {library.SKILL}")
+    else:
+        print(f"{path}: written", flush=True)
 
 
 def _files(kind: str, name: str, module: Path) -> dict[Path, str]:

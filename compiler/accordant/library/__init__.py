@@ -18,6 +18,9 @@ ROOT_OF_STARTERS: Final = _HERE / "starters"
 STARTERS: Final = ("lock", "log", "outbox", "lease", "jobs")
 """What `accordant init` can begin with: a spec each, and a test of it."""
 
+SKILL: Final = _HERE.parent / ".agents" / "skills" / "accordant" / "SKILL.md"
+"""Instructions for coding agents. Their tools search installed packages for this path."""
+
 GUIDE: Final = ROOT / "docs" / "in-brief.md"
 """The manual's summary of the language, short enough for a prompt."""
 
