@@ -16,6 +16,7 @@ MODULES = sorted(
     path.relative_to(ROOT)
     for folder in (*ROOTS, "generated")
     for path in (ROOT / folder).rglob("*.py")
+    if path != ROOT / "runtime" / "hatch_build.py"  # it builds a package, and is in none
 )
 COMMON = "accordant_common"
 

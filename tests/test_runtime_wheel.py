@@ -9,11 +9,15 @@ import subprocess
 import sys
 import tomllib
 import venv
+import zipfile
 from contextlib import suppress
+from email import message_from_bytes
 from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
 
 import pytest
+from accordant import library
+from accordant.version import VERSION
 from accordant_runtime.node_command.main import main
 from accordant_runtime.services import places
 
@@ -94,8 +98,12 @@ def link(requirement: str, packages: Path) -> None:
 
 @pytest.fixture(scope="module")
 def wheels(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
+    """Both wheels, each built from its sdist, as for a release."""
     folder = tmp_path_factory.mktemp("wheels")
-    pip("wheel", "--no-deps", "--no-build-isolation", "-w", folder, ROOT / "runtime", ROOT)
+    for project in (ROOT / "runtime", ROOT):
+        build = [sys.executable, "-P", "-m", "hatchling", "build", "-t", "sdist", "-d", folder]
+        subprocess.run(build, cwd=project, check=True)
+    pip("wheel", "--no-deps", "--no-build-isolation", "-w", folder, *folder.glob("*.tar.gz"))
     return {wheel.name.partition("-")[0]: wheel for wheel in folder.glob("*.whl")}
 
 
@@ -119,6 +127,55 @@ def test_the_complete_package_has_the_same_requirements() -> None:
     assert set(dependencies(ROOT / "runtime")) < set(dependencies(ROOT))
 
 
+def contents(wheel: Path) -> dict[str, bytes]:
+    with zipfile.ZipFile(wheel) as archive:
+        return {name: archive.read(name) for name in archive.namelist()}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["accordant", "accordant_runtime"])
+def test_a_wheel_is_fit_for_a_package_index(name: str, wheels: dict[str, Path]) -> None:
+    files = contents(wheels[name])
+    folder = f"{name}-{VERSION}.dist-info"
+    assert files[f"{folder}/licenses/LICENSE"] == (ROOT / "LICENSE").read_bytes()
+    metadata = message_from_bytes(files[f"{folder}/METADATA"])
+    description = str(metadata.get_payload())
+    assert description.startswith("# Accordant")
+    assert not re.search(r"\]\((?!https://)|\]: |<img|<a ", description)
+    (tested,) = re.findall(r"python=(3\.\d+)", (ROOT / ".ci/programs").read_text("utf-8"))
+    assert metadata["Requires-Python"] == f">={tested}"
+    assert f"Programming Language :: Python :: {tested}" in metadata.get_all("Classifier", [])
+
+
+@pytest.mark.slow
+def test_the_complete_wheel_has_the_skill(wheels: dict[str, Path]) -> None:
+    skill = contents(wheels["accordant"])["accordant/.agents/skills/accordant/SKILL.md"]
+    assert skill == library.SKILL.read_bytes()
+
+
+@pytest.mark.slow
+def test_the_checkout_and_the_sdist_give_one_wheel_with_all_bundled_modules(
+    wheels: dict[str, Path], tmp_path: Path
+) -> None:
+    pip("wheel", "--no-deps", "--no-build-isolation", "-w", tmp_path, ROOT / "runtime")
+    direct = contents(tmp_path / wheels["accordant_runtime"].name)
+    from_sdist = contents(wheels["accordant_runtime"])
+    record = f"accordant_runtime-{VERSION}.dist-info/RECORD"  # each file, with its hash
+    assert sorted(direct[record].splitlines()) == sorted(from_sdist[record].splitlines())
+    for module in (ROOT / "generated").glob("*.py"):
+        assert f"accordant_runtime_only/accordant_runtime/generated/{module.name}" in from_sdist
+
+
+@pytest.mark.slow
+def test_atomic_commit_finds_its_generated_module(environment: Path, tmp_path: Path) -> None:
+    (packages,) = (environment / "lib").glob("python*/site-packages")
+    link("psycopg", packages)
+    link("psycopg-binary", packages)
+    program = "from accordant_runtime.atomic.protocol import spec; print(spec.__file__)"
+    found = run(tmp_path, environment / "bin/python", "-c", program)
+    assert Path(found.strip()).is_relative_to(packages / "accordant_runtime_only")
+
+
 def test_every_extra_that_is_advised_exists() -> None:
     def extras(project: Path) -> dict[str, list[str]]:
         found = tomllib.loads((project / "pyproject.toml").read_text("utf-8"))["project"]
@@ -126,7 +183,7 @@ def test_every_extra_that_is_advised_exists() -> None:
 
     def advised(folder: Path, pattern: str) -> set[str]:
         text = "".join(path.read_text("utf-8") for path in folder.rglob(pattern))
-        found = re.findall(r"\bextra\s+`(\w+)`|pip install \S+\[([\w,]+)\]", text)
+        found = re.findall(r"\bextra\s+`(\w+)`|pip install (?!.?psycopg)\S+\[([\w,]+)\]", text)
         return {name for groups in found for name in "".join(groups).split(",")}
 
     runtime, complete = extras(ROOT / "runtime"), extras(ROOT)
