@@ -21,6 +21,7 @@ from typing import Any
 
 import accordant
 import pytest
+from accordant import library
 from accordant.command.main import main
 from accordant_runtime.host.config import read_config
 
@@ -69,9 +70,9 @@ def run_block(text: str, capsys: pytest.CaptureFixture[str]) -> str:
     return text
 
 
-def try_the_tests(shell: Shell) -> None:
-    """Run the other commands and the program of the guide's page on testing."""
-    page = "docs/guide/testing.md"
+def try_the_lock(shell: Shell) -> None:
+    """Run the other commands and the program of the page on testing a protocol."""
+    page = "docs/guide/protocol-testing.md"
     up, control, test = blocks(page, "sh")
     program = block(page, "python", "server.step")
     effects = shell.run(shlex.join(["python", "-c", f"{program}print(effects)"]))
@@ -83,7 +84,21 @@ def try_the_tests(shell: Shell) -> None:
     cluster.expect("c1 output Taken()")
     shell.run(faults)
     cluster.stop()
-    assert "4 passed" in shell.run(test)
+    assert "2 passed" in shell.run(test)
+
+
+def try_the_shop(shell: Shell) -> None:
+    assert "2 passed" in shell.run(block("docs/guide/testing.md", "sh", "pytest"))
+
+
+def run_the_worker(shell: Shell) -> None:
+    """The quick start's worker prints what is shown, and then waits for more jobs."""
+    worker = shell.start(block(QUICK_START, "sh", "worker.py"), "finished order-2")
+    printed = [line for line in worker.log.read_text().splitlines() if not line.startswith("{")]
+    assert sorted(printed) == sorted(block(QUICK_START, "text", "charged").splitlines())
+    shell.run("python enqueue.py order-1 order-3")
+    worker.expect("finished order-3")
+    assert worker.log.read_text().count("finished order-1") == 1
 
 
 PUT_AN_ORDER = """
@@ -119,20 +134,23 @@ asyncio.run(main())
 """
 
 
-def run_the_programs(shell: Shell) -> None:
-    """Run the nodes and programs of the guide's last page."""
-    page = "docs/guide/running.md"
-    server, client, sweeper = blocks(page, "sh")
+def run_the_lock(shell: Shell) -> None:
+    page = "docs/guide/protocol-running.md"
+    server, client = blocks(page, "sh")
     shell.write("cluster.toml", with_free_ports(block(page, "toml", "[nodes")))
     node = shell.start(server, '"started"')
     assert "I have the lock" in shell.run(client)
     node.stop()
+
+
+def run_the_shop(shell: Shell) -> None:
+    (sweeper,) = blocks("docs/guide/running.md", "sh")
     shell.start(sweeper, '"started"').stop()
     shell.run(shlex.join(["python", "-c", PUT_AN_ORDER]))
 
 
 def use_the_adapter(shell: Shell) -> None:
-    """The adapter on the guide's last page fits the job queue, which is proved on this one."""
+    """The adapter in running.md fits the job queue, which is proved on this one."""
     shell.run("accordant build jobs.accord --unproved")
     program = block("docs/guide/running.md", "python", "class Payments") + USE_THE_ADAPTER
     assert "charged order 17" in shell.run(shlex.join(["python", "-c", program]))
@@ -146,23 +164,37 @@ def run_on_real_services(shell: Shell) -> None:
     assert [*read_config(Path("cluster.toml")).services] == ["Database", "Payments"]
 
 
-GUIDE = [
-    "docs/guide/protocol.md",
-    "docs/guide/failed-proof.md",
+QUICK_START = "docs/guide/quick-start.md"
+BACK_ENDS = [
     "docs/guide/services.md",
-    "docs/guide/service-proofs.md",
     "docs/guide/claims.md",
-    "docs/guide/progress.md",
     "docs/guide/testing.md",
     "docs/guide/running.md",
+    "docs/guide/service-proofs.md",
+    "docs/guide/progress.md",
 ]
-"""In the order of reading. Each page starts with the files that the earlier ones have written."""
+PROTOCOLS = [
+    "docs/guide/protocol.md",
+    "docs/guide/failed-proof.md",
+    "docs/guide/protocol-testing.md",
+    "docs/guide/protocol-running.md",
+    "docs/guide/protocol-progress.md",
+]
+TRACKS = [[QUICK_START], BACK_ENDS, PROTOCOLS]
+"""In the order of reading. A page starts with only the files that its own track has written."""
 
-BUILT_EARLIER = {"docs/guide/running.md": ["lock.accord", "shop.accord"]}
+GUIDE = [page for track in TRACKS for page in track]
+BUILT_EARLIER = {
+    "docs/guide/running.md": ["shop.accord"],
+    "docs/guide/protocol-running.md": ["lock.accord"],
+}
 AFTERWARDS: dict[str, Callable[[Shell], None]] = {
+    QUICK_START: run_the_worker,
     "docs/guide/progress.md": use_the_adapter,
-    "docs/guide/testing.md": try_the_tests,
-    "docs/guide/running.md": run_the_programs,
+    "docs/guide/testing.md": try_the_shop,
+    "docs/guide/running.md": run_the_shop,
+    "docs/guide/protocol-testing.md": try_the_lock,
+    "docs/guide/protocol-running.md": run_the_lock,
     "docs/running-services.md": run_on_real_services,
 }
 OTHER_PAGES = [
@@ -188,14 +220,26 @@ def change_a_file(item: re.Match[str]) -> None:
 
 
 def follow_the_earlier_pages(document: str) -> None:
-    for page in GUIDE[: GUIDE.index(document)]:
+    (track,) = (track for track in TRACKS if document in track)
+    for page in track[: track.index(document)]:
         for item in ITEM.finditer(read(page)):
             change_a_file(item)
     for spec in BUILT_EARLIER.get(document, []):
         assert main(["build", spec, "--unproved"]) == 0  # the earlier page's test proves it
 
 
-@pytest.mark.ci_cases(*GUIDE)
+def test_the_contents_list_the_guide_in_the_order_that_is_tested() -> None:
+    listed = re.findall(r"\]\((guide/.*?)\)", read("docs/index.md"))
+    assert [f"docs/{page}" for page in listed] == GUIDE
+
+
+def test_the_quick_start_shows_all_code_of_its_starter() -> None:
+    starter = (library.ROOT_OF_STARTERS / "jobs.accord").read_text("utf-8")
+    shown = "\n".join(blocks(f"{QUICK_START}#start-a-project", "accord"))
+    assert shown == starter.partition("\ndefinition ")[0]
+
+
+@pytest.mark.ci_cases(*GUIDE, "README.md")
 @pytest.mark.parametrize("document", [*GUIDE, *OTHER_PAGES])
 def test_console_blocks(
     document: str,
@@ -250,8 +294,8 @@ def test_the_billing_service_is_proved_and_passes_its_tests(
 
 
 FINISHED = {
-    **dict.fromkeys(("lock", "leader", "commit", "log", "ring"), GUIDE),
-    **dict.fromkeys(("jobs", "shop", "archiver", "cleaner", "handshake"), GUIDE),
+    **dict.fromkeys(("lock", "leader", "commit", "log", "ring", "handshake"), PROTOCOLS),
+    **dict.fromkeys(("jobs", "shop", "archiver", "cleaner"), BACK_ENDS),
     "billing": ["docs/billing.md"],
 }
 """The specs that end up correct, and the pages that write them."""

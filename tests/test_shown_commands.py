@@ -250,8 +250,8 @@ def test_a_new_user_on_the_newest_python(shell: Shell, tmp_path: Path) -> None:
     shell.environment["PATH"] = os.pathsep.join(map(str, programs))
     shell.environment["ACCORDANT_CACHE"] = str(tmp_path / "cache")
     del shell.environment["PYTHONPATH"]
-    printed = shell.run(block("README.md", "sh", "pip install -q . "))
-    assert "proved: Paxos" in printed
+    printed = shell.run(block("README.md", "sh", "bin/pip install -q . "))
+    assert "proved: Payment" in printed
     assert "no violation" in printed
     assert shell.run("python --version") == shell.run(f"{shlex.quote(str(python))} --version")
 
@@ -266,6 +266,19 @@ def test_a_new_user_on_the_newest_python(shell: Shell, tmp_path: Path) -> None:
     shell.run("pytest -q tests/prove/test_triggers.py")  # lifetimes of Z3's objects
     for command in sorted(PIP):
         shell.run(f"{as_run(command)}\npip check")
+
+
+@pytest.mark.slow
+def test_the_first_command_and_the_builds_of_a_release_with_uv(shell: Shell) -> None:
+    shell.run("python -m pip install -q --target ../uv uv")
+    shell.environment["PATH"] += f"{os.pathsep}{shell.directory.parent / 'uv/bin'}"
+    shell.environment["UV_PYTHON_DOWNLOADS"] = "never"
+    del shell.environment["PYTHONPATH"]
+    printed = shell.run(block("README.md", "sh", "uv venv"))
+    assert "proved: Payment" in printed
+    assert "no violation" in printed
+    shell.run("\n".join(re.findall("`(uv build .*?)`", read("CONTRIBUTING.md"))))
+    assert len([*shell.directory.glob("dist/accordant*")]) == 4
 
 
 @pytest.mark.slow
