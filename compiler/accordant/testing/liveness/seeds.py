@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from random import Random
-from typing import Final
+from typing import Final, get_args
 
 from accordant_runtime.contract import Module, clock_drift, stopping
 from accordant_runtime.membership import nodes
@@ -89,7 +89,7 @@ class Tally:
         self.runs += 1
         self.steps += len(run.records)
         taken = steps_of(run.result.records)
-        self.handler_steps += sum(isinstance(step, Handled) for step in taken)
+        self.handler_steps += sum(isinstance(step, get_args(Handled)) for step in taken)
         self.premise += run.goals.held
         self.stuck += run.stuck
         if run.ending == "undecided":
