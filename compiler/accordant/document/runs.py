@@ -177,6 +177,9 @@ class Simulation(Run, frozen=True, kw_only=True, tag="simulate"):
     - `out_of_time` is true if a violation was found, but time ran out before its schedule and
       diagnosis were ready.
     - `untaken` and `put_off` are the former keys of `never_ran` and `delayed`.
+
+    `steps` and `steps_per_second` describe the runs under faults. For each `eventually` claim, a
+    seed replays a part of its run and adds a stable phase. `liveness_steps` counts those steps.
     """
 
     check: Literal["every", "end", "off"]
@@ -203,6 +206,12 @@ class Simulation(Run, frozen=True, kw_only=True, tag="simulate"):
     saved: str | None
     replay: str | None
     out_of_time: bool = False
+    liveness_steps: int = 0
+
+    @property
+    def total_steps(self) -> int:
+        """The steps under faults and those of the liveness checks."""
+        return self.steps + self.liveness_steps
 
 
 class Running(Document, frozen=True, kw_only=True, tag="running"):
