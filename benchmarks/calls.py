@@ -24,7 +24,7 @@ import uvloop
 from accordant.emit import emit
 from accordant.frontend import compile_file
 from accordant_runtime import start
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.services.connection import Caller

@@ -24,9 +24,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeAlias
 
-from accordant.finite.priority import HandlerPriority
+from accordant.finite.steps.priority import HandlerPriority
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import machine
 from accordant.frontend import compile_file
 from accordant.model.system import Action, Model, Property
 from accordant.model.term import Symbol, Var, conjunction, conjuncts, symbols_of

@@ -25,7 +25,7 @@ from accordant_runtime.contract import Message, Module
 from accordant_runtime.host.application import NoApplication
 from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig
 from accordant_runtime.host.host import Host
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.load import load
 
 SPEC = Path(__file__).with_suffix(".accord")

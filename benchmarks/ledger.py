@@ -18,7 +18,7 @@ from time import perf_counter
 from accordant.emit import emit
 from accordant.frontend import compile_file
 from accordant_runtime.cluster.cluster import Cluster
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.load import load
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import Caller, Connection

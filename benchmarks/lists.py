@@ -15,7 +15,7 @@ from typing import Any
 from accordant.diagnostics import Source
 from accordant.emit import emit
 from accordant.frontend import compile_source
-from accordant_runtime.cluster.disk import written
+from accordant_runtime.cluster.faults.disk import written
 from accordant_runtime.load import load
 from accordant_runtime.storage.store import LOG, Identity, SqliteStore
 

@@ -22,7 +22,7 @@ from unittest.mock import patch
 
 from accordant import library
 from accordant.testing.campaign import Plan, simulate_seed
-from accordant.validation.concrete import shown
+from accordant.validation.differences.concrete import shown
 from accordant_runtime.load import load
 
 from benchmarks.validation_mutants import Mutant, bundled, mutants

@@ -37,14 +37,14 @@ from typing import Generic, Literal, TypeAlias, TypeVar
 from accordant.cache import Cache
 from accordant.diagnostics import Diagnostics, Source, Span, SpecError
 from accordant.diagnostics.render import render
-from accordant.finite.integers import has_integers
+from accordant.finite.domains.integers import has_integers
 from accordant.lower.protocol import lower
 from accordant.model.system import Model
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.portfolio import Search
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
-from accordant.prove.facts import prove_facts, usable
+from accordant.prove.encoding.relational import relationalise
 from accordant.prove.obligations import obligations
-from accordant.prove.relational import relationalise
+from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.prove.solve import NOT_ASKED, solve
 from accordant.syntax import load, parse
 from accordant.syntax import tree as syntax

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence, Set
 
 from accordant.diagnostics import Diagnostics, Source, Span
 from accordant.syntax import parse, tree
-from accordant.typecheck.mentions import mentions, nodes
+from accordant.typecheck.names.mentions import mentions, nodes
 
 _WRITTEN = ("invariant", "fact")
 _REQUIRED = ("safety", "assume", "linearizable")

@@ -6,8 +6,9 @@ For each spec and seed: how many obligations the solver was given, how many of t
 the time of all, and the slowest one. Nothing is taken from the cache.
 
 `--attempts` instead verifies each spec once, with its upgrades and without inference, in this
-process. It prints a line for each attempt that was made: its table and row in `prove/attempts.py`,
-how often it was made, how many obligations it proved, and the processor time.
+process. It prints a line for each attempt that was made: its table and row in
+`prove/solvers/attempts.py`, how often it was made, how many obligations it proved, and the
+processor time.
 """
 
 from __future__ import annotations
@@ -29,14 +30,14 @@ from accordant.diagnostics import SpecError
 from accordant.diagnostics.render import render
 from accordant.frontend import compile_file
 from accordant.model.system import Model
-from accordant.prove.attempts import Attempt
-from accordant.prove.engines import Engines, Outcome
-from accordant.prove.facts import prove_facts, usable
+from accordant.prove.encoding.relational import relationalise
 from accordant.prove.goals import Task
 from accordant.prove.obligations import obligations
-from accordant.prove.prover import Finding, Prover
-from accordant.prove.relational import relationalise
+from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.prove.solve import Answer, solve
+from accordant.prove.solvers.attempts import Attempt
+from accordant.prove.solvers.engines import Engines, Outcome
+from accordant.prove.solvers.prover import Finding, Prover
 from accordant.verdict import Proved
 
 HEAD = f"{'spec':<24} {'seed':>4} {'given':>6} {'open':>5} {'all':>8} {'slowest':>8}  which"

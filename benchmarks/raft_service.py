@@ -26,7 +26,7 @@ from accordant.frontend import compile_file
 from accordant_runtime import replicated
 from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.host.config import read_config
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.host.process import run_as_processes_do
 from accordant_runtime.load import load
 from accordant_runtime.raft.administration import Administration

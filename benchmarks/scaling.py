@@ -15,7 +15,7 @@ from accordant.frontend import compile_source
 from accordant.model.system import Model
 from accordant.model.term import Term, children
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
-from accordant.prove.assumed import work_of
+from accordant.prove.hypotheses.used_assumptions import work_of
 
 _STATEMENTS = {
     "max": "if c{i} > x: x := c{i}",

@@ -20,7 +20,7 @@ from statistics import median
 from typing import Any, Final
 
 from accordant.frontend import compile_file
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime import EmbeddedNode, HostOptions, start
 
 from examples.sharding import rebalancing

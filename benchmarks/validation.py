@@ -22,7 +22,7 @@ from accordant.api.calls import calling
 from accordant.emit import emit
 from accordant.frontend import compile_file
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.validator_run import validated
+from accordant.pipeline.checks.validator_run import validated
 from accordant.pipeline.verify import report_on
 from accordant.prove.observer import Observer
 

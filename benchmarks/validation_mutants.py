@@ -32,7 +32,7 @@ from unittest.mock import patch
 import accordant
 from accordant import library
 from accordant.frontend import Compiled, compile_file
-from accordant.pipeline import unread_parts
+from accordant.pipeline.checks import unread_parts
 from accordant.validation import validator
 from accordant.validation.events import WRAPPERS, Event, Vocabulary
 from accordant.validation.logic import Term

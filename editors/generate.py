@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from accordant.syntax.words import DECLARATION_WORDS, KEYWORDS, ROLE_WORDS, STATEMENT_WORDS, words
-from accordant.typecheck.builtins import BUILTINS
+from accordant.typecheck.values.builtins import BUILTINS
 
 ROOT = Path(__file__).parents[1]
 VSCODE = ROOT / "editors/vscode/syntaxes/accord.tmLanguage.json"

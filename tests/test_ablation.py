@@ -5,7 +5,7 @@ import inspect
 
 import accordant
 import pytest
-from accordant.prove import attempts, prover
+from accordant.prove.solvers import attempts, prover
 
 from benchmarks.ablation import rows
 from benchmarks.ablation.__main__ import main

@@ -201,7 +201,7 @@ def test_what_is_to_be_on_the_disk_is_synced_in_one_way() -> None:
 
 RENAMES = {
     # Its renames take a lock, or are fenced by it.
-    "accordant_runtime.services.directory": {
+    "accordant_runtime.services.buckets.directory": {
         "(own / _DRAFT).rename",
         "path.rename",
         "prepared.rename",

@@ -19,8 +19,8 @@ import pytest
 from accordant.emit import emit
 from accordant.frontend import compile_file
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.upgrade_plan import plan_of
-from accordant.pipeline.upgrade_records import recorded
+from accordant.pipeline.upgrades.plan import plan_of
+from accordant.pipeline.upgrades.records import recorded
 
 from tests.compiling import ROOT, compile_spec
 

@@ -6,7 +6,8 @@ import ast
 
 import pytest
 from accordant.diagnostics import Source
-from accordant.interpreter import Machine, Spec, Upgrade, search
+from accordant.interpreter import Machine, Spec, Upgrade
+from accordant.interpreter import random_executions as search
 from msgspec.structs import replace
 
 from benchmarks.soundness.__main__ import edited, mutants, outcome
@@ -24,7 +25,7 @@ def test_every_edit_applies_and_gives_python() -> None:
 
 def test_an_edit_that_does_not_apply_is_stale() -> None:
     mutant = MUTANTS["typecheck", "index_from_end"]
-    for edit in ("typecheck/lists.py", "no such text", ""), ("typecheck/gone.py", "x", ""):
+    for edit in ("typecheck/values/lists.py", "no such text", ""), ("typecheck/gone.py", "x", ""):
         assert outcome(replace(mutant, edits=(edit,)), mutate=True, check=True)[0] == "stale"
 
 

@@ -6,7 +6,7 @@ A part is *needed* if without it a verdict changes, or takes more than twice the
 gets the spec that its docstring names, unless `--spec` gives another. The exit code is 1 if some
 part is not needed: then find a spec that needs it, or delete it.
 
-With `--spec`, a part may also be one row of `prove/attempts.py`, in the words of
+With `--spec`, a part may also be one row of `prove/solvers/attempts.py`, in the words of
 `python -m benchmarks.ablation.rows`. That command measures all rows on single obligations.
 
 Each run has a new process, an empty cache and one job. CPU time includes the C compiler.

@@ -10,10 +10,10 @@ from typing import Final, NamedTuple
 from unittest.mock import patch
 
 from accordant.deadline import spend
-from accordant.modelcheck.liveness.new_values.search import Findings
+from accordant.modelcheck.liveness.new_values.lasso_search import Findings
 from accordant.modelcheck.random_walks import Walker
 from accordant.native.build import NoCompiler
-from accordant.prove.attempts import HIGHEST, TABLES, Attempt
+from accordant.prove.solvers.attempts import HIGHEST, TABLES, Attempt
 from accordant.verdict import Unknown
 
 from benchmarks.ablation.specs import Spec, specs_named_in
@@ -43,7 +43,7 @@ class Rows(NamedTuple):
             table: tuple(row for row in rows if not self.matches(table, row))
             for table, rows in TABLES.items()
         }
-        return patch("accordant.prove.prover.TABLES", kept)
+        return patch("accordant.prove.solvers.prover.TABLES", kept)
 
 
 def _none(*arguments: object, **keywords: object) -> None:
@@ -75,22 +75,26 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "few-faults": Stubbed("modelcheck.width.instances.WidthSearch.add", _none),
     "novelty": Stubbed("modelcheck.explicit.deep.DeepSearch.violation", _none),
     "bmc": Stubbed("modelcheck.bmc.symbolic_search.SymbolicSearch.violation", _none),
-    "native-scenarios": Stubbed("modelcheck.scenarios.search.seek", _no_compiler),
+    "native-scenarios": Stubbed("modelcheck.scenarios.check.seek", _no_compiler),
     "linearizability": Stubbed("modelcheck.linearizability.check.decide", _unknown),
     "lassos": Stubbed("modelcheck.liveness.eventually._LeadsTo.verdict", _unknown),
     "stable": Stubbed("modelcheck.liveness.stable.check.StableNetwork.verdict", _unknown),
     "possible": Stubbed("modelcheck.liveness.possible._Reachability.verdict", _unknown),
     "livelocks": Stubbed("modelcheck.liveness.eventually.find_livelock", _none),
     "probe": Stubbed("modelcheck.liveness.probe._Search.counterexample", _none),
-    "new-values": Stubbed("modelcheck.liveness.new_values.search.search", lambda *_: Findings()),
-    "simpler-zones": Stubbed("modelcheck.liveness.zone_graphs._Graphs.counterexample", _none),
+    "new-values": Stubbed(
+        "modelcheck.liveness.new_values.lasso_search.search", lambda *_: Findings()
+    ),
+    "simpler-zones": Stubbed(
+        "modelcheck.liveness.clocks.zone_graphs._Graphs.counterexample", _none
+    ),
     # Sources of inferred lemmas.
     "first-try": Stubbed("inference.first_try.first_try", _none),
     "general": Stubbed("inference.counterexample_sources.General._search", _no_proof),
     "bounded": Stubbed("inference.counterexample_sources.Bounded._search", _no_proof),
     "log-schema": Stubbed("inference.counterexample_sources.find_log", _none),
     "mined": Stubbed("inference.candidate_sources.Mined._search", _no_proof),
-    "abstraction": Stubbed("inference.numeric.search.NumericSearch._add_hints", _none),
+    "abstraction": Stubbed("inference.numeric.invariant_search.NumericSearch._add_hints", _none),
     "backward": Stubbed("inference.candidate_sources.Backward._search", _no_proof),
     "replicated": Stubbed("inference.candidate_sources.Replicated._search", _no_proof),
     "simplifications": Stubbed("inference.schedule.simplifications", _empty),
@@ -114,19 +118,23 @@ PARTS: Final[dict[str, Stubbed | Rows]] = {
     "stages": Stubbed("inference.derived.stages.Stages.passed", _empty),
     "sent-outlines": Stubbed("pipeline.proof.stages.selection.of_messages", lambda _: []),
     # Engines of the prover, and its choices of what to give them.
-    "light": Stubbed("prove.light.Light._by_matching", lambda *_: ("unknown", frozenset())),
-    "relevance": Stubbed("prove.relevance.Relevance._holds_without", _none),
-    "parts": Stubbed("prove.parts.Parts.theory_for", _none),
-    "without-maps": Stubbed("prove.without_maps.FirstOrder.task", _none),
-    "corollaries": Stubbed("prove.corollaries.Corollaries.derive", _none),
-    "corollaries-first": Stubbed("prove.corollaries.Corollaries.beforehand", lambda *_: {}),
+    "light": Stubbed("prove.solvers.light.Light._by_matching", lambda *_: ("unknown", frozenset())),
+    "relevance": Stubbed("prove.hypotheses.relevance.Relevance._holds_without", _none),
+    "parts": Stubbed("prove.hypotheses.parts.Parts.theory_for", _none),
+    "without-maps": Stubbed("prove.hypotheses.without_maps.FirstOrder.task", _none),
+    "corollaries": Stubbed("prove.hypotheses.corollaries.Corollaries.derive", _none),
+    "corollaries-first": Stubbed(
+        "prove.hypotheses.corollaries.Corollaries.beforehand", lambda *_: {}
+    ),
     "advisor": Stubbed("pipeline.proof.induction.lacks_hints", _none),
-    "retries": Rows("prove.attempts._with_retries", lambda _, row: row.efforts == HIGHEST),
-    "direct": Stubbed("prove.direct.Direct.prove", _none),
-    "e-matching": Rows("prove.triggers", lambda _, row: row.engine in ("forward", "both ways")),
-    "model-based": Rows("prove.instantiation", lambda _, row: row.is_model_based),
+    "retries": Rows("prove.solvers.attempts._with_retries", lambda _, row: row.efforts == HIGHEST),
+    "direct": Stubbed("prove.solvers.direct.Direct.prove", _none),
+    "e-matching": Rows(
+        "prove.encoding.triggers", lambda _, row: row.engine in ("forward", "both ways")
+    ),
+    "model-based": Rows("prove.solvers.instantiation", lambda _, row: row.is_model_based),
     "list-laws": Rows(
-        "prove.attempts._lists_by_laws",
+        "prove.solvers.attempts._lists_by_laws",
         lambda table, row: table == "lists" and row.engine != "direct",
     ),
 }
@@ -142,7 +150,7 @@ def row_name(table: str, row: Attempt) -> str:
 
 
 def _single(name: str) -> Rows:
-    return Rows("prove.attempts", lambda table, row: row_name(table, row) == name)
+    return Rows("prove.solvers.attempts", lambda table, row: row_name(table, row) == name)
 
 
 ROWS: Final = {

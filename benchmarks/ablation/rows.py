@@ -1,4 +1,4 @@
-"""Decide obligations with and without each row of `prove/attempts.py`.
+"""Decide obligations with and without each row of `prove/solvers/attempts.py`.
 
     python -m benchmarks.ablation.rows [FILE …]
 
@@ -7,8 +7,8 @@ little about one row. Instead, each spec is verified once. The obligations that 
 are then given to a new prover with the row, and to one without it. A line shows the first whose
 verdict is lost at the same effort, or takes more than twice the CPU time.
 
-Without files, the specs are those that `prove/attempts.py` names, and the exit code is 1 if none of
-them needs some row. The repetitions of a row in the long effort count as that row.
+Without files, the specs are those that `prove/solvers/attempts.py` names, and the exit code is 1 if
+none of them needs some row. The repetitions of a row in the long effort count as that row.
 
 The only row of an effort is needed here as soon as it decides anything. To see whether a whole run
 needs it, give it to `python -m benchmarks.ablation`.
@@ -27,9 +27,9 @@ from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
 from accordant.deadline import Deadline
-from accordant.prove import attempts
 from accordant.prove.goals import Task
-from accordant.prove.prover import Prover
+from accordant.prove.solvers import attempts
+from accordant.prove.solvers.prover import Prover
 from accordant.prove.theory import Effort, Failures, Finding, Theory
 
 from benchmarks.ablation.parts import ROWS, row_name

@@ -1,7 +1,7 @@
 """The specs that the source names as the reason for one of its parts.
 
 A spec is named where a reader of the part looks: in the docstring of its function, class or module,
-or in the comment above a row of `prove/attempts.py`. The sentence has one of these forms:
+or in the comment above a row of `prove/solvers/attempts.py`. The sentence has one of these forms:
 
     Needed by tests/inference/derived/outbox.accord.
     Needed by tests/inference/logs/terms.accord without its proof.

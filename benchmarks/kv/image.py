@@ -26,8 +26,8 @@ from accordant_runtime.kv.loading import Loading
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.options import Options
 from accordant_runtime.kv.snapshot_format import files_of, read
-from accordant_runtime.replicated.batch import Header, pack
-from accordant_runtime.replicated.snapshot_files import Files
+from accordant_runtime.replicated.log.batch import Header, pack
+from accordant_runtime.replicated.log.snapshot_files import Files
 
 from generated import raft
 

@@ -17,8 +17,8 @@ from typing import Protocol, TypeVar
 from accordant.diagnostics import Diagnostics, Source, Span, SpecError
 from accordant.frontend import compile_source
 from accordant.syntax import parse, tree
-from accordant.typecheck import checked
-from accordant.typecheck.mentions import mentions, nodes
+from accordant.typecheck.names.mentions import mentions, nodes
+from accordant.typecheck.tree import checked
 
 _T = TypeVar("_T")
 _Range = tuple[int, int]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import takewhile
 
 from accordant.syntax import tree
-from accordant.typecheck.mentions import mentions, nodes
+from accordant.typecheck.names.mentions import mentions, nodes
 from msgspec.structs import replace
 
 from benchmarks.rewrites.editor import (

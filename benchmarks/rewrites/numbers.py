@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from accordant.syntax import tree
-from accordant.typecheck import checked
-from accordant.typecheck.types import INT, OrderedType, Type
+from accordant.typecheck.tree import checked
+from accordant.typecheck.tree.types import INT, OrderedType, Type
 
 from benchmarks.rewrites.editor import Editor, NotApplicable, every, handlers_of
 

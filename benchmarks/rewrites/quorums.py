@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from accordant.syntax import tree
-from accordant.typecheck.mentions import mentions
+from accordant.typecheck.names.mentions import mentions
 
 from benchmarks.rewrites.editor import Editor, NotApplicable, every
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from accordant.syntax import tree
-from accordant.typecheck import types
-from accordant.typecheck.mentions import mentions
+from accordant.typecheck.names.mentions import mentions
+from accordant.typecheck.tree import types
 
 from benchmarks.rewrites.editor import Editor, NotApplicable, every
 from benchmarks.rewrites.variables import Variable, name_in, stored

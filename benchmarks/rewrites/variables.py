@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from accordant.syntax import tree
-from accordant.typecheck import checked
-from accordant.typecheck.types import Type
+from accordant.typecheck.tree import checked
+from accordant.typecheck.tree.types import Type
 
 from benchmarks.rewrites.editor import Editor, every
 

@@ -40,7 +40,7 @@ from accordant.deadline import OutOfTime
 from accordant.diagnostics import Diagnostic, SpecError
 from accordant.errors import InternalError, UsageError
 from accordant.frontend import compile_file
-from accordant.pipeline.modules import load
+from accordant.pipeline.files.modules import load
 from accordant.validation.result import Check, Difference
 
 __all__ = [

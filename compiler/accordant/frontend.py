@@ -18,8 +18,9 @@ from accordant.lower.protocol import lower
 from accordant.model.system import Model
 from accordant.model.validate import validate
 from accordant.syntax import digest, load, parse
-from accordant.typecheck import check, checked
-from accordant.typecheck.scopes import rebound
+from accordant.typecheck import check
+from accordant.typecheck.names.capture_check import rebound
+from accordant.typecheck.tree import checked
 
 if TYPE_CHECKING:  # `verify` needs nothing of the runtime, and does not load it
     from accordant_runtime.contract import Module
@@ -38,7 +39,7 @@ class Compiled:
         """Return a line for each whole collection that an operation of a service reads."""
         if not self.protocol.calls:
             return ""
-        from accordant.emit.scans import scans
+        from accordant.emit.indexing.scans import scans
 
         notes = scans(self.protocol)
         return "".join(f"{self.source.path}:{n.span.line}: note: {n.message}\n" for n in notes)

@@ -21,12 +21,12 @@ from accordant_runtime.history.operation import write as write_history
 from accordant_runtime.history.picture import draw as draw_history
 from accordant_runtime.history.recorder import Recorder
 from accordant_runtime.host.application import Application, HostError, Node, RequestError
+from accordant_runtime.host.calls.running_tasks import RunningTask
 from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.host.creation import create_data
-from accordant_runtime.host.health import Health
 from accordant_runtime.host.host import Host
 from accordant_runtime.host.host import Options as HostOptions
-from accordant_runtime.host.running_tasks import RunningTask
+from accordant_runtime.host.monitoring.health import Health
 from accordant_runtime.load import LoadError
 from accordant_runtime.load import load as load_module
 from accordant_runtime.membership import ClusterError, make_cluster

@@ -17,8 +17,8 @@ from accordant.conformance.recorded import read_recording, trace_files
 from accordant_runtime.cluster import Cluster, ClusterFailure, NodeDown
 from accordant_runtime.cluster.plan import Layout, configure
 from accordant_runtime.codec import Codec
-from accordant_runtime.host.certificates import make_authority, make_node
 from accordant_runtime.host.config import read_config
+from accordant_runtime.host.security.certificates import make_authority, make_node
 from accordant_runtime.load import load
 
 from tests.host.modules import GENERATED

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from accordant_runtime.cluster import Cluster
-from accordant_runtime.cluster.nemesis import FAULTS, Nemesis
+from accordant_runtime.cluster.faults.nemesis import FAULTS, Nemesis
 
 from tests.cluster import broken
 from tests.host.modules import GENERATED

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 
-from accordant_runtime.cluster.proxy import Link
+from accordant_runtime.cluster.faults.proxy import Link
 from accordant_runtime.host.config import Address
 
 Ends = tuple[

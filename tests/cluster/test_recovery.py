@@ -15,9 +15,9 @@ from accordant_runtime import replicated
 from accordant_runtime.cluster.backup import MANIFEST, back_up_remotely, checksums
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.recovery import force_new_cluster, restore_backup
-from accordant_runtime.host import certificates
 from accordant_runtime.host.config import read_config
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
+from accordant_runtime.host.security import certificates
 from accordant_runtime.load import load
 from accordant_runtime.raft.administration import Administration, MembershipError
 from accordant_runtime.wire.calls import AccessDenied

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from accordant.command.main import main
-from accordant.describe.verify import verification
+from accordant.describe.proofs.verify import verification
 from accordant.report import render
 from accordant.verdict import Report
 

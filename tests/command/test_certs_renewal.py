@@ -3,7 +3,7 @@
 import re
 import shlex
 
-from accordant_runtime.host.certificates import expiry
+from accordant_runtime.host.security.certificates import expiry
 
 from tests.command.running import run
 

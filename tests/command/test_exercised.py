@@ -7,14 +7,14 @@ import shlex
 
 import pytest
 from accordant.deadline import budget
-from accordant.describe.failure import failure_of
-from accordant.modelcheck.enumeration import growing_scopes
+from accordant.describe.proofs.failure import failure_of
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, Schedule, Seen, Visited
 from accordant.modelcheck.explicit.growth import Growth
-from accordant.modelcheck.handler_sizes import HandlerSizes
+from accordant.modelcheck.instances.enumeration import growing_scopes
+from accordant.modelcheck.instances.handler_sizes import HandlerSizes
+from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.liveness import probe
-from accordant.modelcheck.scope import Scope
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.portfolio import Search
 from accordant.native.build import NoCompiler, compiler
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.exercised import exercised
@@ -224,7 +224,9 @@ def test_a_proof_that_ran_out_of_time_may_hide_a_bug(keeps_proofs):
 @pytest.mark.parametrize("upgrade", [(), ("--from", "spec.accord")], ids=["alone", "upgrade"])
 def test_the_advice_knows_whether_proofs_are_kept(upgrade, monkeypatch):
     seen = []
-    monkeypatch.setattr("accordant.describe.verify.failure_of", lambda one, _: seen.append(one))
+    monkeypatch.setattr(
+        "accordant.describe.proofs.verify.failure_of", lambda one, _: seen.append(one)
+    )
     for options in ((), ("--no-cache",)):
         assert run("verify", written(PAIRS), "--jobs=1", *upgrade, *options).code == 0
         assert seen[-1].keeps_proofs is not bool(options)

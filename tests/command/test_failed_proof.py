@@ -10,11 +10,11 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.frontend import compile_file
-from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
 from accordant.pipeline.proof import unfinished as inferred
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.declarations import extended
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.verdict import Explored, NotReached, Refuted, Skipped, Unknown
 from msgspec.structs import replace
 

@@ -9,12 +9,12 @@ from accordant.cache import Cache
 from accordant.deadline import OutOfTime
 from accordant.frontend import compile_file
 from accordant.inference.counterexample_sources import General
-from accordant.inference.declaration import Declaration
 from accordant.inference.search.loop import Search
 from accordant.model.system import Possibility
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import keep, remembered
 from accordant.pipeline.verify import run_stages
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.verdict import PossibilityResult, Proved, Unknown
 
 from tests.command.running import run

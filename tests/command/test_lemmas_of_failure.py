@@ -7,13 +7,13 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.frontend import compile_file
-from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found, Options, find
 from accordant.inference.patience import STALLED
 from accordant.options.stages import Stage
 from accordant.pipeline.proof import unfinished
 from accordant.pipeline.proof.declarations import extended
 from accordant.pipeline.proof.stages import budget, inference
+from accordant.prove.lemmas.declaration import Declaration
 
 from tests.inference.derived.specs import INTERFERENCE
 

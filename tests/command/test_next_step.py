@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 from accordant.inference import portfolio
-from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
 from accordant.pipeline.proof import extended_proof
 from accordant.pipeline.proof.stages import inference
+from accordant.prove.lemmas.declaration import Declaration
 
 from tests.command.running import run
 from tests.command.test_json import printed

@@ -12,7 +12,6 @@ import pytest
 from accordant.cache import Cache
 from accordant.frontend import compile_file
 from accordant.inference import find, patience
-from accordant.inference.declaration import Declaration
 from accordant.inference.first_try import first_try
 from accordant.inference.source import Options
 from accordant.options.settings import VerifySettings
@@ -21,6 +20,7 @@ from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.finishing import infer_seconds
 from accordant.pipeline.proof.stages import budget, guesses, inference, last_run, selection
 from accordant.pipeline.proof.stages.of_spec import STAGES
+from accordant.prove.lemmas.declaration import Declaration
 
 from tests.inference.specimens import REGISTRATION
 

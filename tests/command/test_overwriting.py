@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
-from accordant.command.cluster import _keep_out_of_version_control
+from accordant.command.operating.cluster import _keep_out_of_version_control
 from accordant_runtime.cluster.backup import _Target
 from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig, dump_config
 from accordant_runtime.storage.copying import remove_copies

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from accordant.describe.profile import profile_of
+from accordant.describe.proofs.profile import profile_of
 from accordant.frontend import compile_file
 from accordant.prove.profile import claims_in
 from accordant.report.text.obligations import profile_lines

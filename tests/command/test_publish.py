@@ -167,7 +167,7 @@ TORTURED = {
 def test_what_torture_finds(monkeypatch: pytest.MonkeyPatch, case: str) -> None:
     code, given = TORTURED[case]
     result = Tortured(**given)  # type: ignore[arg-type]
-    monkeypatch.setattr("accordant.command.torture._torture", lambda *_: result)
+    monkeypatch.setattr("accordant.command.operating.torture._torture", lambda *_: result)
     assert run("torture", "raft", "--no-trace", *FORMATS).code == code
     cases, _ = reported(code)
     assert len(cases) == 4

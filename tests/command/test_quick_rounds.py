@@ -11,11 +11,11 @@ from accordant.inference.derived.flow import Flow
 from accordant.model.term import Apply, AtMost, Number
 from accordant.modelcheck import shallow
 from accordant.pipeline.proof.stages import selection
-from accordant.prove import quick_round
 from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.prove.engines import Engines, Outcome
-from accordant.prove.light import Light, Result
-from accordant.prove.on_demand import OnDemand
+from accordant.prove.effort import quick_round
+from accordant.prove.lemmas.on_demand import OnDemand
+from accordant.prove.solvers.engines import Engines, Outcome
+from accordant.prove.solvers.light import Light, Result
 from accordant.verdict import Obligation
 
 from tests.compiling import model_of

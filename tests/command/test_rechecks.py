@@ -12,10 +12,10 @@ import accordant
 import pytest
 import z3
 from accordant.frontend import compile_file
-from accordant.pipeline import independent_checks as rechecks
 from accordant.pipeline import verify as proof
-from accordant.pipeline.interpreted import Interpreted
-from accordant.pipeline.upgrade_plan import Plan
+from accordant.pipeline.checks import independent_checks as rechecks
+from accordant.pipeline.checks.interpreted import Interpreted
+from accordant.pipeline.upgrades.plan import Plan
 from accordant.proofcheck import solvers
 from accordant.proofcheck.certificate import Refused
 from msgspec.structs import replace

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant.describe.torture import torture as torture_of
+from accordant.describe.runs.torture import torture as torture_of
 from accordant.pipeline import verify as proof
 from accordant.prove.observer import Observer
 from accordant.report.html.document import ABSENT

@@ -11,7 +11,7 @@ from accordant.conformance import Violation
 from accordant.diagnostics import Source
 from accordant.emit.module import emit
 from accordant.frontend import Compiled, compile_source
-from accordant.pipeline.model_search import missed, shortened
+from accordant.pipeline.simulation.model_search import missed, shortened
 from accordant.testing.campaign import Plan, Reproduced, run_campaign
 from accordant_runtime.contract import Module
 from accordant_runtime.load import load

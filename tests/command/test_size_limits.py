@@ -4,7 +4,7 @@ import pytest
 from accordant.diagnostics import Source
 from accordant.errors import UsageError
 from accordant.frontend import compile_source
-from accordant.modelcheck.scope import OLDER
+from accordant.modelcheck.instances.scope import OLDER
 from accordant.pipeline.sizes import instance_sizes
 
 SPEC = """protocol Marks

@@ -6,7 +6,7 @@ import accordant
 import pytest
 from accordant.frontend import compile_file
 from accordant.modelcheck.explicit.reachability import Sweep
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.portfolio import Search
 
 CLAIM = """protocol Claim
 request Take

@@ -13,9 +13,9 @@ from accordant.options.stages import Stage
 from accordant.pipeline.proof.stages import budget as budgets
 from accordant.pipeline.proof.stages.of_spec import STAGES, first_state
 from accordant.pipeline.proof.stages.selection import select
-from accordant.prove import on_demand
-from accordant.prove.light import Light
+from accordant.prove.lemmas import on_demand
 from accordant.prove.options import VerifyOptions
+from accordant.prove.solvers.light import Light
 from accordant.report.text.obligations import profile_lines
 from accordant.stopwatch import cpu_seconds
 from msgspec import convert

@@ -7,11 +7,11 @@ import random
 from pathlib import Path
 
 import pytest
-from accordant.describe.scenario import scenario_text
+from accordant.describe.counterexamples.scenario import scenario_text
 from accordant.diagnostics import Source
 from accordant.frontend import Compiled, compile_file, compile_source
 from accordant.modelcheck import interactive as by_hand
-from accordant.modelcheck.scenarios.search import decide
+from accordant.modelcheck.scenarios.check import decide
 from accordant.verdict import Reachable
 
 from tests.command.running import ROOT, Result, run

@@ -17,8 +17,8 @@ from accordant import deadline, frontend
 from accordant.command.main import main
 from accordant.deadline import OutOfTime, budget, limited, time_left
 from accordant.model.term import BOOL, Iff, Var, symbols_of
-from accordant.pipeline import independent_checks
 from accordant.pipeline import verify as proof
+from accordant.pipeline.checks import independent_checks
 
 SPEC = """protocol Lamp
 request Press

@@ -11,8 +11,8 @@ import accordant
 import pytest
 from accordant.frontend import compile_file
 from accordant.pipeline import build as building
-from accordant.pipeline import unread_parts
-from accordant.pipeline.module_source import read_module
+from accordant.pipeline.checks import unread_parts
+from accordant.pipeline.files.module_source import read_module
 from accordant.validation import validator
 from accordant.validation.result import Check, Validation
 

@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 import pytest
-from accordant.describe.verify import verification
+from accordant.describe.proofs.verify import verification
 from accordant.diagnostics import Source, Span
 from accordant.frontend import compile_file
 from accordant.report import render

@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import cache
 
 from accordant.frontend import compile_file
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime import step as steps
 from accordant_runtime.codec import Codec
 from accordant_runtime.membership import by_role, make_cluster, parameters

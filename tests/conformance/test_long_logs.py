@@ -18,11 +18,11 @@ import accordant
 import pytest
 from accordant.conformance.logs import decide, files, spool, unpack, values
 from accordant.conformance.logs.events import Line
+from accordant.conformance.logs.execution_search import Search
 from accordant.conformance.logs.files import Reader, Source
 from accordant.conformance.logs.moves import State
 from accordant.conformance.logs.network import Packet
 from accordant.conformance.logs.rotation import listing
-from accordant.conformance.logs.search import Search
 
 from benchmarks.logs import CASES, ORDERS, log_of, orders, repeats
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 import pytest
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime.codec import CodecError
 from accordant_runtime.plain_json import PlainCodec
 

@@ -8,7 +8,7 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime import HostOptions, start
 
 from tests.compiling import compile_text

@@ -5,11 +5,11 @@ from contextlib import asynccontextmanager
 from functools import cache
 
 import pytest
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime import RequestIgnored, TaskEnded, connect, start
 from accordant_runtime.codec import Codec
-from accordant_runtime.host import operations, taken_requests
-from accordant_runtime.host.taken_requests import TakenRequests
+from accordant_runtime.host.clients import operations, taken_requests
+from accordant_runtime.host.clients.taken_requests import TakenRequests
 
 from tests.compiling import compile_text
 

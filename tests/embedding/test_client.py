@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from accordant.emit import emit
-from accordant.pipeline.upgrade_records import previous
+from accordant.pipeline.upgrades.records import previous
 from accordant_runtime import (
     AccessDenied,
     ClientError,
@@ -19,7 +19,7 @@ from accordant_runtime import (
     connect,
     connect_blocking,
 )
-from accordant_runtime.host.certificates import make_authority, make_client, make_node
+from accordant_runtime.host.security.certificates import make_authority, make_client, make_node
 
 from tests.compiling import compile_text
 from tests.embedding.shops import BASKET, ORDERS, both, cluster_file, node

@@ -17,10 +17,10 @@ import sqlalchemy
 from accordant_runtime import HostOptions, ServiceError, alembic_filter, start
 from accordant_runtime.cluster.services import absolute
 from accordant_runtime.embedding import migration_tools
-from accordant_runtime.services.database_urls import as_url, sqlite_file
-from accordant_runtime.services.postgresql import _parse
-from accordant_runtime.services.tables import owned_table_name
-from accordant_runtime.services.transaction import Unusable
+from accordant_runtime.services.engines.postgresql import _parse
+from accordant_runtime.services.sql.database_urls import as_url, sqlite_file
+from accordant_runtime.services.sql.tables import owned_table_name
+from accordant_runtime.services.sql.transaction import Unusable
 from alembic.autogenerate import compare_metadata
 from alembic.migration import MigrationContext
 from psycopg.conninfo import conninfo_to_dict

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 import pytest
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime import (
     ConfigError,
     HostError,

@@ -13,9 +13,9 @@ from decimal import Decimal
 import psycopg
 import pytest
 from accordant_runtime import ConfigError, HostError, RequestError, ServiceError, start
-from accordant_runtime.host import submissions
-from accordant_runtime.services.submission_table import Release, Round, SubmissionTable
-from accordant_runtime.services.transaction import Failure
+from accordant_runtime.host.calls import submissions
+from accordant_runtime.services.sql.submission_table import Release, Round, SubmissionTable
+from accordant_runtime.services.sql.transaction import Failure
 
 from tests.compiling import ROOT
 from tests.embedding.tallies import PATIENCE, Store, front, line_of, logged, tally, until

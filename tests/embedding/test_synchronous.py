@@ -9,8 +9,8 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from accordant.emit.open_roles import anonymous_roles
-from accordant.pipeline.modules import module_of
+from accordant.emit.interface.open_roles import anonymous_roles
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime import (
     ConfigError,
     HostError,
@@ -260,7 +260,7 @@ def test_each_child_of_a_fork_gets_its_own_node(tmp_path):
 INHERITED = """
 import os, signal, sys, threading, time
 from accordant_runtime import start
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from generated import job_queue as jobs
 
 class SlowStream:

@@ -13,7 +13,7 @@ from http.client import HTTPConnection
 
 import pytest
 from accordant_runtime import Unavailable
-from accordant_runtime.host import service_calls
+from accordant_runtime.host.calls import service_calls
 
 from tests.compiling import ROOT
 from tests.embedding.tallies import PATIENCE, Store, front, line_of, logged, tally, until

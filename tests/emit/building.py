@@ -10,7 +10,7 @@ from typing import Any
 
 from accordant.emit import emit
 from accordant.report.text.validation import statement
-from accordant.typecheck import checked
+from accordant.typecheck.tree import checked
 
 from tests.compiling import ROOT, compile_spec, compile_text
 

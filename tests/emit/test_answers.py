@@ -7,7 +7,7 @@ import pytest
 from accordant.conformance import Monitor
 from accordant.emit import emit
 from accordant.testing.campaign import Plan, simulate_seed
-from accordant.typecheck.questions import answer_keys
+from accordant.typecheck.code.questions import answer_keys
 from accordant.validation.validator import validate
 from accordant_runtime.load import load
 from accordant_runtime.schedule import dumps, loads

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 from accordant.emit import emit
-from accordant.finite.quorums import evaluate_condition
+from accordant.finite.domains.quorums import evaluate_condition
 from accordant.lower.protocol import lower
 
 from tests.compiling import ROOT

@@ -11,7 +11,7 @@ from typing import get_args
 import pytest
 from accordant.emit.identity import IGNORED, UNORDERED, canonical, spec_hash
 from accordant.syntax import digest
-from accordant.typecheck import checked, types
+from accordant.typecheck.tree import checked, types
 from msgspec import defstruct
 from msgspec.structs import asdict
 

@@ -11,7 +11,7 @@ from random import Random
 
 import pytest
 from accordant.emit import emit
-from accordant.emit.proof_header import assumed_text
+from accordant.emit.interface.proof_header import assumed_text
 from accordant.model.assumptions import statements
 from accordant.report.text.independent_checks import statement_in
 

@@ -7,8 +7,9 @@ import keyword
 
 import pytest
 from accordant.diagnostics import SpecError
-from accordant.emit import emit, module_name, names
-from accordant.emit.names import Scope
+from accordant.emit import emit, module_name
+from accordant.emit.python import names
+from accordant.emit.python.names import Scope
 from hypothesis import given, reject, settings
 from hypothesis import strategies as st
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from accordant.diagnostics import Source
-from accordant.emit.open_roles import fixed_roles
+from accordant.emit.interface.open_roles import fixed_roles
 from accordant.emit.scopes import build_names
 from accordant.frontend import compile_source
 from accordant_runtime.load import load

@@ -15,7 +15,7 @@ from tests.emit.building import compiled, loaded, loaded_text
 
 SPEC = "tests/emit/specs/sets.accord"
 M = loaded(SPEC)
-with patch("accordant.emit.handlers.without_copies", lambda node: node):
+with patch("accordant.emit.code.handlers.without_copies", lambda node: node):
     COPYING = loaded_text(emit(compiled(SPEC), spec_path=SPEC, proved=False), "copying")
 COLORS = st.sampled_from(M.Color)
 STEPS = st.lists(st.tuples(st.sampled_from(list(M.REQUESTS)), st.booleans(), COLORS), min_size=5)

@@ -1,12 +1,12 @@
-"""Handlers keep to the subset of Python that validation/source.py describes."""
+"""Handlers keep to the subset of Python that validation/python/source.py describes."""
 
 from __future__ import annotations
 
 import ast
 
 import pytest
-from accordant.typecheck.checked import walk
-from accordant.typecheck.types import ListType
+from accordant.typecheck.tree.checked import walk
+from accordant.typecheck.tree.types import ListType
 
 from tests.emit.building import SPECS, compiled, emitted
 

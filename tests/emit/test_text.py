@@ -6,7 +6,7 @@ import ast
 import inspect
 
 from accordant.emit import emit
-from accordant.emit.text import cleaned, comment, comments, docstring, literal, width
+from accordant.emit.python.text import cleaned, comment, comments, docstring, literal, width
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from accordant.emit.wrap import wrap
+from accordant.emit.python.wrap import wrap
 
 RUFF = Path(sys.executable).parent / "ruff"
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from accordant.diagnostics import Code, Source, SpecError
 from accordant.frontend import compile_source
 from accordant.model.system import Model
-from accordant.pipeline.modules import module_of
-from accordant.typecheck import checked
+from accordant.pipeline.files.modules import module_of
+from accordant.typecheck.tree import checked
 from accordant_runtime.contract import Module
 
 

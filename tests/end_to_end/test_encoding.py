@@ -10,7 +10,7 @@ from accordant.finite.evaluate import assignments, evaluate
 from accordant.finite.structure import Structure, Value
 from accordant.model.system import Action, Model
 from accordant.model.term import BOOL, FALSE, And, Apply, Var
-from accordant.prove.relational import relationalise
+from accordant.prove.encoding.relational import relationalise
 
 from tests.end_to_end.compiling import build
 from tests.end_to_end.specs import specs

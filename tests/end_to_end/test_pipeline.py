@@ -14,9 +14,9 @@ import pytest
 from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
-from accordant.prove.assumed import work_of
-from accordant.prove.facts import prove_facts, usable
-from accordant.prove.prover import Prover, Theory
+from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.quorums.facts import prove_facts, usable
+from accordant.prove.solvers.prover import Prover, Theory
 from accordant.verdict import Obligation
 
 from tests.end_to_end.compiling import build

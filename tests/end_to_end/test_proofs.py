@@ -12,14 +12,14 @@ from random import Random
 import pytest
 from accordant.conformance import Monitor
 from accordant.finite.evaluate import evaluate
-from accordant.finite.successors import machine
-from accordant.model.substitute import bound_variables
+from accordant.finite.steps.successors import machine
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Model, Property
 from accordant.model.term import BOOL
 from accordant.modelcheck.replay import is_initial
 from accordant.modelcheck.replay import replay as take_again
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
-from accordant.pipeline.schedules import schedule_of
+from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import Reachable, Refuted, Report
 from accordant_runtime.simulation.replay import replay as run
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.modelcheck.scenarios.search import decide
-from accordant.pipeline.schedules import schedule_of
+from accordant.modelcheck.scenarios.check import decide
+from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.schedule import dumps, loads
 from accordant_runtime.simulation.replay import replay

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from accordant.diagnostics import Diagnostics, Source
 from accordant.interpreter import Machine
-from accordant.pipeline.interpreted import spec_of
+from accordant.pipeline.checks.interpreted import spec_of
 from accordant.syntax.format import formatted
 
 from tests.compiling import compile_text

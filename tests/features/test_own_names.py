@@ -7,12 +7,13 @@ import re
 import accordant
 import pytest
 from accordant.conformance import Monitor
-from accordant.interpreter import Machine, search
-from accordant.pipeline.interpreted import spec_of
-from accordant.pipeline.modules import module_of
+from accordant.interpreter import Machine
+from accordant.interpreter import random_executions as search
+from accordant.pipeline.checks.interpreted import spec_of
+from accordant.pipeline.files.modules import module_of
 from accordant.syntax.words import RESERVED as KEYWORDS
 from accordant.testing.campaign import Plan, simulate_seed
-from accordant.typecheck.declarations import RESERVED
+from accordant.typecheck.names.declarations import RESERVED
 from accordant.upgrade import compose
 
 from tests.compiling import ROOT, compile_text

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 
-from accordant.finite.ranges import with_ranges
+from accordant.finite.domains.collections import with_ranges
 from accordant.finite.structure import Structure
 from accordant.model import term as t
 from accordant.model.layout import Leaf, Product, Variant, leaves

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import machine
 from accordant.model.system import Action, Model
 from accordant.model.term import Var
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from itertools import product
 
-from accordant.finite.integers import OTHER, canonical
+from accordant.finite.domains.integers import OTHER, canonical
 from accordant.finite.structure import Structure
 from accordant.model import term as t
 from accordant.model.sorts import IntegerSort

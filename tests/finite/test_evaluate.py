@@ -5,9 +5,9 @@ from __future__ import annotations
 from random import Random
 
 import pytest
-from accordant.finite.compiled import compile_formula
 from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.indexes import Indexes
+from accordant.finite.fast.compiled import compile_formula
+from accordant.finite.fast.indexes import Indexes
 from accordant.finite.structure import Structure
 from accordant.model.term import (
     BOOL,

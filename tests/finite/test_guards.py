@@ -9,7 +9,7 @@ from accordant.model.system import Model
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
 from accordant.modelcheck.explicit.sample import instance
 from accordant.native.engine import Stop
-from accordant.prove.assumed import work_of
+from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.solve import solve
 from accordant.verdict import Proved
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from random import Random
 
 import pytest
-from accordant.finite.incremental import Properties
-from accordant.finite.integers import OTHER, is_keyed, lookup
-from accordant.finite.live import LiveState
-from accordant.finite.stepping import Change
-from accordant.finite.successors import Machine
+from accordant.finite.domains.integers import OTHER, is_keyed, lookup
+from accordant.finite.runs.incremental import Properties
+from accordant.finite.runs.mutable_state import LiveState
+from accordant.finite.steps.stepping import Change
+from accordant.finite.steps.successors import Machine
 from accordant.model.system import Property
 from accordant.model.term import BOOL, INT, Apply, Equal, Not, Var, conjunction, exists, forall
 from msgspec.structs import replace

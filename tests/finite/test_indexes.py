@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
-from accordant.finite.indexes import FunctionIndex, RelationIndex
+from accordant.finite.fast.indexes import FunctionIndex, RelationIndex
 from accordant.finite.structure import Row, Value
 
 

@@ -5,13 +5,12 @@ from __future__ import annotations
 from random import Random
 
 import pytest
-from accordant.finite.indexes import FunctionIndex, RelationIndex
-from accordant.finite.live import LiveState
-from accordant.finite.order import Order
-from accordant.finite.rows import LiveFunction, LiveRelation, Table
-from accordant.finite.stepping import changed
-from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import (
+from accordant.finite.domains.order import Order
+from accordant.finite.fast.indexes import FunctionIndex, RelationIndex
+from accordant.finite.fast.rows import LiveFunction, LiveRelation, Table
+from accordant.finite.runs.mutable_state import LiveState
+from accordant.finite.steps.stepping import changed
+from accordant.finite.steps.successors import (
     Machine,
     extend,
     initial_structure,
@@ -19,6 +18,7 @@ from accordant.finite.successors import (
     sized_carriers,
     successors,
 )
+from accordant.finite.structure import Row, Structure, Value
 from accordant.model.system import Model
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from itertools import combinations
 
-from accordant.finite.indexes import RelationIndex
-from accordant.finite.order import Order, OrderTable
+from accordant.finite.domains.order import Order, OrderTable
+from accordant.finite.fast.indexes import RelationIndex
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -10,8 +10,8 @@ from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
 from accordant.modelcheck.explicit.sample import instance
-from accordant.modelcheck.scope import uniform_scopes
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.instances.scope import uniform_scopes
+from accordant.modelcheck.portfolio import Search
 from accordant.native.engine import Stop
 from accordant.prove.vacuity import findings
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from random import Random
 
 from accordant.finite.evaluate import assignments, evaluate
-from accordant.finite.normal import Normalizer
-from accordant.finite.propagate import alike, propagated
+from accordant.finite.fast.normal_form import Normalizer
+from accordant.finite.fast.propagate import alike, propagated
 from accordant.model.term import (
     TRUE,
     And,

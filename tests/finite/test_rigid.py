@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import pytest
-from accordant.finite.evaluate import evaluate
-from accordant.finite.quorums import (
+from accordant.finite.domains.quorums import (
     evaluate_condition,
     evaluate_linear,
     quorum_number,
     quorum_sets,
 )
-from accordant.finite.rigid import rigid_structure, sized_carriers
+from accordant.finite.domains.rigid import rigid_structure, sized_carriers
+from accordant.finite.evaluate import evaluate
 from accordant.finite.structure import Value
 from accordant.model.system import (
     Arithmetic,

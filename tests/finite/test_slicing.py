@@ -6,10 +6,10 @@ import random
 from dataclasses import replace
 
 import pytest
-from accordant.describe.relevant import relevant
+from accordant.describe.counterexamples.relevant import relevant
 from accordant.finite.evaluate import carrier, evaluate, table_rows
 from accordant.finite.slicing import slice_of
-from accordant.finite.successors import apply
+from accordant.finite.steps.successors import apply
 from accordant.model.term import BOOL
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.verdict import Refuted

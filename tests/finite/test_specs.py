@@ -11,8 +11,7 @@ from random import Random
 
 import pytest
 from accordant.finite.evaluate import BOOLEANS, carrier, evaluate
-from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import (
+from accordant.finite.steps.successors import (
     apply,
     enabled,
     initial_structure,
@@ -20,6 +19,7 @@ from accordant.finite.successors import (
     rigid_structure,
     sized_carriers,
 )
+from accordant.finite.structure import Row, Structure, Value
 from accordant.frontend import compile_file
 from accordant.model.system import Action, Model
 from accordant.model.term import BOOL, Sort, Symbol, Var

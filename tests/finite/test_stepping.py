@@ -8,8 +8,8 @@ from typing import Never
 
 import pytest
 from accordant.finite.evaluate import carrier
-from accordant.finite.indexes import Indexes
-from accordant.finite.stepping import Change, Guard, Updates
+from accordant.finite.fast.indexes import Indexes
+from accordant.finite.steps.stepping import Change, Guard, Updates
 from accordant.finite.structure import Row, Structure
 from accordant.model.system import Update
 from accordant.model.term import (

@@ -3,15 +3,15 @@
 from random import Random
 
 import pytest
-from accordant.finite import stepping
-from accordant.finite.compiled import known_sizes
-from accordant.finite.indexes import Indexes
-from accordant.finite.stored_inputs import StoredInputs
-from accordant.finite.successors import machine
-from accordant.modelcheck.initial_states import starts
+from accordant.finite.fast.compiled import known_sizes
+from accordant.finite.fast.indexes import Indexes
+from accordant.finite.steps import stepping
+from accordant.finite.steps.stored_inputs import StoredInputs
+from accordant.finite.steps.successors import machine
+from accordant.modelcheck.instances.initial_states import starts
+from accordant.modelcheck.instances.scope import carriers
+from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.random_walks import Walker
-from accordant.modelcheck.scope import carriers
-from accordant.modelcheck.search import Search
 
 from tests.compiling import compile_spec, model_of
 

@@ -6,8 +6,7 @@ from random import Random
 
 import pytest
 from accordant.finite.evaluate import evaluate
-from accordant.finite.structure import Structure
-from accordant.finite.successors import (
+from accordant.finite.steps.successors import (
     apply,
     enabled,
     extend,
@@ -17,6 +16,7 @@ from accordant.finite.successors import (
     sized_carriers,
     successors,
 )
+from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.model.term import Sort
 

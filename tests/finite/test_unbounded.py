@@ -4,8 +4,8 @@ Nor does handler priority depend on assumptions: generated code does not test th
 """
 
 import pytest
-from accordant.finite.rigid import rigid_structure, sized_carriers
-from accordant.finite.successors import initial_structure
+from accordant.finite.domains.rigid import rigid_structure, sized_carriers
+from accordant.finite.steps.successors import initial_structure
 from accordant.finite.unbounded import Unbounded
 
 from tests.compiling import model_of

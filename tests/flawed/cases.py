@@ -8,7 +8,7 @@ from functools import cache
 from pathlib import Path
 
 from accordant.frontend import Compiled, compile_file
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime.contract import Module
 
 SPECS = Path(__file__).parents[2] / "specs"

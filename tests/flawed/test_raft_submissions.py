@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from accordant.modelcheck.scenarios.search import decide
+from accordant.modelcheck.scenarios.check import decide
 from accordant.verdict import Reachable
 
 from tests.compiling import ROOT, compile_text

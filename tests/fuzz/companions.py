@@ -21,17 +21,18 @@ from tempfile import TemporaryDirectory
 from typing import ClassVar
 
 from accordant.emit.identity import spec_hash
-from accordant.finite import successors
+from accordant.finite.steps import successors
 from accordant.frontend import Compiled, compile_file, demanding
-from accordant.interpreter import Machine, search
+from accordant.interpreter import Machine
+from accordant.interpreter import random_executions as search
 from accordant.model.system import Model
 from accordant.modelcheck.linearizability.slots import with_slots
 from accordant.modelcheck.liveness import eventually, possible
 from accordant.modelcheck.replay import broken_assertions
-from accordant.modelcheck.scenarios.search import decide
+from accordant.modelcheck.scenarios.check import decide
 from accordant.options.settings import MODES, UpgradeSettings
-from accordant.pipeline.interpreted import replay, spec_of
-from accordant.pipeline.upgrade_plan import plan_of
+from accordant.pipeline.checks.interpreted import replay, spec_of
+from accordant.pipeline.upgrades.plan import plan_of
 from accordant.upgrade import compose
 from accordant.verdict import Impossible, Reachable, Trace
 

@@ -30,7 +30,7 @@ from accordant.modelcheck.liveness import labelled
 from accordant.modelcheck.liveness.eventually import decide
 from accordant.modelcheck.liveness.state_graph import CompiledGraph
 from accordant.native.build import NoCompiler
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant.testing.campaign import Plan, simulate_seed, stable_runs
 from msgspec.structs import replace
 

@@ -16,7 +16,7 @@ from unittest.mock import patch
 
 from accordant.diagnostics import Diagnostics, Source
 from accordant.syntax import parser
-from accordant.typecheck.builtins import BUILTINS
+from accordant.typecheck.values.builtins import BUILTINS
 from lark.grammar import Rule
 
 from tests.fuzz.command import as_command, seed_parser

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from accordant.describe.scenario import scenario_text
+from accordant.describe.counterexamples.scenario import scenario_text
 
 from tests.fuzz.first_specs import FirstSpec
 from tests.fuzz.walks import walks

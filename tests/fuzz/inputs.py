@@ -20,8 +20,8 @@ from unittest.mock import patch
 
 from accordant.emit import emit
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.instances.scope import REQUESTS
 from accordant.modelcheck.liveness.eventually import decide
-from accordant.modelcheck.scope import REQUESTS
 from accordant.native import build, graph
 from accordant.verdict import Possible, Reachable
 from accordant_runtime.schedule import Schedule, Stabilization

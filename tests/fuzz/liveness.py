@@ -30,9 +30,9 @@ from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Model, ProofStep
 from accordant.model.term import free_variables
 from accordant.modelcheck.liveness.eventually import decide
-from accordant.prove import engines
-from accordant.prove.assumed import work_of
-from accordant.prove.prover import Prover
+from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.solvers import engines
+from accordant.prove.solvers.prover import Prover
 from accordant.verdict import Proved
 from msgspec.structs import replace
 

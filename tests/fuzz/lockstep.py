@@ -9,23 +9,23 @@ from fractions import Fraction
 from itertools import count, islice
 from typing import Any
 
-from accordant.describe.states import map_keys, value_at
+from accordant.describe.counterexamples.states import map_keys, value_at
 from accordant.finite.evaluate import evaluate
+from accordant.finite.steps.successors import enabled
 from accordant.finite.structure import Row, Structure
-from accordant.finite.successors import enabled
 from accordant.interpreter import Machine
 from accordant.interpreter.machine import Impossible
 from accordant.interpreter.machine import Step as Event
 from accordant.interpreter.state import CLOCK, SHARED, Instance, State
 from accordant.interpreter.statements import Failed
 from accordant.interpreter.values import NONE, Undecided
-from accordant.lower.context import INDEX
+from accordant.lower.terms.context import INDEX
 from accordant.model import layout, system
 from accordant.model.sorts import EnumSort, ListSort, MapSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Sort
 from accordant.modelcheck.replay import broken_assertions, chosen
-from accordant.pipeline.interpreted_traces import Reader
+from accordant.pipeline.checks.interpreted_traces import Reader
 from accordant.verdict import Step, Trace
 
 _STRICTER = re.compile(r" *(clear|assert|assume|g) ")

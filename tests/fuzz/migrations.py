@@ -19,9 +19,9 @@ from accordant.diagnostics import SpecError
 from accordant.interpreter import Upgrade
 from accordant.interpreter.machine import Step
 from accordant.interpreter.state import SHARED, Instance
-from accordant.pipeline.interpreted import spec_of
-from accordant.pipeline.upgrade_records import previous
-from accordant.pipeline.validator_run import upgrade_code
+from accordant.pipeline.checks.interpreted import spec_of
+from accordant.pipeline.checks.validator_run import upgrade_code
+from accordant.pipeline.upgrades.records import previous
 from accordant.validation.validator import validate
 from accordant_runtime import start
 

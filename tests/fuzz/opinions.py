@@ -17,12 +17,13 @@ from accordant.certify.evidence import Finder
 from accordant.certify.writing import certify
 from accordant.finite.evaluate import evaluate
 from accordant.frontend import Compiled
-from accordant.interpreter import Machine, search
+from accordant.interpreter import Machine
+from accordant.interpreter import random_executions as search
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Undecided
 from accordant.model.system import Model, Requested
 from accordant.modelcheck.replay import broken_assertions
-from accordant.pipeline.interpreted import replay_upgrade, spec_of
+from accordant.pipeline.checks.interpreted import replay_upgrade, spec_of
 from accordant.proofcheck import certificate
 from accordant.proofcheck.certificate import Evidence
 from accordant.proofcheck.check import Options, Status, Task, Verdict, check

@@ -22,13 +22,13 @@ from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import VerifyOptions, _Verification
 from accordant.pipeline.proof.induction import Induction
 from accordant.pipeline.proof.stages.of_upgrade import Attempt, _Proof
-from accordant.prove import houdini
-from accordant.prove.engines import Engines, Outcome
 from accordant.prove.goals import Task
-from accordant.prove.houdini import Houdini
+from accordant.prove.lemmas import houdini
+from accordant.prove.lemmas.houdini import Houdini
 from accordant.prove.obligations import Obligations
-from accordant.prove.prover import Effort, Finding, Prover
 from accordant.prove.solve import Answer
+from accordant.prove.solvers.engines import Engines, Outcome
+from accordant.prove.solvers.prover import Effort, Finding, Prover
 from accordant.upgrade import Composed
 from accordant.verdict import Obligation, ObligationResult, Report
 

@@ -16,7 +16,7 @@ from accordant.interpreter.proposals import Proposer
 from accordant.interpreter.spec import OF_CALLS
 from accordant.interpreter.state import PHASE, SHARED, Choose, Instance, State
 from accordant.interpreter.values import NUMBERS, Type, Value, show
-from accordant.pipeline.interpreted import _outcomes, spec_of
+from accordant.pipeline.checks.interpreted import _outcomes, spec_of
 
 _STEPS, _STATES, _TRIES = 6, 12, 30
 _OBSERVED = ("began", "done", "flag")

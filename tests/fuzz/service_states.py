@@ -1,7 +1,7 @@
 """The variables of the service `S`, in one form for a state of a model and for generated code."""
 
-from accordant.describe.itf import _State
-from accordant.describe.states import Painter
+from accordant.describe.counterexamples.itf import _State
+from accordant.describe.counterexamples.states import Painter
 from accordant_runtime import types
 
 _EMPTY = (0, frozenset())

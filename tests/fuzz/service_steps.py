@@ -15,10 +15,10 @@ from random import Random
 from typing import Any
 
 from accordant.deadline import Deadline
+from accordant.finite.domains.collections import computed_sorts
 from accordant.finite.evaluate import carrier
-from accordant.finite.ranges import computed_sorts
+from accordant.finite.steps.successors import machine as evaluator
 from accordant.finite.structure import Structure
-from accordant.finite.successors import machine as evaluator
 from accordant.interpreter import Machine
 from accordant.interpreter.domains import holders
 from accordant.interpreter.machine import Step as Event
@@ -32,11 +32,11 @@ from accordant.model import layout, system
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model
 from accordant.model.term import Sort
-from accordant.modelcheck.initial_states import starts
-from accordant.modelcheck.instance import small_sets
-from accordant.modelcheck.scope import Sizes, carriers, with_parameters
-from accordant.pipeline.interpreted import _outcomes
-from accordant.pipeline.interpreted_traces import Reader
+from accordant.modelcheck.instances.initial_states import starts
+from accordant.modelcheck.instances.scenario_carriers import small_sets
+from accordant.modelcheck.instances.scope import Sizes, carriers, with_parameters
+from accordant.pipeline.checks.interpreted import _outcomes
+from accordant.pipeline.checks.interpreted_traces import Reader
 from accordant.verdict import Step, Trace
 
 from tests.fuzz.lockstep import Disagreement

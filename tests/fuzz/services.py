@@ -39,13 +39,14 @@ from accordant.conformance import Monitor
 from accordant.diagnostics import SpecError
 from accordant.emit import emit
 from accordant.frontend import Compiled
-from accordant.interpreter import Machine, search
+from accordant.interpreter import Machine
+from accordant.interpreter import random_executions as search
 from accordant.interpreter.state import State
 from accordant.interpreter.statements import Failed
 from accordant.interpreter.values import Undecided
-from accordant.modelcheck.search import Search
-from accordant.pipeline.interpreted import _outcomes, replay, spec_of
-from accordant.pipeline.modules import module_of
+from accordant.modelcheck.portfolio import Search
+from accordant.pipeline.checks.interpreted import _outcomes, replay, spec_of
+from accordant.pipeline.files.modules import module_of
 from accordant.testing.campaign import Plan, simulate_seed
 from accordant.validation.validator import validate
 from accordant.verdict import Reachable, Step, Trace

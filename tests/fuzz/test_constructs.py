@@ -8,7 +8,7 @@ import pytest
 from accordant.interpreter import operations
 from accordant.model.liveness.calls import Calls
 from accordant.modelcheck.liveness import eventually, fairness
-from accordant.modelcheck.scenarios import search
+from accordant.modelcheck.scenarios import check as search
 
 from tests.compiling import compile_text
 from tests.features.choices.test_first import SEEDS as FIRST_SEEDS

@@ -6,7 +6,7 @@ from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
-from accordant.prove.light import Result
+from accordant.prove.solvers.light import Result
 from accordant.prove.theory import Finding
 
 from tests.fuzz.cases import compiled
@@ -63,10 +63,10 @@ def test_a_wrong_prover_is_noticed():
     spec = compiled(COUNTING.format("p"))
     assert not findings(lambda comparison: comparison.spec(spec))
     unsat = Finding("unsat", frozenset(), "", 0.0)
-    with patch("accordant.prove.prover.Prover.prove", return_value=unsat):
+    with patch("accordant.prove.solvers.prover.Prover.prove", return_value=unsat):
         with pytest.raises(AssertionError, match="only the prover proves"):
             findings(lambda comparison: comparison.spec(spec))
-        with patch("accordant.prove.light.Light.prove", return_value=Result("unknown")):
+        with patch("accordant.prove.solvers.light.Light.prove", return_value=Result("unknown")):
             found = findings(lambda comparison: comparison.spec(spec))
     assert "false proof: the evaluator violates" in found
     assert "false proof: the interpreter violates" in found
@@ -74,7 +74,7 @@ def test_a_wrong_prover_is_noticed():
 
 def test_a_wrong_light_encoding_is_noticed():
     spec = compiled(COUNTING.format("p"))
-    with patch("accordant.prove.light.Light.prove", return_value=Result("unsat")):
+    with patch("accordant.prove.solvers.light.Light.prove", return_value=Result("unsat")):
         found = findings(lambda comparison: comparison.spec(spec))
     assert "false proof: the evaluator violates" in found
 

@@ -1,7 +1,7 @@
 """Random migrations with loops leave the same data in files as in the interpreter."""
 
 import pytest
-from accordant.emit.extents import Extents
+from accordant.emit.code.local_lifetimes import Extents
 
 from tests.fuzz.migrations import examine
 

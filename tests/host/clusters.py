@@ -14,7 +14,7 @@ from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.application import Application
 from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig, TlsFiles
 from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.membership import by_role, make_cluster, nodes, parameters
 from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.shared import encode_shared

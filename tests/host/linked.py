@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from accordant_runtime.host.host import Host, Options
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 
 from tests.host.applications import Recorder
 from tests.host.clusters import configure

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 from accordant_runtime import create_data
-from accordant_runtime.host.certificates import make_authority, make_node
 from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig, read_config
-from accordant_runtime.host.identity import describe
+from accordant_runtime.host.membership.identity import describe
+from accordant_runtime.host.security.certificates import make_authority, make_node
 from accordant_runtime.storage.store import Identity, SqliteStore
 
 from tests.host.clusters import bound, configure

@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.host import clocks
-from accordant_runtime.host.clocks import Sleep, elapsed
+from accordant_runtime.host.timing import suspension as clocks
+from accordant_runtime.host.timing.suspension import Sleep, elapsed
 
 from tests.host.clusters import running
 from tests.runtime.building import module_of

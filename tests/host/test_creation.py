@@ -10,7 +10,7 @@ from accordant_runtime.cluster import Cluster, ClusterFailure
 from accordant_runtime.host.config import ConfigError, dump_config, read_config
 from accordant_runtime.host.creation import create_data
 from accordant_runtime.host.host import Host
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.storage.directory import StorageError
 
 from tests.host.clusters import bound, configure

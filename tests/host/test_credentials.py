@@ -14,8 +14,11 @@ from typing import Any
 import pytest
 import uvloop
 from accordant.command.main import main
-from accordant_runtime.host import credentials
-from accordant_runtime.host.certificates import (
+from accordant_runtime.host.clients.channel import Channel
+from accordant_runtime.host.config import TlsFiles, read_config
+from accordant_runtime.host.host import Host
+from accordant_runtime.host.security import credentials
+from accordant_runtime.host.security.certificates import (
     CertificateError,
     expiry,
     make_admin,
@@ -24,10 +27,7 @@ from accordant_runtime.host.certificates import (
     make_node,
     renew,
 )
-from accordant_runtime.host.channel import Channel
-from accordant_runtime.host.config import TlsFiles, read_config
-from accordant_runtime.host.host import Host
-from accordant_runtime.host.tls import client_context
+from accordant_runtime.host.security.tls import client_context
 from accordant_runtime.wire.calls import AccessDenied, Unavailable
 from cryptography import x509
 from structlog.testing import CapturingLogger

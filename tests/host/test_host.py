@@ -16,8 +16,8 @@ from accordant_runtime.contract import Module, Write
 from accordant_runtime.host.application import Node, RequestError
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, HostError, Options
-from accordant_runtime.host.logger import node_logger
-from accordant_runtime.host.peer import MOST_AT_ONCE
+from accordant_runtime.host.monitoring.logger import node_logger
+from accordant_runtime.host.network.peer import MOST_AT_ONCE
 from accordant_runtime.host.steps import DELIVER
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import Identity, SqliteStore, StoreFailure

@@ -8,7 +8,7 @@ import pytest
 from accordant.conformance.recorded import TraceError, read_recording, trace_files
 from accordant.frontend import is_built_from
 from accordant_runtime.host.host import Host
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 from accordant_runtime.storage.store import Identity, SqliteStore, StorageError

@@ -11,10 +11,10 @@ from random import Random
 from typing import Any
 
 import pytest
-from accordant_runtime.cluster.message_faults import MessageFaultHost
-from accordant_runtime.host import incoming, links
+from accordant_runtime.cluster.faults.message_faults import MessageFaultHost
 from accordant_runtime.host.application import HostError
-from accordant_runtime.host.links import OVERDRAFT
+from accordant_runtime.host.network import incoming, links
+from accordant_runtime.host.network.links import OVERDRAFT
 from accordant_runtime.large_values import LARGE
 from accordant_runtime.storage.store import SqliteStore, StoreFailure
 from accordant_runtime.wire import number_limits

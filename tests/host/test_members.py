@@ -10,11 +10,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.host import certificates, joining
 from accordant_runtime.host.application import HostError, NoApplication
 from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.host.host import Host, Options
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.membership import joining
+from accordant_runtime.host.monitoring.logger import node_logger
+from accordant_runtime.host.security import certificates
 from accordant_runtime.load import load
 from accordant_runtime.raft.administration import Administration, MembershipError
 from accordant_runtime.storage.directory import StorageError

@@ -11,9 +11,11 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from accordant_runtime.host import clocks, drift, node_clock
-from accordant_runtime.host.drift import Comparison
+from accordant_runtime.host import node_clock
 from accordant_runtime.host.node_clock import NodeClock, SystemClock
+from accordant_runtime.host.timing import drift
+from accordant_runtime.host.timing import suspension as clocks
+from accordant_runtime.host.timing.drift import Comparison
 from accordant_runtime.wire.frames import FrameReader
 from accordant_runtime.wire.hello import OLDER, Hello, decode_handshake, encode_hello
 

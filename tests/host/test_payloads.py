@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.host import Host, HostError, Options
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.large_values import LARGE
 from hypothesis import example, given, settings
 from hypothesis import strategies as st

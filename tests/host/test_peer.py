@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable
 from typing import Any, cast
 
 from accordant_runtime.host.config import Address
-from accordant_runtime.host.peer import MOST_AT_ONCE, Limits, Peer
-from accordant_runtime.host.statistics import Statistics
+from accordant_runtime.host.monitoring.statistics import Statistics
+from accordant_runtime.host.network.peer import MOST_AT_ONCE, Limits, Peer
 from accordant_runtime.wire.fragments import BEGINNING, PIECE, Assembler, Large
 from accordant_runtime.wire.frames import BYTES, FrameReader, frame
 

@@ -16,7 +16,7 @@ import msgspec
 import pytest
 from accordant_runtime.contract import Message
 from accordant_runtime.host.host import Host, Options
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.wire.fragments import BEGINNING, PIECE, Large, cut
 from accordant_runtime.wire.frames import (
     BYTES,
@@ -231,13 +231,13 @@ def test_who_says_nothing_is_not_waited_for(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def main() -> None:
-        monkeypatch.setattr("accordant_runtime.host.peers.HANDSHAKE_SECONDS", 0.05)
-        monkeypatch.setattr("accordant_runtime.host.peers.MOST_STRANGERS", 2)
+        monkeypatch.setattr("accordant_runtime.host.network.peers.HANDSHAKE_SECONDS", 0.05)
+        monkeypatch.setattr("accordant_runtime.host.network.peers.MOST_STRANGERS", 2)
         async with one_node(tmp_path) as (host, _):
             reader, writer = await dial(host)
             await closed(reader)
             assert host.statistics.refused == {"handshake": 1}
-            monkeypatch.setattr("accordant_runtime.host.peers.HANDSHAKE_SECONDS", 10)
+            monkeypatch.setattr("accordant_runtime.host.network.peers.HANDSHAKE_SECONDS", 10)
             many = [await dial(host) for _ in range(3)]
             assert await closed(many[0][0]) == b""  # the oldest makes room
             assert host.statistics.refused == {"handshake": 1, "strangers": 1}

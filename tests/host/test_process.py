@@ -22,7 +22,7 @@ from accordant_runtime.host.config import (
     dump_config,
     read_config,
 )
-from accordant_runtime.host.identity import describe
+from accordant_runtime.host.membership.identity import describe
 from accordant_runtime.storage.store import Identity, SqliteStore
 
 from tests.host.clusters import bound

@@ -5,11 +5,16 @@ from contextlib import asynccontextmanager
 
 import pytest
 from accordant_runtime.host.application import RequestError
-from accordant_runtime.host.certificates import make_admin, make_authority, make_client, make_node
-from accordant_runtime.host.channel import Channel
+from accordant_runtime.host.clients.channel import Channel
 from accordant_runtime.host.config import TlsFiles
 from accordant_runtime.host.host import Options
-from accordant_runtime.host.tls import client_context
+from accordant_runtime.host.security.certificates import (
+    make_admin,
+    make_authority,
+    make_client,
+    make_node,
+)
+from accordant_runtime.host.security.tls import client_context
 from accordant_runtime.wire import calls
 from accordant_runtime.wire.calls import AccessDenied, ClientError, Unavailable
 from accordant_runtime.wire.frames import frame
@@ -82,7 +87,7 @@ def test_both_ends_check_certificates(tmp_path):
 
 
 def test_without_tls_a_caller_on_another_machine_is_no_administrator(tmp_path, monkeypatch):
-    monkeypatch.setattr("accordant_runtime.host.sessions.is_loopback", lambda _: False)
+    monkeypatch.setattr("accordant_runtime.host.clients.sessions.is_loopback", lambda _: False)
 
     async def main():
         async with node(tmp_path) as (_, address):

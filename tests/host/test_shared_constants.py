@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant.pipeline.constants import constants_of
+from accordant.pipeline.simulation.constants import constants_of
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout, configure
 from accordant_runtime.host.config import ConfigError, dump_config, read_config

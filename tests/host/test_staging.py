@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.cluster.disk import written
+from accordant_runtime.cluster.faults.disk import written
 from accordant_runtime.codec import Codec
 from accordant_runtime.host.host import Host, HostError, Options
 from accordant_runtime.large_values import LARGE, Fingerprint, fingerprint

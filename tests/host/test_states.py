@@ -7,7 +7,7 @@ import enum
 from types import SimpleNamespace
 from typing import Any
 
-from accordant_runtime.host.state_log import PAUSE, States
+from accordant_runtime.host.monitoring.state_log import PAUSE, States
 
 
 class Role(enum.Enum):

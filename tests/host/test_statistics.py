@@ -10,7 +10,12 @@ from types import SimpleNamespace
 import pytest
 from accordant_runtime.host.config import Address, ConfigError
 from accordant_runtime.host.host import Host
-from accordant_runtime.host.statistics import Distribution, MetricsServer, Statistics, Variables
+from accordant_runtime.host.monitoring.statistics import (
+    Distribution,
+    MetricsServer,
+    Statistics,
+    Variables,
+)
 from prometheus_client import CollectorRegistry, generate_latest
 
 from tests.host.clusters import bound, configure

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 import pytest
-from accordant_runtime.host.timers import Timers
+from accordant_runtime.host.timing.timers import Timers
 
 
 class Handle:

@@ -12,15 +12,15 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.host.certificates import (
+from accordant_runtime.host.config import Address, ClusterConfig, ConfigError, TlsFiles
+from accordant_runtime.host.host import Host, Options
+from accordant_runtime.host.monitoring.logger import node_logger
+from accordant_runtime.host.security.certificates import (
     CertificateError,
     make_authority,
     make_client,
     make_node,
 )
-from accordant_runtime.host.config import Address, ClusterConfig, ConfigError, TlsFiles
-from accordant_runtime.host.host import Host, Options
-from accordant_runtime.host.logger import node_logger
 from accordant_runtime.wire.frames import REFUSAL, FrameReader
 from accordant_runtime.wire.hello import OLDER, Hello, encode_hello
 
@@ -139,7 +139,7 @@ def test_who_never_begins_with_tls_keeps_nobody_out(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     files = authority(tmp_path / "certs")
-    monkeypatch.setattr("accordant_runtime.host.peers.MOST_STRANGERS", 2)
+    monkeypatch.setattr("accordant_runtime.host.network.peers.MOST_STRANGERS", 2)
 
     async def main() -> None:
         async with one_node(tmp_path, files) as host:

@@ -1,4 +1,4 @@
-"""Reads traces by the rules of host/trace.py, and takes their steps again."""
+"""Reads traces by the rules of host/monitoring/trace.py, and takes their steps again."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from accordant.inference.lemma import Lemma, Part
 from accordant.inference.sampling import sizes
 from accordant.model.system import Model
 from accordant.model.term import Sort
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 
 REGISTRATION = """\
 protocol Registration

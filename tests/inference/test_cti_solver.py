@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
-from accordant.finite.successors import machine
+from accordant.finite.steps.successors import machine
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.sampling.sizes import with_free_quorums
 from accordant.inference.search.cti_solver import StepSolver
 from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling
-from accordant.prove.facts import prove_facts, usable
+from accordant.prove.quorums.facts import prove_facts, usable
 from msgspec.structs import replace
 
 from tests.compiling import compile_spec, model_of

@@ -6,16 +6,16 @@ from math import inf
 
 import pytest
 from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.declaration import Declaration
 from accordant.inference.printing.declare import declarations, folded
 from accordant.inference.printing.grouping import meanings
-from accordant.model.forms import members
+from accordant.model.formulas.forms import members
 from accordant.model.term import conjunction, negation
 from accordant.pipeline.proof.declarations import extended
-from accordant.prove.blocking import BlockingInstantiation
-from accordant.prove.instantiation import Instantiation
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.obligations import normal_form
-from accordant.prove.rules import Signature
+from accordant.prove.solvers.blocking import BlockingInstantiation
+from accordant.prove.solvers.instantiation import Instantiation
+from accordant.prove.solvers.rules import Signature
 
 from tests.compiling import compile_spec
 from tests.inference.specimens import random_lemmas

@@ -11,7 +11,7 @@ from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.lemma import Lemma
 from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.search.explain import NEVER, Finder, _CompiledFinder, _PlainFinder, finder
-from accordant.modelcheck.scope import carriers
+from accordant.modelcheck.instances.scope import carriers
 
 from tests.inference.specimens import registration, smallest
 

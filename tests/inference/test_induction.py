@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
-from accordant.finite.successors import machine
+from accordant.finite.steps.successors import machine
 from accordant.inference.search.induction import Proofs
 
 from tests.inference.specimens import REGISTRATION, registration

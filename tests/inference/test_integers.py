@@ -7,8 +7,8 @@ from random import Random
 import pytest
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure
-from accordant.finite.successors import machine
 from accordant.frontend import compile_source
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.find import Options, find

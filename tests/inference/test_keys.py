@@ -6,7 +6,7 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.keys import keys
-from accordant.model.substitute import bound_variables
+from accordant.model.formulas.substitute import bound_variables
 
 from tests.compiling import compile_spec
 from tests.inference.specimens import registration, smallest

@@ -6,7 +6,7 @@ import pytest
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
 from accordant.finite.evaluate import evaluate
-from accordant.finite.successors import machine
+from accordant.finite.steps.successors import machine
 from accordant.frontend import compile_source
 from accordant.inference.advisor import needs
 from accordant.inference.logs.evidence import DefiningEvidence

@@ -9,13 +9,12 @@ import pytest
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
 from accordant.finite.evaluate import evaluate
-from accordant.finite.successors import machine
+from accordant.finite.steps.successors import machine
 from accordant.frontend import compile_source
 from accordant.inference.advisor import needs
-from accordant.inference.declaration import text_of
+from accordant.inference.denial.ic3 import compares_logs
 from accordant.inference.denial.language import Language
 from accordant.inference.denial.records import Records
-from accordant.inference.denial.search import compares_logs
 from accordant.inference.denial.states import State
 from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.inference.sampling import sizes
@@ -23,6 +22,7 @@ from accordant.inference.sampling.evidence import Evidence
 from accordant.inference.sampling.table import library
 from accordant.inference.search.cti_solver import StepSolver
 from accordant.pipeline.proof.claims import decide_claims
+from accordant.prove.lemmas.declaration import text_of
 
 from benchmarks.infer import bare, verdict
 from tests.compiling import ROOT, compile_spec

@@ -5,7 +5,7 @@ from __future__ import annotations
 from accordant.inference.atoms.members import Members
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.lemma import Lemma, Part
-from accordant.model.substitute import bound_variables
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.term import Quantified
 
 from tests.compiling import compile_spec

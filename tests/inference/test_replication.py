@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.inference.declaration import text_of
 from accordant.inference.logs.lists import appended_lists
 from accordant.inference.logs.shape import recognise
 from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
+from accordant.prove.lemmas.declaration import text_of
 
 from benchmarks.proofless import without_proof
 from tests.inference.patiently import CHECK, infer

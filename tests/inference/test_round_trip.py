@@ -14,7 +14,7 @@ from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.printing.grouping import meanings
 from accordant.inference.quorum_facts import missing_facts
-from accordant.model.tags import paddings
+from accordant.model.formulas.tags import paddings
 from accordant.model.term import conjunction
 from accordant.pipeline.proof.declarations import extended
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import pytest
-from accordant.finite.successors import machine
+from accordant.finite.steps.successors import machine
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.columns import Columns
 from accordant.inference.sampling.samples import initial_states
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.sample import instance
 from accordant.native.roam import Roamer
-from accordant.prove.facts import prove_facts, usable
+from accordant.prove.quorums.facts import prove_facts, usable
 from msgspec.structs import replace
 
 from tests.compiling import ROOT, model_of

@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.diagnostics import Source
-from accordant.finite.integers import has_computed_values
+from accordant.finite.domains.integers import has_computed_values
 from accordant.frontend import compile_source
 from accordant.inference.logs.shape import find_log
 from accordant.inference.simplify import simplifications
@@ -10,8 +10,8 @@ from accordant.model.slicing import Slice, weakened
 from accordant.model.validate import validate
 from accordant.pipeline.proof.claims import decide_claims
 from accordant.pipeline.proof.declarations import extended
-from accordant.prove.assumed import work_of
-from accordant.prove.counted import with_quorum_tests
+from accordant.prove.encoding.sizes_as_quorums import with_quorum_tests
+from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.obligations import has_sums
 
 from tests.compiling import ROOT

@@ -6,13 +6,13 @@ import pytest
 from accordant.deadline import Deadline
 from accordant.inference.atoms.facts import Facts
 from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.declaration import Declaration
 from accordant.inference.lemma import Lemma
 from accordant.inference.printing.declare import declarations
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.modelcheck.bmc.transition import State
-from accordant.modelcheck.scope import carriers
+from accordant.modelcheck.instances.scope import carriers
 from accordant.pipeline.proof.declarations import extended
+from accordant.prove.lemmas.declaration import Declaration
 
 from tests.compiling import compile_spec
 from tests.inference.specimens import random_lemmas, registration, smallest

@@ -5,11 +5,12 @@ from collections import Counter
 import accordant
 import pytest
 from accordant.errors import InternalError
-from accordant.interpreter import Upgrade, search
+from accordant.interpreter import Upgrade
+from accordant.interpreter import random_executions as search
 from accordant.interpreter.values import Undecided
 from accordant.model.system import Requested
-from accordant.pipeline.interpreted import replay_upgrade, spec_of
-from accordant.typecheck import loop_sums
+from accordant.pipeline.checks.interpreted import replay_upgrade, spec_of
+from accordant.typecheck.code import loop_sums
 from accordant.upgrade.losses import exact
 from accordant.verdict import Reachable
 from msgspec.structs import replace

@@ -5,7 +5,7 @@ import re
 import accordant
 import pytest
 from accordant.diagnostics import Source
-from accordant.emit.scans import scans
+from accordant.emit.indexing.scans import scans
 from accordant.frontend import compile_source
 from accordant_runtime.membership import make_cluster
 

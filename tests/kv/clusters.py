@@ -13,7 +13,7 @@ from typing import Any, TypeVar, cast
 from accordant_runtime.contract import Module
 from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig, TlsFiles
 from accordant_runtime.host.host import Host
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.kv.options import Options
 from accordant_runtime.kv.service import KeyValue
 

@@ -9,7 +9,7 @@ from accordant_runtime.kv.local import Client
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.resp import Arguments, Parser
 from accordant_runtime.kv.session import Session
-from accordant_runtime.replicated.batch import Header, pack
+from accordant_runtime.replicated.log.batch import Header, pack
 
 
 class Engine:

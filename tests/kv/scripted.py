@@ -12,11 +12,11 @@ from types import SimpleNamespace
 from typing import Any, cast
 
 from accordant_runtime.host.application import Node, RequestError
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.kv.connection import Connection
 from accordant_runtime.kv.options import Options
 from accordant_runtime.kv.service import KeyValue
-from accordant_runtime.replicated.clock import ASK, TELL
+from accordant_runtime.replicated.log.clock import ASK, TELL
 from prometheus_client import CollectorRegistry
 
 from generated import raft

@@ -9,9 +9,9 @@ from struct import pack as pack_numbers
 from struct import unpack
 
 import pytest
-from accordant_runtime.replicated import clock
-from accordant_runtime.replicated.batch import Header, pack, read_header, stamp
-from accordant_runtime.replicated.clock import ASK, TELL
+from accordant_runtime.replicated.log import clock
+from accordant_runtime.replicated.log.batch import Header, pack, read_header, stamp
+from accordant_runtime.replicated.log.clock import ASK, TELL
 
 from tests.kv.scripted import Case, run
 

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 import redis
-from accordant_runtime.host.certificates import make_authority, make_client, make_node
+from accordant_runtime.host.security.certificates import make_authority, make_client, make_node
 from accordant_runtime.kv.options import Options
 
 from tests.kv.clients import connect, connect_async

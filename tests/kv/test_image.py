@@ -7,7 +7,7 @@ from itertools import islice
 import pytest
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.snapshot_format import FORMAT, ImageError, read, write
-from accordant_runtime.replicated.batch import Header, pack
+from accordant_runtime.replicated.log.batch import Header, pack
 from hypothesis import given, settings
 from hypothesis import strategies as st
 

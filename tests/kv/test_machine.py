@@ -13,7 +13,7 @@ from accordant_runtime.kv.pattern import LONGEST_PATTERN
 from accordant_runtime.kv.remote import pack_replies, read_replies
 from accordant_runtime.kv.resp import NO_ARRAY, OK, Arguments, Failure, Reply, Simple
 from accordant_runtime.kv.transactions import MISTAKE, execute, only_reads, transaction
-from accordant_runtime.replicated.batch import Applied, Header, pack, read_commands, read_header
+from accordant_runtime.replicated.log.batch import Applied, Header, pack, read_commands, read_header
 from hypothesis import given
 from hypothesis import strategies as st
 

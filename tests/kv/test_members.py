@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from accordant_runtime.replicated.batch import Header, pack
+from accordant_runtime.replicated.log.batch import Header, pack
 
 from tests.kv.scripted import Case, run
 

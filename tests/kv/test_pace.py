@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from typing import Any, cast
 
 from accordant_runtime.kv.options import Options
-from accordant_runtime.replicated.pace import Pace
+from accordant_runtime.replicated.log.pace import Pace
 
 OPTIONS = Options(gathering=3.0, spacing=5.0, in_flight=2)
 

@@ -17,10 +17,10 @@ from accordant_runtime.kv.loading import Loading
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.options import Options
 from accordant_runtime.kv.snapshot_format import File, ImageError, files_of, write
-from accordant_runtime.replicated import snapshot_files
-from accordant_runtime.replicated.batch import Header, pack
-from accordant_runtime.replicated.disk import Disk
-from accordant_runtime.replicated.snapshot_files import ASK, GIVE, Files
+from accordant_runtime.replicated.log import snapshot_files
+from accordant_runtime.replicated.log.batch import Header, pack
+from accordant_runtime.replicated.log.disk_space import Disk
+from accordant_runtime.replicated.log.snapshot_files import ASK, GIVE, Files
 from prometheus_client import CollectorRegistry
 
 from tests.host.modules import generated

@@ -14,7 +14,7 @@ from accordant_runtime.kv.remote import pack_replies
 from accordant_runtime.kv.resp import OK, Arguments, Reply
 from accordant_runtime.kv.service import LOG_VARIABLE, application
 from accordant_runtime.kv.snapshot_format import ImageError, read, write
-from accordant_runtime.replicated.batch import Header, pack, pack_commands, read_header, stamp
+from accordant_runtime.replicated.log.batch import Header, pack, pack_commands, read_header, stamp
 
 from generated import raft
 from tests.kv.engine import request

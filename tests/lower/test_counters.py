@@ -7,7 +7,7 @@ from itertools import product
 
 import pytest
 from accordant.finite.evaluate import evaluate
-from accordant.finite.successors import rigid_structure, sized_carriers
+from accordant.finite.steps.successors import rigid_structure, sized_carriers
 from accordant.model.term import Sort
 
 from tests.compiling import compile_text

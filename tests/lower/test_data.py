@@ -5,7 +5,7 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.model.sorts import IntegerSort, MapSort
 from accordant.model.validate import validate
-from accordant.prove.assumed import work_of
+from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.solve import solve
 from accordant.verdict import Proved
 

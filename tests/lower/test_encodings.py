@@ -7,17 +7,18 @@ from random import Random
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.describe.executions import counterexample_text
+from accordant.describe.counterexamples.executions import counterexample_text
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.inference.find import Options, find
-from accordant.lower import sharing, storage
+from accordant.lower.actions import sharing
+from accordant.lower.state import storage
 from accordant.model.slicing import relevant
 from accordant.modelcheck.bmc.transition import Transition
-from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, begin, explore
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.enumeration import growing_scopes
+from accordant.modelcheck.instances.scope import Scope
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.declarations import extended
 from accordant.verdict import Refuted

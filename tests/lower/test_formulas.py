@@ -6,12 +6,12 @@ import random
 
 import pytest
 from accordant.finite.evaluate import evaluate
-from accordant.finite.successors import initial_structure, rigid_structure, sized_carriers
-from accordant.model.forms import instantiate
+from accordant.finite.steps.successors import initial_structure, rigid_structure, sized_carriers
+from accordant.model.formulas.forms import instantiate
 from accordant.model.term import INT, AtMost, Var, exists, free_variables
-from accordant.pipeline.modules import module_of
-from accordant.typecheck import checked, walk
-from accordant.typecheck.scopes import rebound
+from accordant.pipeline.files.modules import module_of
+from accordant.typecheck.names.capture_check import rebound
+from accordant.typecheck.tree import checked, walk
 from accordant_runtime.constants import broken_assumptions
 from msgspec.structs import replace
 

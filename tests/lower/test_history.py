@@ -9,12 +9,12 @@ import pytest
 from accordant.cache import Cache
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.frontend import compile_source
-from accordant.inference.declaration import Declaration
 from accordant.inference.printing.formulas import FormulaPrinter
 from accordant.model.history import with_history
 from accordant.model.term import Apply, Quantified, Var, equal, subterms
 from accordant.model.validate import validate
 from accordant.pipeline.proof.declarations import extended, keep, remembered
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.syntax.format import formatted
 
 LEADERS = Path(__file__).parent / "temporal" / "leaders.accord"

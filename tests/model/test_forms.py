@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 from accordant.finite.evaluate import assignments, evaluate
-from accordant.model.forms import (
+from accordant.model.formulas.forms import (
     instantiate,
     lift_conditionals,
     miniscope,

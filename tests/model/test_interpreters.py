@@ -17,15 +17,15 @@ from typing import get_args
 import pytest
 import z3
 from accordant.deadline import Deadline
-from accordant.finite.bounds import Span, spans
-from accordant.finite.compiled import compile_formula, known_sizes
+from accordant.finite.domains.integers import OTHER, lookup
 from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.integers import OTHER, lookup
+from accordant.finite.fast.bounds import Span, spans
+from accordant.finite.fast.compiled import compile_formula, known_sizes
 from accordant.finite.structure import Structure, Value
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.sampling.samples import sample_of
 from accordant.inference.sampling.table import CompiledTable, PlainTable, Table, Tables
-from accordant.model.forms import (
+from accordant.model.formulas.forms import (
     instantiate,
     lift_conditionals,
     members,
@@ -62,12 +62,12 @@ from accordant.model.term import (
 from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL
 from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 from accordant.native.engine import Engine, Limits
 from accordant.native.source import write
-from accordant.prove.instantiation import Instantiation
-from accordant.prove.rules import Signature
-from accordant.prove.translate import Translator
+from accordant.prove.encoding.translate import Translator
+from accordant.prove.solvers.instantiation import Instantiation
+from accordant.prove.solvers.rules import Signature
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace

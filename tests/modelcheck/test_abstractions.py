@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.instances.scope import DUPLICATES
 from accordant.modelcheck.liveness.eventually import decide
-from accordant.modelcheck.scope import DUPLICATES
 from accordant.verdict import Possible, Reachable, Unknown
 
 from tests.compiling import model_of

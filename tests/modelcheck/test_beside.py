@@ -13,9 +13,9 @@ import pytest
 from accordant.deadline import limited, spend
 from accordant.inference.find import Found
 from accordant.modelcheck.background import Beside, Question, answers
-from accordant.modelcheck.enumeration import search_scopes
+from accordant.modelcheck.instances.enumeration import search_scopes
+from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import broken_properties
-from accordant.modelcheck.search import Search
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.stages import budget, of_spec
 from accordant.pipeline.proof.stages import inference as found

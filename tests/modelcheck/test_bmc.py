@@ -9,7 +9,7 @@ import pytest
 from accordant.deadline import allowance, meter, spend
 from accordant.modelcheck.bmc import symbolic_search
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
-from accordant.modelcheck.enumeration import search_scopes
+from accordant.modelcheck.instances.enumeration import search_scopes
 
 from tests.compiling import model_of
 from tests.modelcheck.test_search import check

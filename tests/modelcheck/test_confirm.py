@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from accordant.finite.stepping import Updates
+from accordant.finite.steps.stepping import Updates
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import ReplayError
-from accordant.modelcheck.search import Search
 from msgspec import structs
 
 from tests.compiling import model_of

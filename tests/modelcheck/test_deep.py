@@ -8,14 +8,14 @@ import pytest
 from accordant.model.system import Model
 from accordant.modelcheck.background import Question, answers
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.enumeration import deep_scopes
 from accordant.modelcheck.explicit import deep
 from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.explicit.starts import begin
+from accordant.modelcheck.instances.enumeration import deep_scopes
+from accordant.modelcheck.portfolio import Search, SearchOptions
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import ReplayError, violations
-from accordant.modelcheck.search import Search, SearchOptions
 from accordant.native import source
 from accordant.native.build import NoCompiler, compiler
 from accordant.native.novelty import Novelty, Violation

@@ -10,9 +10,9 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.deadline import meter, spend
-from accordant.modelcheck.enumeration import growing_scopes
-from accordant.modelcheck.scenarios import search as scenarios
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.instances.enumeration import growing_scopes
+from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.scenarios import check as scenarios
 from accordant.native import build, engine
 
 from tests.compiling import compile_spec

@@ -8,13 +8,13 @@ import pytest
 from accordant.finite.structure import Structure
 from accordant.frontend import compile_file
 from accordant.model.system import Model
-from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit import exhaustive as every_state
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
 from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.instances.enumeration import growing_scopes
+from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import broken_properties
-from accordant.modelcheck.search import Search
 from accordant.native.build import NoCompiler
 from accordant.native.engine import Limits, Stop
 

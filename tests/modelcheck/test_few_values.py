@@ -6,8 +6,8 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.few_values import few_values
+from accordant.modelcheck.instances.enumeration import growing_scopes
 
 from tests.compiling import model_of
 

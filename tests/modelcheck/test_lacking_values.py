@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 from accordant.model.system import Action, Model
+from accordant.modelcheck.instances.scope import REQUESTS
 from accordant.modelcheck.liveness import eventually, fairness, possible
 from accordant.modelcheck.liveness.confirm_fairness import unfairness
-from accordant.modelcheck.scope import REQUESTS
 from accordant.verdict import Possible, Reachable, Unknown
 from msgspec.structs import replace
 

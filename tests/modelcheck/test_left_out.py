@@ -7,8 +7,8 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit import exhaustive
+from accordant.modelcheck.instances.enumeration import growing_scopes
 
 from tests.compiling import model_of
 

@@ -7,14 +7,14 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.errors import UsageError
-from accordant.modelcheck.enumeration import search_scopes
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
 from accordant.modelcheck.explicit.exhaustive import begin
+from accordant.modelcheck.instances.enumeration import search_scopes
 from accordant.modelcheck.interactive import Path as Execution
 from accordant.modelcheck.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, possible
 from accordant.modelcheck.random_walks import Walks
-from accordant.modelcheck.scenarios import search as scenarios
+from accordant.modelcheck.scenarios import check as scenarios
 from accordant.native.engine import Stop
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
 

@@ -10,16 +10,16 @@ from accordant.deadline import Deadline, spend
 from accordant.frontend import compile_file
 from accordant.modelcheck.agenda import Agenda
 from accordant.modelcheck.bmc.transition import State
-from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.reachability import Sweep
-from accordant.modelcheck.needs import (
+from accordant.modelcheck.instances.enumeration import growing_scopes
+from accordant.modelcheck.instances.needs import (
     claim_needs,
     counterexample_sizes,
     is_inductive,
     minimum_sizes,
 )
-from accordant.modelcheck.scope import uniform_scopes, with_parameters
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.instances.scope import uniform_scopes, with_parameters
+from accordant.modelcheck.portfolio import Search
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.turns import interleave
 from msgspec.structs import replace

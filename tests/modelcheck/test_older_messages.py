@@ -2,8 +2,8 @@
 
 import pytest
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.instances.scope import OLDER
 from accordant.modelcheck.liveness.eventually import decide
-from accordant.modelcheck.scope import OLDER
 from accordant.verdict import Reachable
 
 from tests.compiling import model_of

@@ -9,8 +9,8 @@ import accordant
 import pytest
 from accordant.deadline import Deadline
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.enumeration import deep_scopes
 from accordant.modelcheck.explicit.starts import begin
+from accordant.modelcheck.instances.enumeration import deep_scopes
 from accordant.modelcheck.liveness.eventually import decide
 from accordant.modelcheck.liveness.fairness import labelled
 from accordant.modelcheck.liveness.instances import Survey

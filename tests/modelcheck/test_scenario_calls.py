@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.scenarios.search import decide
+from accordant.modelcheck.scenarios.check import decide
 from accordant.verdict import Impossible, Reachable
 
 from tests.compiling import model_of

@@ -8,9 +8,9 @@ import pytest
 from accordant.diagnostics import SpecError
 from accordant.model.system import Model, Scenario
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.scenarios import search
-from accordant.modelcheck.scenarios.search import decide
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.scenarios import check as search
+from accordant.modelcheck.scenarios.check import decide
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.stages import inference
 from accordant.pipeline.verify import run_stages

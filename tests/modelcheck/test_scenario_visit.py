@@ -6,14 +6,14 @@ import pytest
 from accordant.deadline import Deadline, OutOfTime
 from accordant.finite.structure import Structure
 from accordant.model.term import FALSE
-from accordant.modelcheck.cutoff import SpareValues, Used
-from accordant.modelcheck.initial_states import starts
-from accordant.modelcheck.instance import instance
+from accordant.modelcheck.instances.cutoff import SpareValues, Used
+from accordant.modelcheck.instances.initial_states import starts
+from accordant.modelcheck.instances.scenario_carriers import instance
+from accordant.modelcheck.scenarios import check as scenarios
 from accordant.modelcheck.scenarios import native as scenario_visit
-from accordant.modelcheck.scenarios import search as scenarios
+from accordant.modelcheck.scenarios.check import decide
 from accordant.modelcheck.scenarios.model import ScenarioModel
 from accordant.modelcheck.scenarios.native import seek
-from accordant.modelcheck.scenarios.search import decide
 from accordant.modelcheck.scenarios.stages import ScenarioVisit
 from accordant.native.build import NoCompiler
 from accordant.native.engine import Stop

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 from accordant.deadline import OutOfTime
-from accordant.modelcheck.scenarios import search as scenarios
-from accordant.modelcheck.scenarios.search import decide, shown
+from accordant.modelcheck.scenarios import check as scenarios
+from accordant.modelcheck.scenarios.check import decide, shown
 from accordant.modelcheck.scenarios.stages import ScenarioVisit
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.verdict import Impossible, Reachable, ScenarioResult, Step, Unknown

@@ -8,7 +8,6 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.frontend import compile_file
-from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.exhaustive import (
     Ending,
     ExploreOptions,
@@ -17,6 +16,7 @@ from accordant.modelcheck.explicit.exhaustive import (
     Turn,
     Visited,
 )
+from accordant.modelcheck.instances.enumeration import growing_scopes
 from accordant.modelcheck.replay import violations
 
 OVERSOLD = Path(__file__).parent / "lists/oversold.accord"

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 from accordant.finite.evaluate import evaluate
-from accordant.finite.successors import initial_structure, machine
+from accordant.finite.steps.successors import initial_structure, machine
 from accordant.model.system import Model
-from accordant.modelcheck.enumeration import search_scopes
+from accordant.modelcheck.instances.enumeration import search_scopes
+from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.portfolio import Search, SearchOptions
 from accordant.modelcheck.replay import is_initial, violations
-from accordant.modelcheck.scope import Scope
-from accordant.modelcheck.search import Search, SearchOptions
 from accordant.verdict import NotReached, Reachable
 
 from tests.compiling import model_of

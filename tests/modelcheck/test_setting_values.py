@@ -6,11 +6,11 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.finite.settings import with_all_kinds
+from accordant.finite.domains.settings import with_all_kinds
 from accordant.model.system import Model
+from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.liveness import all_kinds, eventually, possible
-from accordant.modelcheck.scenarios.search import decide
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.scenarios.check import decide
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
 
 from tests.compiling import model_of

@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.enumeration import smallest_scopes
 from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.explicit.searched import searched
-from accordant.modelcheck.liveness.timed_calls import with_named_fields
-from accordant.modelcheck.needs import claim_needs
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.enumeration import smallest_scopes
+from accordant.modelcheck.instances.needs import claim_needs
+from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.liveness.clocks.timed_calls import with_named_fields
 from accordant.modelcheck.shallow import first_look
 from accordant.modelcheck.width.instances import WidthSearch
 from accordant.modelcheck.width.schedules import Bounds

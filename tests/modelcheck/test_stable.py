@@ -7,9 +7,9 @@ from itertools import product
 from pathlib import Path
 
 import pytest
-from accordant.describe.links import _received
-from accordant.describe.stalls import why_stalled
-from accordant.finite.successors import machine
+from accordant.describe.counterexamples.links import _received
+from accordant.describe.counterexamples.stalls import why_stalled
+from accordant.finite.steps.successors import machine
 from accordant.model.system import Crashed, Model, Received
 from accordant.model.term import Sort
 from accordant.modelcheck.confirm import confirmed

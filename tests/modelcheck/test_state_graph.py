@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.deadline import Deadline, OutOfTime
-from accordant.modelcheck.enumeration import small_instances
-from accordant.modelcheck.initial_states import starts
+from accordant.modelcheck.instances.enumeration import small_instances
+from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.liveness import eventually as eventual
 from accordant.modelcheck.liveness import possible
 from accordant.modelcheck.liveness.fairness import labelled

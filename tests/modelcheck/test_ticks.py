@@ -9,15 +9,16 @@ import pytest
 from accordant.finite.evaluate import evaluate
 from accordant.model.system import Model, Ticked
 from accordant.model.term import Sort, Var
-from accordant.modelcheck.enumeration import search_scopes
+from accordant.modelcheck.instances.enumeration import search_scopes
+from accordant.modelcheck.instances.scope import REQUESTS
 from accordant.modelcheck.interactive import Path as Execution
 from accordant.modelcheck.interactive import small_scope
-from accordant.modelcheck.liveness import eventually, possible, timed, zone_graphs
+from accordant.modelcheck.liveness import eventually, possible
+from accordant.modelcheck.liveness.clocks import timed, zone_graphs
+from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import is_initial, replay
-from accordant.modelcheck.scenarios import search as scenarios
-from accordant.modelcheck.scope import REQUESTS
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.scenarios import check as scenarios
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
 
 from tests.compiling import model_of

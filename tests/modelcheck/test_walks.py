@@ -9,7 +9,7 @@ from itertools import count
 import pytest
 from accordant.deadline import meter
 from accordant.model.system import Model
-from accordant.modelcheck.enumeration import search_scopes
+from accordant.modelcheck.instances.enumeration import search_scopes
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import broken_properties, is_initial, replay
 from accordant.verdict import Reachable

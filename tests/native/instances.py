@@ -5,9 +5,9 @@ from __future__ import annotations
 from functools import lru_cache
 from pathlib import Path
 
-from accordant.finite.priority import HandlerPriority
+from accordant.finite.steps.priority import HandlerPriority
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure
-from accordant.finite.successors import machine
 from accordant.frontend import compile_file
 from accordant.model.system import Model
 

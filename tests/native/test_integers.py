@@ -11,11 +11,11 @@ import pytest
 from accordant.diagnostics.diagnostic import SpecError
 from accordant.diagnostics.span import Source
 from accordant.errors import UsageError
+from accordant.finite.domains.integers import OTHER, integer_range, lookup
 from accordant.finite.evaluate import evaluate
-from accordant.finite.integers import OTHER, integer_range, lookup
-from accordant.finite.live import LiveState
-from accordant.finite.priority import HandlerPriority
-from accordant.finite.successors import machine
+from accordant.finite.runs.mutable_state import LiveState
+from accordant.finite.steps.priority import HandlerPriority
+from accordant.finite.steps.successors import machine
 from accordant.frontend import compile_file, compile_source
 from accordant.model.system import Model
 from accordant.model.term import INT, Apply, Not, Or, Quantified, Var
@@ -24,8 +24,8 @@ from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.interactive import Path as Steps
 from accordant.modelcheck.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, labelled, possible
-from accordant.modelcheck.scenarios import search
-from accordant.modelcheck.scenarios.search import decide
+from accordant.modelcheck.scenarios import check as search
+from accordant.modelcheck.scenarios.check import decide
 from accordant.native.engine import Engine, Limits, Stop
 from accordant.native.roam import Roamer
 from accordant.native.source import write

@@ -10,8 +10,8 @@ import pytest
 from accordant.deadline import Deadline, OutOfTime
 from accordant.errors import UsageError
 from accordant.finite.evaluate import evaluate
-from accordant.finite.priority import HandlerPriority
-from accordant.finite.successors import machine
+from accordant.finite.steps.priority import HandlerPriority
+from accordant.finite.steps.successors import machine
 from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.model.term import INT
@@ -22,7 +22,7 @@ from accordant.modelcheck.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, labelled, possible
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import broken_properties
-from accordant.modelcheck.scenarios import search
+from accordant.modelcheck.scenarios import check as search
 from accordant.native.engine import Engine, Limits, Stop
 from accordant.native.roam import Roamer
 from accordant.native.source import write

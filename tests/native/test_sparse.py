@@ -7,10 +7,10 @@ import tempfile
 from dataclasses import replace
 
 import pytest
-from accordant.finite.priority import HandlerPriority
+from accordant.finite.steps.priority import HandlerPriority
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.sample import instance
-from accordant.modelcheck.scope import sized_sorts
+from accordant.modelcheck.instances.scope import sized_sorts
 from accordant.native.build import TooLarge
 from accordant.native.engine import Engine, Limits, Stop
 from accordant.native.source import write

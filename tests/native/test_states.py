@@ -10,10 +10,10 @@ from itertools import permutations, product
 from pathlib import Path
 
 import pytest
-from accordant.finite.priority import HandlerPriority
+from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.steps.priority import HandlerPriority
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import machine
-from accordant.finite.timed import has_ticks
 from accordant.model.system import Model
 from accordant.model.term import Sort
 from accordant.modelcheck.explicit.sample import instance

@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import permutations
 
 import pytest
-from accordant.finite.ranges import Range
+from accordant.finite.domains.collections import Range
 from accordant.finite.structure import Structure
 from accordant.model.term import Sort
 from accordant.modelcheck.explicit.breadth_first import NativeVisit

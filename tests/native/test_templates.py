@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from accordant.finite.successors import initial_structure, machine
+from accordant.finite.steps.successors import initial_structure, machine
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.samples import _rigid
 from accordant.native import templates

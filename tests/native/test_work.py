@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from accordant.deadline import meter
 from accordant.frontend import compile_file
-from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.searched import searched
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.instances.enumeration import growing_scopes
+from accordant.modelcheck.portfolio import Search
 from accordant.native.engine import Limits
 
 from tests.compiling import ROOT, model_of

@@ -7,17 +7,17 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.deadline import Deadline
-from accordant.finite.priority import HandlerPriority
-from accordant.finite.successors import machine
-from accordant.finite.timed import timed_symbols
+from accordant.finite.domains.clock_taint import timed_symbols
+from accordant.finite.steps.priority import HandlerPriority
+from accordant.finite.steps.successors import machine
 from accordant.model.clocks import NANOSECONDS, Ticked
 from accordant.model.term import BOOL
-from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
 from accordant.modelcheck.explicit.searched import searched
-from accordant.modelcheck.initial_states import Keys
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.instances.enumeration import growing_scopes
+from accordant.modelcheck.instances.initial_states import Keys
+from accordant.modelcheck.portfolio import Search
 from accordant.native.engine import Limits
 
 from tests.compiling import ROOT, model_of

@@ -28,7 +28,7 @@ from accordant.proofcheck.cvc5_process import Cvc5
 from accordant.proofcheck.obligations import Obligations
 from accordant.proofcheck.solvers import Solver, installed
 from accordant.proofcheck.whole import check_certificate
-from accordant.prove.facts import prove_facts
+from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted
 from msgspec.structs import replace
 

@@ -4,11 +4,21 @@ from itertools import product
 from random import Random
 
 import pytest
+from accordant.finite.domains.quorums import evaluate_condition
 from accordant.finite.evaluate import evaluate
-from accordant.finite.quorums import evaluate_condition
 from accordant.finite.structure import Structure
 from accordant.model import term as t
-from accordant.model.operations import at, contains, empty, entry, get, length, plus, sliced, unit
+from accordant.model.formulas.operations import (
+    at,
+    contains,
+    empty,
+    entry,
+    get,
+    length,
+    plus,
+    sliced,
+    unit,
+)
 from accordant.model.term import BOOL, INT, ONE, ZERO, Var
 from accordant.proofcheck import laws
 from accordant.proofcheck.terms import closed, free_in_order, numbered, substitute

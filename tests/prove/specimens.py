@@ -3,7 +3,7 @@
 from functools import cache
 
 from accordant.model.system import Axiom, Model
-from accordant.modelcheck.search import Search, SearchOptions
+from accordant.modelcheck.portfolio import Search, SearchOptions
 from accordant.verdict import NotReached, Reachable
 
 from tests.compiling import ROOT, model_of

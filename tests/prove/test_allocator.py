@@ -5,7 +5,7 @@ from __future__ import annotations
 import resource
 
 import z3
-from accordant.prove.allocator import keep_memory
+from accordant.prove.solvers.allocator import keep_memory
 
 CONTEXTS = 20
 PAGES = 4_000

@@ -6,10 +6,10 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.deadline import Deadline
-from accordant.prove.assumed import work_of
-from accordant.prove.attempts import TABLES
-from accordant.prove.engines import Engines, Outcome
-from accordant.prove.prover import Prover, Theory
+from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.solvers.attempts import TABLES
+from accordant.prove.solvers.engines import Engines, Outcome
+from accordant.prove.solvers.prover import Prover, Theory
 
 from benchmarks.prover import main
 from tests.compiling import compile_spec

@@ -8,8 +8,8 @@ from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
 from accordant.finite.structure import Structure
 from accordant.model import term as t
-from accordant.prove.assumed import work_of
-from accordant.prove.breakage import Breakage
+from accordant.prove.encoding.breakage import Breakage
+from accordant.prove.hypotheses.used_assumptions import work_of
 
 from tests.compiling import model_of
 

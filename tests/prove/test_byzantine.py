@@ -7,13 +7,13 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.deadline import Deadline
-from accordant.describe.executions import trace_text
+from accordant.describe.counterexamples.executions import trace_text
 from accordant.frontend import compile_file
 from accordant.model.system import Model
-from accordant.modelcheck.scenarios.search import decide
-from accordant.modelcheck.search import Search, SearchOptions
+from accordant.modelcheck.portfolio import Search, SearchOptions
+from accordant.modelcheck.scenarios.check import decide
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
-from accordant.prove.facts import prove_facts
+from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted, Impossible, Reachable
 
 RUMOURS = """\

@@ -5,12 +5,11 @@ from random import Random
 
 import pytest
 from accordant.deadline import Deadline
+from accordant.finite.domains.collections import with_ranges
 from accordant.finite.evaluate import evaluate
-from accordant.finite.ranges import with_ranges
 from accordant.finite.structure import Structure, Value
-from accordant.model.forms import instantiate, replace
-from accordant.model.layout import Leaf, Product, leaves
-from accordant.model.operations import (
+from accordant.model.formulas.forms import instantiate, replace
+from accordant.model.formulas.operations import (
     at,
     contains,
     empty,
@@ -22,6 +21,7 @@ from accordant.model.operations import (
     sliced,
     unit,
 )
+from accordant.model.layout import Leaf, Product, leaves
 from accordant.model.sorts import IntegerSort, ListSort, MapSort, OpaqueSort
 from accordant.model.term import (
     BOOL,
@@ -45,10 +45,10 @@ from accordant.model.term import (
     ite,
     subterms,
 )
-from accordant.prove.collection_laws import Law, join_laws, laws_of, result
-from accordant.prove.collection_rewriting import Rewriter, less
+from accordant.prove.encoding.collection_laws import Law, join_laws, laws_of, result
+from accordant.prove.encoding.collection_rewriting import Rewriter, less
 from accordant.prove.obligations import Transition
-from accordant.prove.prover import Prover, Theory
+from accordant.prove.solvers.prover import Prover, Theory
 from accordant.verdict import Obligation
 from msgspec import structs
 

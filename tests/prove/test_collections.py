@@ -7,15 +7,15 @@ import pytest
 from accordant.cache import Cache
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
-from accordant.model.forms import instantiate, numbered, rename
+from accordant.model.formulas.forms import instantiate, numbered, rename
 from accordant.model.system import Model
 from accordant.model.term import Apply, Symbol, Term, Var, equal, free_variables
 from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
-from accordant.modelcheck.scope import uniform_scopes
+from accordant.modelcheck.instances.scope import uniform_scopes
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
-from accordant.prove.assumed import work_of
 from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.verdict import Obligation, Proved
 from msgspec.structs import replace
 

@@ -7,10 +7,10 @@ import random
 import pytest
 from accordant.finite.evaluate import evaluate
 from accordant.finite.structure import Structure
-from accordant.model import operations as ops
+from accordant.model.formulas import operations as ops
+from accordant.model.formulas.tags import in_range
 from accordant.model.layout import Leaf
 from accordant.model.sorts import IntegerSort, ListSort, OrderedSort
-from accordant.model.tags import in_range
 from accordant.model.term import (
     BOOL,
     INT,
@@ -31,8 +31,8 @@ from accordant.model.term import (
     ite,
     negation,
 )
-from accordant.prove.direct import Direct, Reach, Tactic
 from accordant.prove.goals import Question
+from accordant.prove.solvers.direct import Direct, Reach, Tactic
 
 LIST, EPOCH = Sort("list int"), Sort("Epoch")
 LESS = Symbol("less", (EPOCH, EPOCH), BOOL, False, kind="less")

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from accordant.cache import Cache
-from accordant.finite.quorums import evaluate_condition
+from accordant.finite.domains.quorums import evaluate_condition
 from accordant.model.sorts import QuorumSort, RoleSort
 from accordant.model.system import (
     Arithmetic,
@@ -39,7 +39,7 @@ from accordant.model.term import (
     implication,
     negation,
 )
-from accordant.prove.facts import prove_facts
+from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted, FactResult, Unknown
 from msgspec import structs
 

@@ -4,9 +4,14 @@ from __future__ import annotations
 
 import pytest
 from accordant.model.term import Apply, Sort, Symbol, Term, Var, conjunction, exists, forall
-from accordant.prove.fragment import adds_no_cycle, alternation_cycles, alternations, functions
+from accordant.prove.encoding.fragment import (
+    adds_no_cycle,
+    alternation_cycles,
+    alternations,
+    functions,
+)
+from accordant.prove.encoding.relational import relationalise
 from accordant.prove.obligations import obligations
-from accordant.prove.relational import relationalise
 
 from tests.compiling import model_of
 from tests.finite.vocabulary import LINK, MODE, NEXT, NODE, OWNER, SEEN, STATUS, TERM, TIME, UP

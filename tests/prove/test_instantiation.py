@@ -9,9 +9,9 @@ from collections.abc import Sequence
 
 import pytest
 import z3
-from accordant.finite.compiled import Program
 from accordant.finite.evaluate import evaluate
-from accordant.finite.indexes import Indexes
+from accordant.finite.fast.compiled import Program
+from accordant.finite.fast.indexes import Indexes
 from accordant.finite.structure import Structure
 from accordant.model.term import (
     BOOL,
@@ -27,14 +27,14 @@ from accordant.model.term import (
     disjunction,
     negation,
 )
-from accordant.prove.assumed import work_of
-from accordant.prove.blocking import BlockingInstantiation, TightInstantiation
-from accordant.prove.facts import prove_facts, usable
+from accordant.prove.encoding.translate import Translator
 from accordant.prove.goals import Task
-from accordant.prove.instantiation import Instantiation, Result
+from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.obligations import Obligations, hypothesis, total_digest
-from accordant.prove.rules import Signature
-from accordant.prove.translate import Translator
+from accordant.prove.quorums.facts import prove_facts, usable
+from accordant.prove.solvers.blocking import BlockingInstantiation, TightInstantiation
+from accordant.prove.solvers.instantiation import Instantiation, Result
+from accordant.prove.solvers.rules import Signature
 
 from tests.compiling import compile_spec
 

@@ -4,13 +4,13 @@ from itertools import islice
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.finite.rigid import constants, sized_carriers
+from accordant.finite.domains.rigid import constants, sized_carriers
 from accordant.model.system import Model
 from accordant.model.term import INT
-from accordant.modelcheck.assumed import assumed_constants
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
-from accordant.modelcheck.constants import fitting
-from accordant.modelcheck.enumeration import search_scopes
+from accordant.modelcheck.instances.assumed_constants import assumed_constants
+from accordant.modelcheck.instances.enumeration import search_scopes
+from accordant.modelcheck.instances.random_constants import fitting
 from accordant.modelcheck.replay import is_initial, replay, violations
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.counterexample import Context, CounterexampleFinder, refutes

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 from accordant.finite.evaluate import carrier, evaluate
-from accordant.model.forms import members
+from accordant.model.formulas.forms import members
 from accordant.model.term import (
     INT,
     ONE,
@@ -21,9 +21,9 @@ from accordant.model.term import (
     forall,
     negation,
 )
-from accordant.prove.instantiation import WORK, Instantiation
-from accordant.prove.integer_order import IntegerOrder
+from accordant.prove.encoding.integer_order import IntegerOrder
 from accordant.prove.obligations import hypothesis, normal_form
+from accordant.prove.solvers.instantiation import WORK, Instantiation
 
 from tests.finite import integer_vocabulary
 from tests.finite.integer_vocabulary import AMOUNT, COUNT, MODEL, IntegerTerms

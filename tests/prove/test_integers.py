@@ -7,9 +7,9 @@ import pytest
 from accordant.cache import Cache
 from accordant.model.system import Model
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
-from accordant.prove.assumed import work_of
-from accordant.prove.fragment import alternation_cycles
-from accordant.prove.prover import Effort
+from accordant.prove.encoding.fragment import alternation_cycles
+from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.solvers.prover import Effort
 from accordant.verdict import Proved
 
 from tests.compiling import model_of

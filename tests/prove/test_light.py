@@ -9,13 +9,13 @@ import pytest
 from accordant.cache import Cache, RunCache
 from accordant.deadline import Deadline, spend
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
-from accordant.prove import light_solver
-from accordant.prove.assumed import work_of
-from accordant.prove.attempts import LARGE, MEDIUM
-from accordant.prove.engines import Engines, Outcome
+from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.options import VerifyOptions
-from accordant.prove.prover import Prover, Theory
 from accordant.prove.solve import POSTPONED, solve
+from accordant.prove.solvers import light_solver
+from accordant.prove.solvers.attempts import LARGE, MEDIUM
+from accordant.prove.solvers.engines import Engines, Outcome
+from accordant.prove.solvers.prover import Prover, Theory
 from accordant.verdict import Proved
 
 from tests.compiling import compile_text, model_of

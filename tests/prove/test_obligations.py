@@ -7,7 +7,7 @@ import random
 import pytest
 from accordant.diagnostics import Source, Span
 from accordant.finite.evaluate import assignments, evaluate
-from accordant.model.forms import members
+from accordant.model.formulas.forms import members
 from accordant.model.system import Model, Property
 from accordant.model.term import (
     And,
@@ -20,8 +20,8 @@ from accordant.model.term import (
     forall,
     free_variables,
 )
+from accordant.prove.encoding.relational import relationalise
 from accordant.prove.obligations import Obligations, Transition, digest, obligations
-from accordant.prove.relational import relationalise
 from accordant.verdict import Obligation
 from msgspec import structs
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import accordant
 import pytest
 from accordant.deadline import Deadline
-from accordant.prove.assumed import work_of
-from accordant.prove.engines import Engines
-from accordant.prove.parts import Parts
-from accordant.prove.prover import Prover
+from accordant.prove.hypotheses.parts import Parts
+from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.solvers.engines import Engines
+from accordant.prove.solvers.prover import Prover
 from accordant.prove.theory import Theory
 
 from benchmarks.operations import variables

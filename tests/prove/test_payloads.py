@@ -8,18 +8,18 @@ import accordant
 import pytest
 from accordant.cache import Cache
 from accordant.certify.writing import certify
-from accordant.finite.successors import machine
+from accordant.finite.steps.successors import machine
 from accordant.frontend import abstracted
 from accordant.lower.payloads import abstract
 from accordant.model.term import INT
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.portfolio import Search
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims, try_claims
 from accordant.proofcheck.certificate import Refused, parse
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import check_certificate
-from accordant.prove.assumed import work_of
-from accordant.prove.engines import Engines
+from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.observer import NOBODY
+from accordant.prove.solvers.engines import Engines
 from accordant.prove.vacuity import remembered, vacuity_of_part
 from msgspec.structs import replace
 

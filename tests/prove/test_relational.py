@@ -21,7 +21,7 @@ from accordant.model.term import (
     ite,
     negation,
 )
-from accordant.prove.relational import relationalise
+from accordant.prove.encoding.relational import relationalise
 from msgspec import structs
 
 from tests.finite.random_actions import apply_by_definition, enabled_by_definition, random_action

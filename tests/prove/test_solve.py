@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 from accordant.cache import Cache
 from accordant.model.system import Model
+from accordant.prove.encoding.relational import relationalise
 from accordant.prove.obligations import Obligations, obligations
-from accordant.prove.relational import relationalise
 from accordant.prove.solve import NOT_ASKED, Answer, Failed
 from accordant.prove.solve import solve as solve_with_light
 from accordant.verdict import Proved, Unknown
@@ -208,7 +208,7 @@ def test_the_solver_is_not_loaded_for_a_cached_run(tmp_path: Path) -> None:
         "import sys\n"
         "from pathlib import Path\n"
         "from accordant.cache import Cache\n"
-        "from accordant.prove.facts import prove_facts\n"
+        "from accordant.prove.quorums.facts import prove_facts\n"
         "from accordant.prove.solve import solve\n"
         "from tests.prove.test_solve import work_of_file, model_of_file\n"
         "cache = Cache(Path(sys.argv[1]))\n"

@@ -9,7 +9,7 @@ from random import Random
 import pytest
 from accordant.finite.evaluate import assignments, carrier, evaluate
 from accordant.finite.structure import Row, Structure, Value
-from accordant.model.forms import members
+from accordant.model.formulas.forms import members
 from accordant.model.term import (
     INT,
     ONE,
@@ -27,9 +27,9 @@ from accordant.model.term import (
     free_variables,
     subterms,
 )
+from accordant.prove.encoding.sum_lemmas import Depth, sum_lemmas
+from accordant.prove.encoding.sums import abstracted, outermost_sums
 from accordant.prove.obligations import normal_form
-from accordant.prove.sum_lemmas import Depth, sum_lemmas
-from accordant.prove.sums import abstracted, outermost_sums
 
 from tests.finite import integer_vocabulary
 from tests.finite.integer_vocabulary import AMOUNT, COUNT, MODEL, STOCK, IntegerTerms

@@ -5,11 +5,11 @@ from random import Random
 import pytest
 from accordant.deadline import Deadline
 from accordant.finite.evaluate import evaluate
-from accordant.model.forms import numbered, rename
+from accordant.model.formulas.forms import numbered, rename
 from accordant.model.system import Update
 from accordant.model.term import FALSE, INT, ZERO, Number, Var, forall
 from accordant.modelcheck.bmc.symbolic import SymbolicGrounder
-from accordant.modelcheck.scope import uniform_scopes
+from accordant.modelcheck.instances.scope import uniform_scopes
 from msgspec.structs import replace
 
 from tests.finite import integer_vocabulary

@@ -11,7 +11,7 @@ from accordant.model.term import (
     Symbol,
     Var,
 )
-from accordant.prove.translate import Translator, assume
+from accordant.prove.encoding.translate import Translator, assume
 
 NODE = Sort("Node")
 KNOWS = Symbol("knows", (NODE, NODE), BOOL, True)

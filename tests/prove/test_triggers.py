@@ -17,8 +17,8 @@ from accordant.model.term import (
     exists,
     forall,
 )
-from accordant.prove.translate import Translator
-from accordant.prove.triggers import Form, Matching
+from accordant.prove.encoding.translate import Translator
+from accordant.prove.encoding.triggers import Form, Matching
 
 NODE, QUORUM = Sort("Node"), Sort("Quorum")
 MEMBER = Symbol("member", (NODE, QUORUM), BOOL, False)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from accordant.model.system import Axiom
 from accordant.model.term import FALSE
-from accordant.modelcheck.search import Search, SearchOptions
+from accordant.modelcheck.portfolio import Search, SearchOptions
 from accordant.prove.vacuity import Evidence, findings
 from msgspec.structs import replace
 

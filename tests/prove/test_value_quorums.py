@@ -6,14 +6,19 @@ from itertools import combinations
 
 import pytest
 from accordant.conformance import Monitor
+from accordant.finite.domains.listed_quorums import listed
 from accordant.finite.evaluate import evaluate
-from accordant.finite.listed import listed
+from accordant.finite.steps.successors import (
+    initial_structure,
+    machine,
+    rigid_structure,
+    sized_carriers,
+)
 from accordant.finite.structure import Structure
-from accordant.finite.successors import initial_structure, machine, rigid_structure, sized_carriers
 from accordant.model.system import Model
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.prove.facts import prove_facts
+from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted, FactResult, Obligation, Unknown
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate

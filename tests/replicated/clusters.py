@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 from accordant_runtime import HostError, replicated
-from accordant_runtime.replicated import object_service
 from accordant_runtime.replicated.proxy import Runner
+from accordant_runtime.replicated.user_objects import object_service
 from accordant_runtime.storage.directory import StorageError
 
 from benchmarks.kv.systems import free_ports

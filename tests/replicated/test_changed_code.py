@@ -14,10 +14,13 @@ import pydantic
 import pytest
 from accordant_runtime import replicated
 from accordant_runtime.payloads import PayloadError
-from accordant_runtime.replicated import audit, object_service, proxy, state
-from accordant_runtime.replicated.batch import Header, pack
+from accordant_runtime.replicated import proxy
 from accordant_runtime.replicated.classes import Class, versions
-from accordant_runtime.replicated.objects import UPGRADE, ObjectMachine
+from accordant_runtime.replicated.divergence import audit
+from accordant_runtime.replicated.log.batch import Header, pack
+from accordant_runtime.replicated.user_objects import encoding as state
+from accordant_runtime.replicated.user_objects import object_service
+from accordant_runtime.replicated.user_objects.objects import UPGRADE, ObjectMachine
 from structlog.testing import CapturingLogger
 
 from tests.replicated.clusters import Replicas, run, until

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.replicated import audit
 from accordant_runtime.replicated.classes import versions
+from accordant_runtime.replicated.divergence import audit
 from accordant_runtime.replicated.errors import ReplicaError
-from accordant_runtime.replicated.objects import ObjectSnapshots, image_of
+from accordant_runtime.replicated.user_objects.objects import ObjectSnapshots, image_of
 
 SNAPSHOT = b64decode(
     "YWNjb3JkYW50IG9iamVjdCABlgcAAICQxQEmlAEAhKdieV9uYW1lxEKBoWHHPAaSsGFjY29yZGFudC5TaGFyZWSCo2tl"

@@ -23,12 +23,12 @@ import msgspec
 import pytest
 from accordant_runtime import ConfigError, replicated
 from accordant_runtime.payloads import PayloadError, encode
-from accordant_runtime.replicated import state
-from accordant_runtime.replicated.batch import Header, pack
 from accordant_runtime.replicated.classes import Class, versions
+from accordant_runtime.replicated.divergence.outcomes import Outcomes
 from accordant_runtime.replicated.errors import outcome, returned
-from accordant_runtime.replicated.objects import INVOKE, ObjectMachine
-from accordant_runtime.replicated.outcomes import Outcomes
+from accordant_runtime.replicated.log.batch import Header, pack
+from accordant_runtime.replicated.user_objects import encoding as state
+from accordant_runtime.replicated.user_objects.objects import INVOKE, ObjectMachine
 
 from tests.replicated.clusters import Replicas, addresses, run, until
 

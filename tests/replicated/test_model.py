@@ -22,7 +22,7 @@ from zoneinfo import ZoneInfo
 import msgspec
 import pytest
 from accordant_runtime import HostError, replicated
-from accordant_runtime.replicated import object_service
+from accordant_runtime.replicated.user_objects import object_service
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (

@@ -15,7 +15,7 @@ from uuid import UUID
 import pytest
 from accordant_runtime import HostError, replicated
 from accordant_runtime.payloads import PayloadError
-from accordant_runtime.replicated import object_service
+from accordant_runtime.replicated.user_objects import object_service
 
 from tests.replicated.clusters import Replicas, addresses, run, until
 

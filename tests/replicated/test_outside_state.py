@@ -20,7 +20,7 @@ import pytest
 from accordant_runtime import replicated
 from accordant_runtime.replicated import proxy
 from accordant_runtime.replicated.classes import versions
-from accordant_runtime.replicated.objects import ObjectMachine
+from accordant_runtime.replicated.user_objects.objects import ObjectMachine
 from hypothesis import strategies as st
 from structlog.testing import CapturingLogger
 

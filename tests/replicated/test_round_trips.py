@@ -20,9 +20,10 @@ import msgspec
 import pytest
 from accordant_runtime import payloads
 from accordant_runtime.payloads import PayloadError, Record
-from accordant_runtime.replicated import shapes, state
 from accordant_runtime.replicated.classes import Class
-from accordant_runtime.replicated.watch import survey
+from accordant_runtime.replicated.divergence.state_watch import survey
+from accordant_runtime.replicated.user_objects import encoding as state
+from accordant_runtime.replicated.user_objects import shapes
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 

@@ -12,12 +12,14 @@ from typing import Any
 import pytest
 from accordant.command.main import main
 from accordant_runtime import replicated
-from accordant_runtime.host.certificates import renew
 from accordant_runtime.host.creation import missing_data
+from accordant_runtime.host.security.certificates import renew
 from accordant_runtime.payloads import PayloadError
-from accordant_runtime.replicated import audit, proxy, reports
+from accordant_runtime.replicated import proxy
 from accordant_runtime.replicated.classes import versions
-from accordant_runtime.replicated.objects import ObjectMachine
+from accordant_runtime.replicated.divergence import audit
+from accordant_runtime.replicated.user_objects import reports
+from accordant_runtime.replicated.user_objects.objects import ObjectMachine
 from structlog.testing import CapturingLogger
 
 from tests.host.test_credentials import issue

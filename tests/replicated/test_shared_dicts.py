@@ -11,9 +11,10 @@ import msgspec
 import pydantic
 import pytest
 from accordant_runtime.payloads import PayloadError
-from accordant_runtime.replicated import ClassError, state
+from accordant_runtime.replicated import ClassError
 from accordant_runtime.replicated.classes import Class
-from accordant_runtime.replicated.watch import survey
+from accordant_runtime.replicated.divergence.state_watch import survey
+from accordant_runtime.replicated.user_objects import encoding as state
 
 
 class Row:

@@ -10,10 +10,11 @@ from typing import Any
 import msgspec
 import pytest
 from accordant_runtime.payloads import PayloadError
-from accordant_runtime.replicated import ClassError, RemoteError, state, version
-from accordant_runtime.replicated.audit import GRACE, Audit
+from accordant_runtime.replicated import ClassError, RemoteError, version
 from accordant_runtime.replicated.classes import Class, versions
+from accordant_runtime.replicated.divergence.audit import GRACE, Audit
 from accordant_runtime.replicated.errors import outcome, raised
+from accordant_runtime.replicated.user_objects import encoding as state
 
 Pair = namedtuple("Pair", ["left", "right"])
 

@@ -12,11 +12,13 @@ import msgspec
 import pytest
 from accordant_runtime import payloads
 from accordant_runtime.payloads import PayloadError
-from accordant_runtime.replicated import shapes, state, version
+from accordant_runtime.replicated import version
 from accordant_runtime.replicated.classes import Class, versions
+from accordant_runtime.replicated.divergence.state_watch import survey
 from accordant_runtime.replicated.errors import outcome, raised
-from accordant_runtime.replicated.objects import ObjectMachine, ObjectSnapshots
-from accordant_runtime.replicated.watch import survey
+from accordant_runtime.replicated.user_objects import encoding as state
+from accordant_runtime.replicated.user_objects import shapes
+from accordant_runtime.replicated.user_objects.objects import ObjectMachine, ObjectSnapshots
 
 T = TypeVar("T")
 

@@ -7,10 +7,10 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.frontend import compile_file
-from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
 from accordant.pipeline.proof import unfinished
 from accordant.pipeline.proof.stages import inference, of_infer
+from accordant.prove.lemmas.declaration import Declaration
 
 from tests.command.test_next_step import RELAY, SECOND
 from tests.inference.derived.off import without_derived_lemmas as without_derived_lemmas

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from accordant.describe.executions import describe_steps
-from accordant.modelcheck.search import Search
+from accordant.describe.counterexamples.executions import describe_steps
+from accordant.modelcheck.portfolio import Search
 
 from tests.compiling import model_of
 

@@ -6,21 +6,21 @@ from functools import cache
 from typing import Any
 
 from accordant.conformance import Monitor
-from accordant.describe.executions import (
+from accordant.describe.counterexamples.executions import (
     counterexample_data,
     counterexample_text,
     trace_data,
     trace_text,
 )
-from accordant.describe.scenario import scenario_text
+from accordant.describe.counterexamples.scenario import scenario_text
 from accordant.diagnostics import Source
 from accordant.document.common import Execution
-from accordant.finite.successors import initial_structure, rigid_structure
+from accordant.finite.steps.successors import initial_structure, rigid_structure
 from accordant.frontend import compile_source
 from accordant.model.term import Sort
 from accordant.modelcheck.replay import replay
-from accordant.pipeline.modules import module_of
-from accordant.pipeline.schedules import schedule_of
+from accordant.pipeline.files.modules import module_of
+from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.report.html.document import Change
 from accordant.report.html.executions import execution
 from accordant.verdict import Counterexample, Step, Trace

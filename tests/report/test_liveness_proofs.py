@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.deadline import Deadline
-from accordant.describe.liveness_proof import liveness_proof
+from accordant.describe.proofs.liveness_proof import liveness_proof
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.pipeline.proof.liveness_proof import Tools, prove

@@ -7,16 +7,16 @@ import os
 from pathlib import Path
 
 import pytest
-from accordant.describe.executions import (
+from accordant.describe.counterexamples.executions import (
     counterexample_data,
     counterexample_text,
     trace_data,
     trace_diagram,
     trace_text,
 )
-from accordant.finite.naming import Naming, prefixes
+from accordant.finite.domains.naming import Naming, prefixes
+from accordant.finite.steps.successors import initial_structure, rigid_structure
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import initial_structure, rigid_structure
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort
 from accordant.modelcheck.replay import replay

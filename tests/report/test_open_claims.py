@@ -9,8 +9,8 @@ from typing import Any
 
 import accordant
 import pytest
-from accordant.describe.outline_advice import remedy
-from accordant.describe.verify import verification
+from accordant.describe.proofs.outline_advice import remedy
+from accordant.describe.proofs.verify import verification
 from accordant.document import schema
 from accordant.document.proofs import Undecided, Verification
 from accordant.editor.verdicts import latest_verdicts, verdicts

@@ -1,8 +1,8 @@
 """The advice is not to strengthen an outline that already excludes the state of a failing step."""
 
 import pytest
-from accordant.describe.failure import failure_of
-from accordant.describe.outline_advice import already_excluded
+from accordant.describe.proofs.failure import failure_of
+from accordant.describe.proofs.outline_advice import already_excluded
 from accordant.pipeline.proof.claims import decide_claims
 from accordant.verdict import Refuted
 

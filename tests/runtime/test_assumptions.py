@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from accordant.conformance import Monitor
 from accordant.frontend import compile_file
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 from accordant_runtime.step import Crash, Recover, Restart, Timeout

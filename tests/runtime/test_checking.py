@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from accordant.conformance import CheckingError, Monitor, Violation
-from accordant.finite.sweeps import swept
+from accordant.finite.runs.sweeps import swept
 from accordant_runtime.contract import Effects, Role
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults, Latency

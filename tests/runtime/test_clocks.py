@@ -10,7 +10,7 @@ from itertools import pairwise
 import pytest
 from accordant.conformance import Monitor
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
-from accordant.pipeline.schedules import schedule_of
+from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.testing.campaign import Plan, reproduce
 from accordant.testing.state_machine import protocol_machine
 from accordant_runtime.contract import NANOSECONDS

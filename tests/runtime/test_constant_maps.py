@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from accordant.conformance import Monitor
 from accordant.pipeline.proof.claims import decide_claims
-from accordant.pipeline.schedules import schedule_of
+from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.membership import ClusterError, make_cluster

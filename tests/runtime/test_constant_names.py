@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from accordant.pipeline.proof.claims import decide_claims
-from accordant.pipeline.schedules import schedule_of
+from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import Reachable
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.host.config import ConfigError, constants_by_node, decode_constants

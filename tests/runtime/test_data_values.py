@@ -14,11 +14,11 @@ import msgspec
 import pytest
 from accordant.testing.campaign import Plan, reproduce, run_campaign
 from accordant.testing.state_machine import values
-from accordant_runtime.cluster.disk import written
+from accordant_runtime.cluster.faults.disk import written
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.host.application import RequestError
+from accordant_runtime.host.clients.requests import Requests
 from accordant_runtime.host.config import decode_constants
-from accordant_runtime.host.requests import Requests
 from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.step import Request
 from accordant_runtime.storage.store import LOG, Identity, SqliteStore

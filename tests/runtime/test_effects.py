@@ -4,7 +4,7 @@ import pytest
 from accordant.conformance import Monitor
 from accordant.conformance.recorded import read_recording, trace_files
 from accordant.conformance.trace import Conforms, Deviates, TraceOptions, check_trace
-from accordant.describe.deviations import places_in_spec
+from accordant.describe.runs.deviations import places_in_spec
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 

@@ -8,7 +8,7 @@ from itertools import islice
 
 import pytest
 from accordant.conformance import CheckingError, Monitor
-from accordant.finite.incremental import Properties
+from accordant.finite.runs.incremental import Properties
 from accordant_runtime.membership import ClusterError, make_cluster
 from accordant_runtime.simulation.simulator import simulate
 

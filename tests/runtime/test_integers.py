@@ -14,8 +14,8 @@ import pytest
 from accordant.testing.state_machine import values
 from accordant_runtime.codec import Codec, CodecError
 from accordant_runtime.host.application import RequestError
+from accordant_runtime.host.clients.requests import Answers, Requests
 from accordant_runtime.host.config import ConfigError, decode_constants, read_constants
-from accordant_runtime.host.requests import Answers, Requests
 from accordant_runtime.integers import DECIMAL_BITS, INPUT_BITS, MESSAGE_BITS, show, to_bytes
 from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.storage.values import ValueCodec

@@ -8,7 +8,7 @@ import accordant
 import pytest
 from accordant.conformance import Monitor
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
-from accordant.pipeline.schedules import schedule_of
+from accordant.pipeline.simulation.schedules import schedule_of
 from accordant_runtime.codec import CodecError
 from accordant_runtime.constants import broken_assumptions, draw_cluster
 from accordant_runtime.membership import ClusterError, make_cluster

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from accordant_runtime.contract import Module, NodeId, clock_drift
-from accordant_runtime.host.trace import Trace
+from accordant_runtime.host.monitoring.trace import Trace
 from accordant_runtime.membership import nodes
 from accordant_runtime.simulation.record import Record, Taken
 from accordant_runtime.step import Crash, Forge, Restart, Tick

@@ -18,11 +18,11 @@ from types import SimpleNamespace
 import pytest
 from accordant.diagnostics import Source
 from accordant.emit import emit
-from accordant.emit.wrap import wrap
+from accordant.emit.python.wrap import wrap
 from accordant.frontend import compile_source
-from accordant.pipeline.modules import module_of
-from accordant.validation import source
-from accordant_runtime.host.logger import node_logger
+from accordant.pipeline.files.modules import module_of
+from accordant.validation.python import source
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.payloads import pack

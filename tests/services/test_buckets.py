@@ -26,16 +26,17 @@ from urllib.parse import quote
 import msgspec
 import pytest
 from accordant.emit import emit
-from accordant.pipeline.upgrade_records import previous
+from accordant.pipeline.upgrades.records import previous
 from accordant_runtime.frozen import FrozenMap
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.payloads import pack
-from accordant_runtime.services import bucket, directory, places
+from accordant_runtime.services import places
+from accordant_runtime.services.buckets import bucket, directory
+from accordant_runtime.services.buckets.objects import Format
+from accordant_runtime.services.buckets.s3 import S3
 from accordant_runtime.services.connection import Caller, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.objects import Format
-from accordant_runtime.services.s3 import S3
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
@@ -269,7 +270,8 @@ CHILD = """
 import asyncio, os, sys
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
-from accordant_runtime.services import directory, places
+from accordant_runtime.services.buckets import directory
+from accordant_runtime.services import places
 from accordant_runtime.services.connection import Caller, Unknown
 from accordant_runtime.services.declaration import Declaration
 
@@ -740,7 +742,7 @@ def test_wrong_urls_are_refused(tmp_path, monkeypatch, request):
 
 
 def test_an_endpoint_may_have_a_path(monkeypatch):
-    from accordant_runtime.services import s3
+    from accordant_runtime.services.buckets import s3
 
     monkeypatch.setattr(s3, "S3", lambda name, prefix, **options: options)
     endpoint = "https://project.example/storage/v1/s3"

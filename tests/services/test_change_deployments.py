@@ -8,11 +8,11 @@ import pytest
 from accordant_runtime import start
 from accordant_runtime.load import load
 from accordant_runtime.plain_json import PlainCodec
-from accordant_runtime.replicated import declared_commands as commands
-from accordant_runtime.replicated.declared_machine import Machine
 from accordant_runtime.replicated.errors import ReplicaError
+from accordant_runtime.replicated.spec_services import commands
+from accordant_runtime.replicated.spec_services.service_machine import Machine
 from accordant_runtime.roster import by_role
-from accordant_runtime.services import bucket
+from accordant_runtime.services.buckets import bucket
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.identity import admit
 from accordant_runtime.versions import upgrade_from

@@ -4,8 +4,8 @@ import pytest
 from accordant.diagnostics import SpecError
 from accordant.model.term import symbols_of
 from accordant.model.text import show_term
-from accordant.modelcheck.search import Search
-from accordant.pipeline import upgrade_modes
+from accordant.modelcheck.portfolio import Search
+from accordant.pipeline.upgrades import modes as upgrade_modes
 from accordant.upgrade import compose
 from accordant.upgrade.gates import symbol_of
 from accordant.verdict import Reachable

@@ -16,7 +16,7 @@ import pytest
 from accordant.conformance.sequential import cloned
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant.testing.adapters.history import OUTPUTS, check_calls
 from accordant_runtime.history.operation import Operation
 from accordant_runtime.membership import make_cluster

@@ -22,22 +22,22 @@ import msgspec
 import psycopg
 import pytest
 from accordant.emit import Previous, emit
-from accordant.emit.scans import scans
-from accordant.pipeline.modules import module_of
+from accordant.emit.indexing.scans import scans
+from accordant.pipeline.files.modules import module_of
 from accordant.upgrade import migrations
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.payloads import pack
 from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.roster import by_role
-from accordant_runtime.services import database
 from accordant_runtime.services.connection import Caller, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import INSTANCE_OF, admit
 from accordant_runtime.services.places import connect
-from accordant_runtime.services.tables import table_name
-from accordant_runtime.services.transaction import Transaction
+from accordant_runtime.services.sql import database
+from accordant_runtime.services.sql.tables import table_name
+from accordant_runtime.services.sql.transaction import Transaction
 from accordant_runtime.types import MapShape
 
 from tests.compiling import ROOT, compile_spec, compile_text

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 from accordant.diagnostics import SpecError
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant.typecheck.tasks import rules
 from accordant_runtime import start
 from accordant_runtime.load import LoadError

@@ -9,9 +9,9 @@ from functools import cache
 from pathlib import Path
 
 import pytest
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime import ConfigError, HostError, HostOptions, ServiceError, start
-from accordant_runtime.host import service_opening
+from accordant_runtime.host.calls import service_opening
 from accordant_runtime.services.connection import Unknown
 from accordant_runtime.services.deployment import Deployment
 

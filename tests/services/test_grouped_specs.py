@@ -15,10 +15,11 @@ from accordant.editor.analysis import analyse
 from accordant.editor.completion import complete
 from accordant.editor.text import Text
 from accordant.emit.identity import spec_hash
-from accordant.emit.scans import scans
+from accordant.emit.indexing.scans import scans
 from accordant.frontend import compile_source
-from accordant.interpreter import Machine, search
-from accordant.pipeline.interpreted import spec_of
+from accordant.interpreter import Machine
+from accordant.interpreter import random_executions as search
+from accordant.pipeline.checks.interpreted import spec_of
 from accordant.syntax.format import formatted
 from accordant.upgrade import compose
 

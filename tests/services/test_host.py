@@ -8,7 +8,7 @@ from functools import cache
 
 import pytest
 from accordant.conformance.recorded import read_recording
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_common.errors import AccordantError
 from accordant_runtime import (
     ConfigError,
@@ -22,9 +22,9 @@ from accordant_runtime import (
 )
 from accordant_runtime.calls import needing_cluster
 from accordant_runtime.cluster.services import urls
-from accordant_runtime.host import service_calls
+from accordant_runtime.host.calls import service_calls
+from accordant_runtime.host.calls.seen_states import SEEN
 from accordant_runtime.host.config import dump_config
-from accordant_runtime.host.seen_states import SEEN
 from accordant_runtime.load import load
 from accordant_runtime.node_command.main import main as node_main
 from accordant_runtime.services import places

@@ -16,8 +16,9 @@ from accordant.editor.text import Text
 from accordant.emit import emit
 from accordant.emit.identity import spec_hash
 from accordant.frontend import compile_file
-from accordant.interpreter import Machine, search
-from accordant.pipeline.interpreted import spec_of
+from accordant.interpreter import Machine
+from accordant.interpreter import random_executions as search
+from accordant.pipeline.checks.interpreted import spec_of
 
 from tests.compiling import ROOT
 from tests.editor.client import at

@@ -13,19 +13,19 @@ from random import Random
 
 import accordant
 import pytest
-from accordant.emit.scans import scans
-from accordant_runtime.replicated import declared_commands as commands
-from accordant_runtime.replicated.declared_machine import Machine
-from accordant_runtime.replicated.declared_rows import decoded
+from accordant.emit.indexing.scans import scans
+from accordant_runtime.replicated.spec_services import commands
+from accordant_runtime.replicated.spec_services.rows import decoded
+from accordant_runtime.replicated.spec_services.service_machine import Machine
 from accordant_runtime.roster import by_role
-from accordant_runtime.services import counted_tree, index_rows, index_upkeep
 from accordant_runtime.services.connection import Unknown
-from accordant_runtime.services.database import DatabaseConnection
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import admit
-from accordant_runtime.services.index_positions import key_text, tie_text
-from accordant_runtime.services.indexes import Indexes, Searcher
-from accordant_runtime.services.transaction import Transaction
+from accordant_runtime.services.indexing import counted_tree, index_rows, index_upkeep
+from accordant_runtime.services.indexing.index_positions import key_text, tie_text
+from accordant_runtime.services.indexing.indexes import Indexes, Searcher
+from accordant_runtime.services.sql.database import DatabaseConnection
+from accordant_runtime.services.sql.transaction import Transaction
 
 from tests.compiling import compile_text
 from tests.features.data.tools import validation

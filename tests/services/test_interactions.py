@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from accordant.emit import emit
 from accordant.emit.identity import spec_hash
-from accordant.typecheck.questions import answer_keys
+from accordant.typecheck.code.questions import answer_keys
 from accordant.validation.validator import validate
 
 from tests.command.running import run

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.interpreter import Machine, Spec, Upgrade, search
-from accordant.pipeline.interpreted import interpret
+from accordant.interpreter import Machine, Spec, Upgrade
+from accordant.interpreter import random_executions as search
+from accordant.pipeline.checks.interpreted import interpret
 from accordant.syntax import load
 
 from tests.interpreter.test_meaning import source, verified

@@ -7,7 +7,7 @@ import pytest
 from accordant.diagnostics import Source, SpecError
 from accordant.emit.identity import spec_hash
 from accordant.frontend import compile_file, compile_source
-from accordant.typecheck import checked
+from accordant.typecheck.tree import checked
 
 SPECS = Path(__file__).with_name("specs")
 WORDS = "service await every fresh async operation until answered return while try except break"

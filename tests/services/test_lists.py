@@ -7,7 +7,7 @@ from functools import cache
 from random import Random
 
 import pytest
-from accordant.emit.scans import scans
+from accordant.emit.indexing.scans import scans
 from accordant_runtime.random_values import drawer
 from accordant_runtime.services.connection import Unknown
 from lsprotocol.types import DiagnosticSeverity

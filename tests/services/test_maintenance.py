@@ -11,19 +11,14 @@ from random import Random
 import msgspec
 import psycopg
 import pytest
-from accordant_runtime.services import (
-    database,
-    index_check,
-    index_rows,
-    index_upkeep,
-    marks,
-    migration,
-    progress_log,
-)
+from accordant_runtime.services import progress_log
 from accordant_runtime.services.connection import Unknown
-from accordant_runtime.services.database import DatabaseConnection
-from accordant_runtime.services.index_names import stored_name
-from accordant_runtime.services.transaction import Transaction
+from accordant_runtime.services.indexing import index_check, index_rows, index_upkeep
+from accordant_runtime.services.indexing.index_names import stored_name
+from accordant_runtime.services.sql import database, migration
+from accordant_runtime.services.sql import restore_marks as marks
+from accordant_runtime.services.sql.database import DatabaseConnection
+from accordant_runtime.services.sql.transaction import Transaction
 from structlog.testing import CapturingLogger
 
 from tests.command.running import run

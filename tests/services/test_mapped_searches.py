@@ -7,13 +7,13 @@ from random import Random
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.emit import searches
+from accordant.emit.indexing import searches
 from accordant.interpreter import Machine
 from accordant.interpreter.state import Instance
-from accordant.pipeline.interpreted import spec_of
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.checks.interpreted import spec_of
+from accordant.pipeline.files.modules import module_of
 from accordant.testing.campaign import Plan, simulate_seed
-from accordant_runtime.services.indexes import Searcher
+from accordant_runtime.services.indexing.indexes import Searcher
 
 from tests.compiling import ROOT, compile_text
 from tests.services.indexed import built

@@ -9,8 +9,9 @@ from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
-from accordant_runtime.services import marks, sqlite
 from accordant_runtime.services.connection import ServiceError, Unknown
+from accordant_runtime.services.engines import sqlite
+from accordant_runtime.services.sql import restore_marks as marks
 
 from tests.servers.postgresql import PostgreSQL, shared, wait_until
 from tests.servers.proxy import Proxy, Rule

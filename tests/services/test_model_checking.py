@@ -7,7 +7,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.modelcheck.linearizability import check
-from accordant.modelcheck.scenarios import search
+from accordant.modelcheck.scenarios import check as search
 from accordant.verdict import Impossible, Possible, Reachable
 
 from tests.compiling import model_of

@@ -8,11 +8,12 @@ import time
 from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 
 import pytest
-from accordant_runtime.host.logger import node_logger
-from accordant_runtime.services import index_check, overlaps, postgresql
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.services.connection import ServiceError, Unknown
-from accordant_runtime.services.postgresql_script import CHECK
-from accordant_runtime.services.transaction import Conflict
+from accordant_runtime.services.engines import overlaps, postgresql
+from accordant_runtime.services.engines.postgresql_script import CHECK
+from accordant_runtime.services.indexing import index_check
+from accordant_runtime.services.sql.transaction import Conflict
 
 from tests.servers.postgresql import PgBouncer, PostgreSQL, shared, wait_until
 from tests.services.test_databases import (

@@ -19,9 +19,9 @@ from accordant.interpreter.spec import Spec
 from accordant.interpreter.state import CLOCK, Frame, Instance
 from accordant.interpreter.values import NONE
 from accordant.syntax.parser import source_of
-from accordant_runtime.services import overlaps
 from accordant_runtime.services.connection import Unknown
-from accordant_runtime.services.transaction import Failure
+from accordant_runtime.services.engines import overlaps
+from accordant_runtime.services.sql.transaction import Failure
 
 from tests.servers.postgresql import PgBouncer, PostgreSQL, shared, wait_until
 from tests.services.test_databases import Gate, of_text, opened

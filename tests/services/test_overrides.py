@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 from accordant_runtime import HostOptions, ServiceError, start
 from accordant_runtime.cluster.plan import Layout
-from accordant_runtime.host.logger import node_logger
-from accordant_runtime.host.service_overrides import find_unproved, upgrade_anyway
+from accordant_runtime.host.monitoring.logger import node_logger
+from accordant_runtime.host.upgrades.service_overrides import find_unproved, upgrade_anyway
 from accordant_runtime.node_command import run as node_command
-from accordant_runtime.services import bucket
+from accordant_runtime.services.buckets import bucket
 
 from tests.command.running import run
 from tests.embedding.tallies import logged

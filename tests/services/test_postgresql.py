@@ -7,9 +7,9 @@ import socket
 from urllib.parse import quote
 
 import pytest
-from accordant_runtime.services import postgresql
 from accordant_runtime.services.connection import ServiceError, Unknown
-from accordant_runtime.services.transaction import Failure
+from accordant_runtime.services.engines import postgresql
+from accordant_runtime.services.sql.transaction import Failure
 from psycopg.conninfo import conninfo_to_dict
 
 from tests.servers.postgresql import PASSWORD, PgBouncer, SynchronousPair, shared, wait_until

@@ -3,7 +3,7 @@
 import accordant
 import pytest
 from accordant.modelcheck.evaluated import EvaluatedSearch
-from accordant.prove.engines import Engines
+from accordant.prove.solvers.engines import Engines
 
 from tests.compiling import compile_spec
 

@@ -18,14 +18,15 @@ import pytest
 from accordant_runtime import ClientError, RequestError, TaskEnded, start
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.host.config import Address, dump_config
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.load import load
-from accordant_runtime.replicated import declared_client, declared_commands
-from accordant_runtime.replicated.batch import Header, pack
-from accordant_runtime.replicated.declared_commands import FORMAT, About
-from accordant_runtime.replicated.declared_snapshots import Snapshots
 from accordant_runtime.replicated.errors import ReplicaError
-from accordant_runtime.replicated.snapshot_files import Files, ImageError
+from accordant_runtime.replicated.log.batch import Header, pack
+from accordant_runtime.replicated.log.snapshot_files import Files, ImageError
+from accordant_runtime.replicated.spec_services import client as declared_client
+from accordant_runtime.replicated.spec_services import commands as declared_commands
+from accordant_runtime.replicated.spec_services.commands import FORMAT, About
+from accordant_runtime.replicated.spec_services.snapshots import Snapshots
 from accordant_runtime.roster import by_role
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import Caller, CallTooLarge, ServiceError, Unknown
@@ -189,7 +190,7 @@ def test_a_restored_replica_goes_on_alike(store, tmp_path):
 
 
 def test_a_large_snapshot_lets_the_node_work(store, tmp_path, monkeypatch):
-    monkeypatch.setattr("accordant_runtime.replicated.declared_snapshots._SLICE", 0)
+    monkeypatch.setattr("accordant_runtime.replicated.spec_services.snapshots._SLICE", 0)
     log = Log(store)
     for key in "abc":
         log.call("fill", key, [key])

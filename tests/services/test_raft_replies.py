@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from accordant_runtime.replicated import declared_commands as commands
-from accordant_runtime.replicated.declared_commands import Reply, decode_reply, encode_reply
+from accordant_runtime.replicated.spec_services import commands
+from accordant_runtime.replicated.spec_services.commands import Reply, decode_reply, encode_reply
 
 HEAD = "spec", "instance", False, []
 OUTCOMES = [commands.Returned({"refused": "a"}), commands.Failed("b"), commands.Refused("c")]

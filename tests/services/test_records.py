@@ -11,12 +11,12 @@ from random import Random
 import accordant
 import pytest
 from accordant.conformance.services import Unexplained, _Recorded
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime.frozen import FrozenMap
 from accordant_runtime.node import keep
 from accordant_runtime.random_values import drawer
-from accordant_runtime.services import postgresql
 from accordant_runtime.services.connection import Unknown
+from accordant_runtime.services.engines import postgresql
 from accordant_runtime.services.final_state import FinalState, _variables, entries_of
 
 from tests.compiling import compile_text

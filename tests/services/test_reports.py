@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 from accordant.command.main import main
-from accordant.describe.calls import CallEvent, Moment, folded, title
-from accordant.describe.executions import counterexample_text, trace_text
-from accordant.describe.outcomes import needed
-from accordant.describe.relevant import relevant
+from accordant.describe.counterexamples.calls import CallEvent, Moment, folded, title
+from accordant.describe.counterexamples.executions import counterexample_text, trace_text
+from accordant.describe.counterexamples.outcomes import needed
+from accordant.describe.counterexamples.relevant import relevant
 from accordant.frontend import compile_file
-from accordant.modelcheck.scenarios.search import decide
+from accordant.modelcheck.scenarios.check import decide
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.report.text.calls import call_text
 from accordant.verdict import Obligation

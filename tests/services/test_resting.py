@@ -9,7 +9,7 @@ from functools import cache
 
 import pytest
 from accordant_runtime import start
-from accordant_runtime.host.passes import Passes
+from accordant_runtime.host.calls.loop_shutdown import Passes
 from accordant_runtime.services import watching
 from accordant_runtime.services.connection import LastAnswer
 

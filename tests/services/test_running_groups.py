@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 from accordant.conformance.trace import Conforms, Deviates, Unfinished
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime import Cluster, ConfigError, HostError, HostOptions, ServiceError, start
-from accordant_runtime.host import service_groups
+from accordant_runtime.host.calls import service_groups
 from accordant_runtime.host.config import dump_config, read_config
-from accordant_runtime.host.logger import node_logger
-from accordant_runtime.host.service_overrides import find_unproved
+from accordant_runtime.host.monitoring.logger import node_logger
+from accordant_runtime.host.upgrades.service_overrides import find_unproved
 from accordant_runtime.node_command import run as node_command
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import Unreachable

@@ -16,7 +16,7 @@ from accordant.emit import emit
 from accordant.emit.scopes import renamed
 from accordant.frontend import Compiled, compile_file
 from accordant.modelcheck.explicit.exhaustive import ExploreOptions, explore
-from accordant.pipeline.schedules import schedule_of
+from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.testing.campaign import Plan, attempt_for, reproduce, simulate_seed
 from accordant.testing.liveness.seeds import stabilized
 from accordant.testing.state_machine import protocol_machine

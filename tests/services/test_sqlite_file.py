@@ -13,10 +13,10 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from ctypes import CFUNCTYPE, c_int, c_int64, c_void_p
 
 import pytest
-from accordant_runtime.services import sqlite_file
 from accordant_runtime.services.connection import ServiceError
-from accordant_runtime.services.sqlite import _SQLite
-from accordant_runtime.services.transaction import Conflict
+from accordant_runtime.services.engines import sqlite_file
+from accordant_runtime.services.engines.sqlite import _SQLite
+from accordant_runtime.services.sql.transaction import Conflict
 
 from tests.servers.postgresql import wait_until
 from tests.services.test_databases import Gate, call, of_text, opened, opening, sql

@@ -9,8 +9,8 @@ from uuid import UUID, uuid4
 
 import pytest
 from accordant_runtime.payloads import pack
-from accordant_runtime.services import bucket_snapshots
-from accordant_runtime.services.directory import Directory
+from accordant_runtime.services.buckets import bucket_snapshots
+from accordant_runtime.services.buckets.directory import Directory
 from accordant_runtime.services.snapshots import Reading
 
 from tests.command.running import run

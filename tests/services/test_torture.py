@@ -15,7 +15,7 @@ from functools import cache
 from random import Random
 
 import pytest
-from accordant.command.cluster import _asked
+from accordant.command.operating.cluster import _asked
 from accordant.conformance.recorded import read_recording, trace_files
 from accordant.conformance.trace import Conforms, Deviates, TraceOptions, check_trace
 from accordant.emit import Previous, emit

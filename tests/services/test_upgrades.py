@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from accordant.model.system import Requested
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.portfolio import Search
 from accordant.upgrade import Composed, Mode, compose, migrations
 from accordant.verdict import Reachable
 

@@ -15,10 +15,13 @@ import pytest
 import structlog
 from accordant_runtime.payloads import pack
 from accordant_runtime.plain_json import PlainCodec
-from accordant_runtime.services import database, places, sqlite, view_indexes
+from accordant_runtime.services import places
 from accordant_runtime.services.connection import Caller
-from accordant_runtime.services.tables import dumps
-from accordant_runtime.services.view_dialects import SQLiteViews, document
+from accordant_runtime.services.engines import sqlite
+from accordant_runtime.services.sql import database
+from accordant_runtime.services.sql.tables import dumps
+from accordant_runtime.services.sql_views import view_indexes
+from accordant_runtime.services.sql_views.view_dialects import SQLiteViews, document
 
 from tests.compiling import ROOT
 from tests.servers.postgresql import shared

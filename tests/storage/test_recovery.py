@@ -8,7 +8,7 @@ import os
 from pathlib import Path
 
 import pytest
-from accordant_runtime.replicated.snapshot_files import Files
+from accordant_runtime.replicated.log.snapshot_files import Files
 from accordant_runtime.storage.directory import APPLICATION, StorageError
 from accordant_runtime.storage.wal import LOG, written
 

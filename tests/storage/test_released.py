@@ -15,11 +15,11 @@ from typing import Any
 import pytest
 from accordant_runtime.contract import given_up
 from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig
-from accordant_runtime.host.identity import describe
-from accordant_runtime.host.identity import identity as identity_of
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.membership.identity import describe
+from accordant_runtime.host.membership.identity import identity as identity_of
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.host.restarts import beginning
-from accordant_runtime.host.upgrade import migrate
+from accordant_runtime.host.upgrades.data import migrate
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import DATABASE, Identity, SqliteStore
 from accordant_runtime.storage.values import ValueCodec

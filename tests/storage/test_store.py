@@ -12,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from accordant_runtime.cluster.disk import written
+from accordant_runtime.cluster.faults.disk import written
 from accordant_runtime.contract import Write
 from accordant_runtime.large_values import LARGE
 from accordant_runtime.storage.directory import LOCK, StorageError

@@ -1,7 +1,7 @@
 """Fixtures for model-based tests."""
 
 import pytest
-from accordant.pipeline.play import ModelBasedTest
+from accordant.pipeline.simulation.play import ModelBasedTest
 
 
 @pytest.fixture

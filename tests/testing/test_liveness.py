@@ -12,7 +12,7 @@ import accordant
 import pytest
 from accordant.conformance import Monitor
 from accordant.errors import UsageError
-from accordant.pipeline.play import ModelBasedTest
+from accordant.pipeline.simulation.play import ModelBasedTest
 from accordant.report.html.recovery import recovery_plots
 from accordant.testing.campaign import Plan, reproduce, simulate_seed, stable_runs
 from accordant.testing.liveness.runs import StableRun

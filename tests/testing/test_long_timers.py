@@ -84,7 +84,7 @@ def gossip(delay, setting, merge="+="):
 @pytest.fixture(autouse=True)
 def only_seeds(monkeypatch):
     monkeypatch.setattr(directed, "_CANDIDATES", 0)
-    monkeypatch.setattr("accordant.pipeline.model_search._found", lambda *_: None)
+    monkeypatch.setattr("accordant.pipeline.simulation.model_search._found", lambda *_: None)
 
 
 @pytest.mark.ci_cases("*-week-*", "*-5s-heartbeat")

@@ -8,7 +8,7 @@ import accordant
 import pytest
 from accordant.conformance import Monitor
 from accordant.errors import UsageError
-from accordant.pipeline.call_times import call_times
+from accordant.pipeline.simulation.call_times import call_times
 from accordant.testing.liveness.runs import StableRun
 from accordant_runtime.load import load
 from accordant_runtime.schedule import ScheduleError, dumps, loads

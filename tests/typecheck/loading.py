@@ -5,7 +5,8 @@ from textwrap import dedent
 from accordant.diagnostics import Code, Diagnostics, Source
 from accordant.diagnostics.render import render
 from accordant.syntax import parse
-from accordant.typecheck import check, checked
+from accordant.typecheck import check
+from accordant.typecheck.tree import checked
 
 from tests.compiling import compile_spec, compile_text
 

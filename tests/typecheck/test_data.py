@@ -8,7 +8,8 @@ from textwrap import indent
 import pytest
 from accordant.diagnostics import Diagnostic, Diagnostics, Source
 from accordant.syntax import parse
-from accordant.typecheck import check, checked
+from accordant.typecheck import check
+from accordant.typecheck.tree import checked
 
 HEAD = """protocol P
 opaque Key

@@ -5,7 +5,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.frontend import compile_file
-from accordant.typecheck.growth import growing
+from accordant.typecheck.warnings.growth import growing
 
 SPEC = """\
 protocol Growing

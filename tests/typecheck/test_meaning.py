@@ -2,9 +2,9 @@
 
 import pytest
 from accordant.diagnostics import Code
-from accordant.typecheck import checked
-from accordant.typecheck.handlers import handler_names
-from accordant.typecheck.suggestions import snake_case, suggest
+from accordant.typecheck.code.handlers import handler_names
+from accordant.typecheck.names.suggestions import snake_case, suggest
+from accordant.typecheck.tree import checked
 
 from tests.typecheck.loading import checked_text, codes_of
 

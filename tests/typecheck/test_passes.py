@@ -5,8 +5,10 @@ from pathlib import Path
 import pytest
 from accordant.diagnostics import Source, SpecError
 from accordant.frontend import compile_file, compile_source
-from accordant.typecheck import checked, protocol, search
-from accordant.typecheck.symbols import Symbols
+from accordant.typecheck import protocol
+from accordant.typecheck.names.symbols import Symbols
+from accordant.typecheck.tree import checked
+from accordant.typecheck.tree import find_nodes as search
 
 TASK = """protocol Counting
 request Add

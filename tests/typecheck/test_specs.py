@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import get_args
 
-from accordant.typecheck import checked, types
+from accordant.typecheck.tree import checked, types
 from msgspec import Struct
 
 from tests.typecheck.loading import checked_file

@@ -10,7 +10,7 @@ from accordant.emit.identity import spec_hash
 from accordant.syntax import tree
 from accordant.syntax.format import formatted
 from accordant.typecheck.protocol import _ProtocolCheck
-from accordant.typecheck.types import INT, OptionType
+from accordant.typecheck.tree.types import INT, OptionType
 
 from tests.compiling import compile_text
 from tests.syntax.sketch import parsed

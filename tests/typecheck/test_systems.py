@@ -9,8 +9,8 @@ import pytest
 from accordant.diagnostics import Code, Diagnostics, Source
 from accordant.syntax import digest
 from accordant.syntax.format import formatted
-from accordant.typecheck import checked
-from accordant.typecheck.types import INT, MapType, QuorumType, TupleType
+from accordant.typecheck.tree import checked
+from accordant.typecheck.tree.types import INT, MapType, QuorumType, TupleType
 
 from tests.compiling import compile_spec
 from tests.typecheck.loading import checked_file, checked_text, codes_of

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from accordant.emit import emit
-from accordant.pipeline.upgrade_plan import Plan
-from accordant.pipeline.upgrade_records import recorded
+from accordant.pipeline.upgrades.plan import Plan
+from accordant.pipeline.upgrades.records import recorded
 
 from tests.upgrade.versions import edited, versions
 

@@ -6,8 +6,8 @@ import pytest
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.emit.identity import spec_hash
 from accordant.model.system import Model
-from accordant.modelcheck.search import Search
-from accordant.prove.houdini import Houdini
+from accordant.modelcheck.portfolio import Search
+from accordant.prove.lemmas.houdini import Houdini
 from accordant.prove.options import VerifyOptions
 from accordant.syntax.format import formatted
 from accordant.upgrade import Composed, Incompatible, Mode, compose, migrations

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from accordant.frontend import compile_within
 from accordant.options.settings import UpgradeSettings
-from accordant.pipeline.upgrade_plan import plan_of
-from accordant.pipeline.upgrade_records import recorded
+from accordant.pipeline.upgrades.plan import plan_of
+from accordant.pipeline.upgrades.records import recorded
 
 _SPEC = """\
 protocol Tally

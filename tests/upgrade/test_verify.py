@@ -167,7 +167,7 @@ def test_a_stop_that_cannot_happen_proves_nothing() -> None:
 @pytest.mark.ci
 def test_the_time_limit_gives_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
     assert check(specs.ORDERS, specs.ORDERS, timeout=0.001, cache=False).exit_code == 3
-    monkeypatch.setattr("accordant.prove.houdini.time_left", lambda: 0.0)
+    monkeypatch.setattr("accordant.prove.lemmas.houdini.time_left", lambda: 0.0)
     result = check(specs.ORDERS, specs.ORDERS, seed=1)
     assert (result.status, modes(result)) == ("unknown", ["unknown", "unknown", "not checked"])
     assert "--timeout" in result.text

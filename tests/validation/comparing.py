@@ -7,8 +7,8 @@ import sys
 from contextlib import contextmanager, suppress
 
 from accordant.validation import algebra, logic
-from accordant.validation.concrete import Objects, shown
-from accordant.validation.source import Source, Unsupported
+from accordant.validation.differences.concrete import Objects, shown
+from accordant.validation.python.source import Source, Unsupported
 from accordant.validation.values import Sequence, Stream, cases
 
 from tests.emit.building import loaded_text

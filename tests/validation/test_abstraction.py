@@ -13,17 +13,17 @@ from itertools import islice
 import pytest
 from accordant.validation import algebra, logic
 from accordant.validation.actions import Handler
-from accordant.validation.concrete import load, shown
-from accordant.validation.confirm import Confirmation, Trial
+from accordant.validation.differences.concrete import load, shown
+from accordant.validation.differences.confirm import Confirmation, Trial
+from accordant.validation.differences.witness import SIZES, Inexact, small_inputs
 from accordant.validation.durability import Durability
 from accordant.validation.effects import selected
 from accordant.validation.events import Vocabulary
-from accordant.validation.nodes import Node
+from accordant.validation.python.nodes import Node
+from accordant.validation.python.source import Source
 from accordant.validation.schema import Schema
 from accordant.validation.semantics import Semantics
-from accordant.validation.source import Source
 from accordant.validation.values import NONE, cases
-from accordant.validation.witness import SIZES, Inexact, small_inputs
 from accordant.validation.world import World
 
 from tests.compiling import ROOT, compile_spec

@@ -13,9 +13,10 @@ from types import SimpleNamespace
 
 import pytest
 from accordant.validation import logic
-from accordant.validation.builtins import Arguments
-from accordant.validation.concrete import shown, within
-from accordant.validation.interpreter import Interpreter
+from accordant.validation.differences.concrete import shown, within
+from accordant.validation.differences.witness import Bounds, Inexact, Input
+from accordant.validation.python.builtins import Arguments
+from accordant.validation.python.interpreter import Interpreter
 from accordant.validation.solver import Effort, Query
 from accordant.validation.types import (
     BOOLEAN,
@@ -27,7 +28,6 @@ from accordant.validation.types import (
     SetType,
 )
 from accordant.validation.values import Object, Product
-from accordant.validation.witness import Bounds, Inexact, Input
 from accordant.validation.world import unknown
 
 from tests.thorough import examples

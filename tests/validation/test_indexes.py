@@ -7,8 +7,9 @@ from functools import cache
 
 import pytest
 from accordant.describe.validation import validation
-from accordant.emit import emit, searches
-from accordant.emit.indexes import Indexes
+from accordant.emit import emit
+from accordant.emit.indexing import searches
+from accordant.emit.indexing.indexes import Indexes
 from accordant.validation.validator import validate
 
 from tests.compiling import compile_text

@@ -9,8 +9,11 @@ from dataclasses import dataclass
 from functools import cache
 
 import pytest
-from accordant.emit import lists, opaque, sets, shared, values
-from accordant.validation.source import LIBRARY, fingerprint
+from accordant.emit.data import durable_lists as lists
+from accordant.emit.data import durable_sets as sets
+from accordant.emit.data import opaque, values
+from accordant.emit.interface import shared_constants as shared
+from accordant.validation.python.source import LIBRARY, fingerprint
 
 from tests.emit.building import emitted, loaded_text
 from tests.thorough import examples

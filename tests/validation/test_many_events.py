@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 from accordant.emit import emit
 from accordant.validation import solver
-from accordant.validation.interpreter import Interpreter
+from accordant.validation.python.interpreter import Interpreter
 from accordant.validation.validator import validate
 
 from benchmarks.operations import calls, variables

@@ -2,10 +2,10 @@
 
 import accordant
 import pytest
-from accordant.emit.extents import Extents
+from accordant.emit.code.local_lifetimes import Extents
 from accordant.errors import InternalError
-from accordant.pipeline.upgrade_records import previous
-from accordant.pipeline.validator_run import upgrade_code
+from accordant.pipeline.checks.validator_run import upgrade_code
+from accordant.pipeline.upgrades.records import previous
 from accordant.validation.validator import validate
 
 from tests.upgrade.migrating import BOOKS, GRAPH, SHOP, Pair

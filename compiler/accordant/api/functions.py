@@ -299,7 +299,7 @@ def simulate(
     - `play` maps roles or nodes to your own code, which runs in place of the generated code.
     """
     settings = SimulateSettings.of(locals())
-    from accordant.pipeline.simulate import simulate as pipeline
+    from accordant.pipeline.simulation.simulate import simulate as pipeline
 
     return cast(SimulateResult, run(pipeline, _module(module), settings, progress))
 

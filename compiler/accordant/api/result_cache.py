@@ -23,7 +23,7 @@ from accordant.diagnostics import Source
 from accordant.native.build import compiler
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Extras, Warnings
-from accordant.pipeline.earlier_specs import earlier_specs
+from accordant.pipeline.upgrades.earlier_specs import earlier_specs
 
 if TYPE_CHECKING:
     from accordant.document.common import Document
@@ -111,7 +111,7 @@ def _imports(path: Path, content: bytes | None) -> list[str]:
     if content is None or not re.search(rb"\bimport\b", content.replace(b"\0", b"")):  # or UTF-16
         return []
     from accordant.syntax.parser import source_of
-    from accordant.typecheck.imports import imported
+    from accordant.typecheck.names.imports import imported
 
     try:
         return [source.text for source in imported(source_of(str(path), decode(content)))]

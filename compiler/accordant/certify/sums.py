@@ -8,7 +8,7 @@ from math import prod
 from typing import Final
 
 from accordant.certify.joins import subterms
-from accordant.model.compared_sums import mixed_comparisons, regrouped, shared_positions
+from accordant.model.formulas.compared_sums import mixed_comparisons, regrouped, shared_positions
 from accordant.model.term import INT, TRUE, Number, Sum, Term
 from accordant.proofcheck import laws, smtlib
 from accordant.proofcheck.certificate import Comparison, Regrouping, SumLaw

@@ -111,7 +111,7 @@ def explore(options: Namespace) -> int:
 
 def simulate(options: Namespace) -> int:
     """Run `accordant simulate`."""
-    from accordant.pipeline.simulate import simulate
+    from accordant.pipeline.simulation.simulate import simulate
 
     with output(options, "simulate") as shown:
         play, save = _players(getattr(options, "play", ())), getattr(options, "save", True)

@@ -18,12 +18,12 @@ from accordant_runtime.node_command.options import DESCRIPTION, add_options
 
 from accordant import library
 from accordant.command.arguments import Parser, Version
-from accordant.command.cluster_options import (
+from accordant.command.operating.cluster_options import (
     add_cluster,
     add_torture,
     override_options,
 )
-from accordant.command.members_options import add_members
+from accordant.command.operating.members_options import add_members
 from accordant.errors import UsageError
 from accordant.options import settings
 
@@ -100,9 +100,9 @@ def command_line() -> argparse.ArgumentParser:
     _editor_options(commands)
     _mcp_options(commands)
     _bundled_options(commands)
-    add_cluster(commands, lazily("cluster"))
-    add_members(commands, lazily("administer"))
-    add_torture(commands, lazily("torture"))
+    add_cluster(commands, lazily("operating.cluster"))
+    add_members(commands, lazily("operating.members"))
+    add_torture(commands, lazily("operating.torture"))
     return parser
 
 
@@ -316,7 +316,7 @@ def _node_options(commands: argparse._SubParsersAction[Parser]) -> None:
     )
     add_options(parser, library.module)
     override_options(parser)
-    parser.set_defaults(run=lazily("node"), endless=True)
+    parser.set_defaults(run=lazily("operating.node"), endless=True)
 
 
 def _state_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -329,7 +329,7 @@ def _state_options(commands: argparse._SubParsersAction[Parser]) -> None:
         ),
     )
     _service_arguments(parser)
-    parser.set_defaults(run=lazily("state"))
+    parser.set_defaults(run=lazily("operating.state"))
 
 
 def _indexes_options(commands: argparse._SubParsersAction[Parser]) -> None:
@@ -345,7 +345,7 @@ def _indexes_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.add_argument(
         "--rebuild", action="store_true", help="first build them again; searches wait meanwhile"
     )
-    parser.set_defaults(run=lazily("indexes"))
+    parser.set_defaults(run=lazily("operating.indexes"))
 
 
 def _service_arguments(parser: Parser) -> None:
@@ -381,7 +381,7 @@ def _certs_options(commands: argparse._SubParsersAction[Parser]) -> None:
                 help="a host name or address that clients connect to (default: loopback)",
             )
         kind.count("--days", "validity period in days (default 3650)", 3650)
-    parser.set_defaults(run=lazily("certs"))
+    parser.set_defaults(run=lazily("operating.certs"))
 
 
 def _init_options(commands: argparse._SubParsersAction[Parser]) -> None:

@@ -6,7 +6,7 @@ import argparse
 import sys
 from collections.abc import Iterator
 
-from accordant.describe.verify import cycles
+from accordant.describe.proofs.verify import cycles
 from accordant.frontend import compile_file
 from accordant.model.system import Model
 from accordant.model.text import show
@@ -16,7 +16,7 @@ def run(options: argparse.Namespace) -> int:
     """Print the model, its encoding for the solver, or the fragment report."""
     model = compile_file(options.file).model
     if options.encoding:
-        from accordant.prove.relational import relationalise
+        from accordant.prove.encoding.relational import relationalise
 
         sys.stdout.write(show(relationalise(model)))
     elif options.fragment:

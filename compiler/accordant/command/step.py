@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 
 from accordant.command.console import Silent, color, progress
-from accordant.describe.executions import shown_steps, trace_diagram, trace_text
-from accordant.describe.states import Painter, added, changes
+from accordant.describe.counterexamples.executions import shown_steps, trace_diagram, trace_text
+from accordant.describe.counterexamples.states import Painter, added, changes
+from accordant.describe.proofs.verify import lasso_of
 from accordant.describe.stepping import beginning
-from accordant.describe.verify import lasso_of
 from accordant.errors import UsageError
 from accordant.modelcheck.interactive import Offer
 from accordant.pipeline.calls import Call

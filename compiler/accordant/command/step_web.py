@@ -15,7 +15,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from accordant.describe.executions import Shown, shown_steps
+from accordant.describe.counterexamples.executions import Shown, shown_steps
 from accordant.describe.stepping import beginning, claims_at, drawn
 from accordant.errors import UsageError
 from accordant.pipeline.stepping import Stepper

@@ -19,15 +19,15 @@ from accordant_runtime.types import Types
 from accordant.conformance.abstraction import Abstraction, Foreign, field_values
 from accordant.conformance.actions import flat_shape
 from accordant.conformance.explain import Difference
+from accordant.finite.steps.successors import Machine
 from accordant.finite.structure import Row
-from accordant.finite.successors import Machine
 from accordant.model.layout import FieldLayout
 from accordant.model.system import Action, EffectKind
 from accordant.model.term import Var
 
 
 class Occurrence(NamedTuple):
-    """One effect in the model's terms; `fields` are as `finite.effects.Occurrences` yields them."""
+    """One effect in the model's terms; `fields` are as in `finite.steps.effects.Occurrences`."""
 
     kind: EffectKind
     name: str

@@ -10,9 +10,9 @@ from accordant_runtime.history.operation import Operation
 from accordant_runtime.integers import show
 
 from accordant.conformance.abstraction import CheckingError
-from accordant.finite.histories import Call, History, SequentialObject, Signal, signal_text
+from accordant.finite.runs.histories import Call, History, SequentialObject, Signal, signal_text
+from accordant.finite.steps.successors import Machine
 from accordant.finite.structure import Row, Structure
-from accordant.finite.successors import Machine
 from accordant.model.layout import Flat, flat_text
 from accordant.model.system import Action
 from accordant.model.term import Var

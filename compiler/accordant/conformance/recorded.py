@@ -1,4 +1,4 @@
-"""Reads the traces that `host/trace.py` writes.
+"""Reads the traces that `host/monitoring/trace.py` writes.
 
 A node's trace is a sequence of incarnations. Each has the steps that took effect, and at its end
 those whose commit is missing. Each file is checked by itself here; `trace.py` checks whether the

@@ -23,8 +23,8 @@ from accordant_runtime.types import (
     UnionShape,
 )
 
-from accordant.finite.integers import OTHER
-from accordant.finite.rows import LiveFunction, LiveRelation, Table
+from accordant.finite.domains.integers import OTHER
+from accordant.finite.fast.rows import LiveFunction, LiveRelation, Table
 from accordant.finite.structure import Row
 from accordant.model.layout import (
     Flat,
@@ -40,7 +40,7 @@ from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Number, Sort, Symbol, subterms
 
 if TYPE_CHECKING:
-    from accordant.finite.live import LiveState
+    from accordant.finite.runs.mutable_state import LiveState
 
 _Rows: TypeAlias = dict[Symbol, dict[Row, Hashable]]
 _Store: TypeAlias = Callable[[Stored, Any, Row], _Rows]

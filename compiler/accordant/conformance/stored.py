@@ -13,8 +13,8 @@ from typing import Any
 from accordant_runtime.contract import Module, NodeId, Role
 
 from accordant.conformance.abstraction import Abstraction, symbols_in
-from accordant.finite.stepping import Change
-from accordant.finite.successors import Machine
+from accordant.finite.steps.stepping import Change
+from accordant.finite.steps.successors import Machine
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,

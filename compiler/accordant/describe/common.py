@@ -8,7 +8,7 @@ import subprocess
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, TypedDict
 
-from accordant.describe.calls import title
+from accordant.describe.counterexamples.calls import title
 from accordant.diagnostics import Diagnostic, Severity, Span, SpecError
 from accordant.document import common as doc
 

@@ -12,7 +12,7 @@ from accordant.document import coverage as doc
 from accordant.frontend import Compiled
 from accordant.mutation.edits import Edit, Unit
 from accordant.mutation.marks import Mark
-from accordant.typecheck import checked
+from accordant.typecheck.tree import checked
 from accordant.verdict import EditResult
 
 _DERIVED = "a lemma that Accordant has added"

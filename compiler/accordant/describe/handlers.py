@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from accordant.describe.calls import title
+from accordant.describe.counterexamples.calls import title
 from accordant.model.system import Action, Model
 from accordant.modelcheck.handlers import handlers
 from accordant.report.text.instances import a_few

@@ -9,12 +9,12 @@ from itertools import product
 from msgspec import convert, structs
 
 from accordant.describe import common
-from accordant.describe.executions import Shown, trace_data
-from accordant.describe.relevant import witness
-from accordant.describe.verify import lasso_of
+from accordant.describe.counterexamples.executions import Shown, trace_data
+from accordant.describe.counterexamples.relevant import witness
+from accordant.describe.proofs.verify import lasso_of
 from accordant.document.common import Action, Execution
+from accordant.finite.domains.naming import Naming
 from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.naming import Naming
 from accordant.model.system import Eventuality, Model
 from accordant.modelcheck.interactive import Path
 from accordant.modelcheck.replay import replay, violations

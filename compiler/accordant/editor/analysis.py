@@ -16,13 +16,13 @@ from accordant.describe.spellings.spelling import Spelling
 from accordant.diagnostics import Diagnostic, Diagnostics, Label, Span
 from accordant.editor.entities import Entity, entities, imported_entities
 from accordant.editor.text import Text
-from accordant.emit.scans import Note, scans
+from accordant.emit.indexing.scans import Note, scans
 from accordant.syntax.format import laid_out
 from accordant.syntax.parser import read
-from accordant.typecheck import checked
-from accordant.typecheck.declarations import Declarations
+from accordant.typecheck.names.declarations import Declarations
+from accordant.typecheck.names.uses import Place, Use
 from accordant.typecheck.protocol import survey
-from accordant.typecheck.uses import Place, Use
+from accordant.typecheck.tree import checked
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,10 +18,10 @@ from accordant.editor.entities import Entity, Kind
 from accordant.editor.fragment import fragment
 from accordant.editor.text import Text
 from accordant.syntax.parser import keywords, parse
-from accordant.typecheck.builtins import BUILTINS
+from accordant.typecheck.names.uses import Place
 from accordant.typecheck.protocol import uses_in
-from accordant.typecheck.types import Type
-from accordant.typecheck.uses import Place
+from accordant.typecheck.tree.types import Type
+from accordant.typecheck.values.builtins import BUILTINS
 
 _NOBODY: Final = "nobody_is_called_so"
 

@@ -25,8 +25,8 @@ from accordant.diagnostics import Diagnostic, Span
 from accordant.editor.analysis import Analysis, analyse
 from accordant.editor.incremental import glance
 from accordant.editor.text import Shift, Text
-from accordant.emit.scans import Note
-from accordant.typecheck.uses import Place
+from accordant.emit.indexing.scans import Note
+from accordant.typecheck.names.uses import Place
 
 T = TypeVar("T")
 

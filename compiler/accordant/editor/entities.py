@@ -16,8 +16,8 @@ from typing import assert_never
 from accordant.diagnostics import Span
 from accordant.syntax import tree
 from accordant.syntax.parser import bucket_library
-from accordant.typecheck.declarations import Declarations, Declared, Routine, routines_of
-from accordant.typecheck.uses import Place, place_of
+from accordant.typecheck.names.declarations import Declarations, Declared, Routine, routines_of
+from accordant.typecheck.names.uses import Place, place_of
 
 _LONGEST = 24
 """Lines of a formula that are shown."""

@@ -10,7 +10,7 @@ from accordant.describe.spellings.owned_ballots import edits_for
 from accordant.describe.spellings.pairs import ballots_of
 from accordant.diagnostics import Edit
 from accordant.editor.text import Text
-from accordant.typecheck import checked
+from accordant.typecheck.tree import checked
 
 
 def action(edit: Edit, fixed: types.Diagnostic, uri: str, text: Text) -> types.CodeAction:

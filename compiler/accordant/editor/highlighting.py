@@ -12,7 +12,7 @@ from accordant.editor.analysis import Analysis
 from accordant.editor.capabilities import TOKENS
 from accordant.editor.entities import Kind
 from accordant.syntax.words import WORD_TYPES
-from accordant.typecheck.builtins import BUILTINS
+from accordant.typecheck.values.builtins import BUILTINS
 
 _Type = types.SemanticTokenTypes
 _KINDS: Final = {

@@ -16,10 +16,10 @@ from accordant.editor.entities import Entity, Kind
 from accordant.editor.text import Text
 from accordant.syntax import parser
 from accordant.syntax.words import RESERVED, WORD_TYPES
-from accordant.typecheck import declarations
-from accordant.typecheck.builtins import BUILTINS
-from accordant.typecheck.mentions import mentions as words_in
-from accordant.typecheck.uses import Place
+from accordant.typecheck.names import declarations
+from accordant.typecheck.names.mentions import mentions as words_in
+from accordant.typecheck.names.uses import Place
+from accordant.typecheck.values.builtins import BUILTINS
 
 _WORDS: Final = {
     "now": "the node's clock in milliseconds, constant during a step",

@@ -11,7 +11,7 @@ from accordant.diagnostics import Span
 from accordant.editor.entities import written
 from accordant.editor.text import Text
 from accordant.syntax import tree
-from accordant.typecheck.declarations import Declared, routines_of
+from accordant.typecheck.names.declarations import Declared, routines_of
 
 _PROPERTY = types.SymbolKind.Property
 

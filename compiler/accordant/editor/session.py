@@ -28,8 +28,8 @@ from accordant.editor.outline import outline
 from accordant.editor.text import UTF_16, Shift, Text
 from accordant.editor.verdicts import Data, Verdict, claims, latest_verdicts, whole
 from accordant.editor.verification import VerificationError, verified
-from accordant.emit.scans import Note
-from accordant.typecheck.imports import imported
+from accordant.emit.indexing.scans import Note
+from accordant.typecheck.names.imports import imported
 
 _MOST: Final = 500
 """Mistakes of a file that are told."""

@@ -15,7 +15,7 @@ from lsprotocol import types
 
 from accordant.diagnostics import Source, Span
 from accordant.syntax.parser import source_of
-from accordant.typecheck.uses import Place
+from accordant.typecheck.names.uses import Place
 
 UTF_16: Final = str(types.PositionEncodingKind.Utf16.value)
 _UNITS: Final[Mapping[str, Callable[[str], int]]] = {

@@ -16,7 +16,7 @@ from accordant.report.text.assumptions import topics
 from accordant.report.text.instances import listed
 from accordant.report.text.outlines import outline_of
 from accordant.syntax import tree
-from accordant.typecheck.mentions import nodes
+from accordant.typecheck.names.mentions import nodes
 
 Data: TypeAlias = Mapping[str, Any]
 """The report on one spec, as `accordant verify --json` prints it."""

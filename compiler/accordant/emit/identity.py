@@ -24,12 +24,12 @@ from typing import Final
 from msgspec import NODEFAULT, Struct
 from msgspec.structs import replace
 
-from accordant.emit.effects import durability, given_up
+from accordant.emit.code.effects import durability, given_up
+from accordant.emit.code.traits import has_question
 from accordant.emit.scopes import build_names
-from accordant.emit.traits import has_question
-from accordant.typecheck import checked
-from accordant.typecheck.types import EnumType, OrderedType, QuorumType, RecordType
-from accordant.typecheck.walk import bindings, rewritten
+from accordant.typecheck.tree import checked
+from accordant.typecheck.tree.types import EnumType, OrderedType, QuorumType, RecordType
+from accordant.typecheck.tree.walk import bindings, rewritten
 
 IGNORED: Final[dict[type, tuple[str, ...]]] = {
     checked.Variable: ("arity",),  # only how a constant is written

@@ -8,35 +8,44 @@ from pathlib import Path, PurePosixPath
 from typing import assert_never
 
 from accordant.diagnostics import Span
-from accordant.emit import driver, lists, shared, types, upgrades, values
-from accordant.emit.adapters import adapters
-from accordant.emit.assumptions import assumptions
-from accordant.emit.constants import broken_assumptions
-from accordant.emit.effects import durability, given_up
-from accordant.emit.exports import exports
-from accordant.emit.expressions import Expressions
-from accordant.emit.frame import Lines
-from accordant.emit.handlers import rendered
+from accordant.emit.code.effects import durability, given_up
+from accordant.emit.code.expressions import Expressions
+from accordant.emit.code.frame import Lines
+from accordant.emit.code.handlers import rendered
+from accordant.emit.code.roles import RoleWriter
+from accordant.emit.code.routines import functions
+from accordant.emit.data import durable_lists, types, values
+from accordant.emit.data.durable_sets import HELPER as SETS_HELPER
+from accordant.emit.data.durable_sets import NESTED_ORDER_HELPER, order_helper
+from accordant.emit.data.opaque import HELPER as OPAQUE_HELPER
+from accordant.emit.data.opaque import check_opaques
+from accordant.emit.data.type_table import type_table
 from accordant.emit.identity import spec_hash
-from accordant.emit.limits import within_limits
-from accordant.emit.lint import compares_again, unconventional
-from accordant.emit.names import RARE_BUILTINS
-from accordant.emit.opaque import HELPER as OPAQUE_HELPER
-from accordant.emit.opaque import check_opaques
+from accordant.emit.interface import driver, shared_constants, upgrades
+from accordant.emit.interface.adapters import adapters
+from accordant.emit.interface.assumptions import assumptions
+from accordant.emit.interface.constants import broken_assumptions
+from accordant.emit.interface.exports import exports
+from accordant.emit.interface.prelude import KEYED_PRELUDE, PRELUDE
+from accordant.emit.interface.proof_header import assumed_text, claims, claims_text, proof_text
 from accordant.emit.outlines import without_proof_outline
-from accordant.emit.prelude import KEYED_PRELUDE, PRELUDE
-from accordant.emit.proof_header import assumed_text, claims, claims_text, proof_text
-from accordant.emit.roles import RoleWriter
-from accordant.emit.routines import functions
+from accordant.emit.python.limits import within_limits
+from accordant.emit.python.lint import compares_again, unconventional
+from accordant.emit.python.names import RARE_BUILTINS
+from accordant.emit.python.text import (
+    cleaned,
+    comment,
+    comments,
+    declared_at,
+    docstring,
+    has_doc,
+    literal,
+)
+from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import build_names, events
-from accordant.emit.sets import HELPER as SETS_HELPER
-from accordant.emit.sets import NESTED_ORDER_HELPER, order_helper
-from accordant.emit.text import cleaned, comment, comments, declared_at, docstring, has_doc, literal
-from accordant.emit.type_table import type_table
-from accordant.emit.wrap import wrap
-from accordant.typecheck import checked
-from accordant.typecheck.questions import answer_keys
-from accordant.typecheck.types import (
+from accordant.typecheck.code.questions import answer_keys
+from accordant.typecheck.tree import checked
+from accordant.typecheck.tree.types import (
     BoolType,
     EnumType,
     IntType,
@@ -221,7 +230,7 @@ class ModuleWriter:
     def helpers(self, used: set[str]) -> list[str]:
         """Return the helpers among the `used` words, and those that they use."""
         helpers = {"_DurableSets": SETS_HELPER, "_check_opaque": OPAQUE_HELPER}
-        helpers |= shared.HELPERS | lists.HELPERS | values.HELPERS
+        helpers |= shared_constants.HELPERS | durable_lists.HELPERS | values.HELPERS
         order = order_helper(self.protocol)
         if order or "_order" in used:  # a migration may need it where no handler does
             order = order or NESTED_ORDER_HELPER
@@ -401,7 +410,7 @@ class ModuleWriter:
 
         `owner` is its name in `Protocol.defaults`.
         """
-        defaults = shared.defaults(self.protocol, owner, self.names) if owner else {}
+        defaults = shared_constants.defaults(self.protocol, owner, self.names) if owner else {}
         required = max(
             (i for i, (name, _) in enumerate(fields) if name not in defaults), default=-1
         )
@@ -504,10 +513,10 @@ class ModuleWriter:
             if parameter.doc is not None and has_doc(parameter.doc):
                 lines += comments(parameter.doc, "    ")
             lines += wrap(f"{self.names.parameter(parameter.name)}: int", 4)
-        lines += shared.fields(self.protocol, self.names)
+        lines += shared_constants.fields(self.protocol, self.names)
         lines += assumptions(self.protocol, self.names)
-        lines += shared.conversions(self.protocol, self.names)
-        return lines + shared.methods(self.protocol, self.names)
+        lines += shared_constants.conversions(self.protocol, self.names)
+        return lines + shared_constants.methods(self.protocol, self.names)
 
     def answers(self) -> list[str]:
         """Return a function for each question that takes its answer from those given."""
@@ -631,7 +640,7 @@ class ModuleWriter:
         classes |= {f"{u.name}.{c.name}": names.type(c) for u in protocol.unions for c in u.cases}
         entries = []
         for owner, class_ in classes.items():
-            if found := shared.defaults(protocol, owner, names):
+            if found := shared_constants.defaults(protocol, owner, names):
                 pairs = (f"{literal(names.field(class_, n))}: {v}" for n, v in found.items())
                 entries.append(f"{literal(class_)}: {{{', '.join(pairs)}}}")
         head = f"{self.free('DEFAULTS')}: Final[Mapping[str, Mapping[str, object]]]"

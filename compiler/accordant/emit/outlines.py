@@ -6,9 +6,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from accordant.typecheck import checked, walk
-from accordant.typecheck.finiteness import uses_integers
-from accordant.typecheck.outlines import without_outlines
+from accordant.typecheck.code.outlines import without_outlines
+from accordant.typecheck.rules.finiteness import uses_integers
+from accordant.typecheck.tree import checked, walk
 
 
 def without_proof_outline(protocol: checked.Protocol) -> checked.Protocol:

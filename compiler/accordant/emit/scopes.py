@@ -7,12 +7,12 @@ import keyword
 from dataclasses import dataclass
 from functools import cached_property
 
-from accordant.emit import names
-from accordant.emit.names import Scope
-from accordant.emit.simplify import called, executable
-from accordant.typecheck import checked
-from accordant.typecheck.suggestions import snake_case
-from accordant.typecheck.types import (
+from accordant.emit.code.simplify import called, executable
+from accordant.emit.python import names
+from accordant.emit.python.names import Scope
+from accordant.typecheck.names.suggestions import snake_case
+from accordant.typecheck.tree import checked
+from accordant.typecheck.tree.types import (
     EnumType,
     ListType,
     MapType,
@@ -21,7 +21,7 @@ from accordant.typecheck.types import (
     RoleType,
     Type,
 )
-from accordant.typecheck.walk import all_statements
+from accordant.typecheck.tree.walk import all_statements
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 from accordant.export import notation as tla
 from accordant.export.notation import Expression
 from accordant.export.terms import Plan, Scope, Translator, exists
-from accordant.finite.integers import inputs
-from accordant.finite.priority import event_fields, event_inputs
-from accordant.model import forms
+from accordant.finite.domains.integers import inputs
+from accordant.finite.steps.priority import event_fields, event_inputs
 from accordant.model import term as t
+from accordant.model.formulas import forms
 from accordant.model.system import Action, Content, Update
 from accordant.model.term import BOOL, Apply, Symbol, Term, Var, conjuncts, free_variables
 

@@ -16,10 +16,10 @@ from typing import TypeAlias, assert_never
 from accordant.export import notation as tla
 from accordant.export.notation import Expression
 from accordant.export.vocabulary import Inexpressible, Vocabulary, identifier, number
-from accordant.finite.bounds import contributes, interval
-from accordant.finite.normal import Normalizer, support, supported
-from accordant.model import forms
+from accordant.finite.fast.bounds import contributes, interval
+from accordant.finite.fast.normal_form import Normalizer, support, supported
 from accordant.model import term as t
+from accordant.model.formulas import forms
 from accordant.model.layout import leaves
 from accordant.model.sorts import ListSort, MapSort, OrderedSort, QuorumSort, SetSort
 from accordant.model.system import Content

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from accordant.finite.sweeps import swept_above
-from accordant.model.forms import lift_conditionals, negation_normal
+from accordant.finite.runs.sweeps import swept_above
+from accordant.model.formulas.forms import lift_conditionals, negation_normal
 from accordant.model.system import Model
 from accordant.model.term import (
     FALSE,

@@ -15,12 +15,12 @@ from itertools import product
 from typing import Any, assert_never, cast
 
 from accordant.finite import operations
-from accordant.finite.bounds import contributes, spans
-from accordant.finite.integers import OTHER, is_keyed, lookup, sources
-from accordant.finite.probes import is_key_probe
-from accordant.finite.ranges import Range, first_value
+from accordant.finite.domains.collections import Range, first_value
+from accordant.finite.domains.integers import OTHER, is_keyed, lookup, sources
+from accordant.finite.fast.bounds import contributes, spans
+from accordant.finite.fast.probes import is_key_probe
 from accordant.finite.structure import Row, Structure, Value
-from accordant.model.forms import numbered, rename, replace
+from accordant.model.formulas.forms import numbered, rename, replace
 from accordant.model.term import (
     BOOL,
     INT,

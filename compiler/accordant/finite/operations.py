@@ -2,7 +2,7 @@
 
 A list is a tuple of rows. A map is a frozenset of pairs of rows, a key and its value; the value of
 a set's element is the empty row. These values need not be in the carrier of their sort, which is
-only the range of an instance (see `ranges`).
+only the range of an instance (see `domains.collections`).
 """
 
 from __future__ import annotations

@@ -19,14 +19,14 @@ from functools import cached_property
 from itertools import product
 
 from accordant.finite.active_domain import ActiveDomain, empty_before_use
+from accordant.finite.domains.collections import computed_sorts
+from accordant.finite.domains.integers import OTHER
+from accordant.finite.domains.rigid import all_sets, constants
 from accordant.finite.evaluate import carrier
-from accordant.finite.integers import OTHER
-from accordant.finite.ranges import computed_sorts
-from accordant.finite.rigid import all_sets, constants
+from accordant.finite.runs.sweeps import swept_above
+from accordant.finite.steps.successors import extend, machine
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import extend, machine
-from accordant.finite.sweeps import swept_above
-from accordant.model.forms import lift_conditionals, negation_normal, quantified, rebuild
+from accordant.model.formulas.forms import lift_conditionals, negation_normal, quantified, rebuild
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model

@@ -1,7 +1,7 @@
 """Hypothesis selection for the prover, by minimal unsat cores in a small instance.
 
 The prover often decides an obligation quickly from a minimal set, but not with ten more.
-`prove/advice.py` names a spec that needs this.
+`prove/hypotheses/advice.py` names a spec that needs this.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from accordant.inference.lemma import Lemma
 from accordant.inference.sampling import sizes
 from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.sparse import SparseTransition, narrowed
-from accordant.model.forms import numbered, rename
+from accordant.model.formulas.forms import numbered, rename
 from accordant.model.system import Model
 from accordant.model.term import And, Implies, Quantified, Term
 from accordant.verdict import Obligation

@@ -12,13 +12,12 @@ from typing import Generic
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, time_left
-from accordant.finite.successors import machine
+from accordant.finite.steps.successors import machine
 from accordant.inference.backward.argument import has_universal_premise
 from accordant.inference.backward.policies import CompiledSamples, FewSamples, Policy
-from accordant.inference.backward.search import Search
+from accordant.inference.backward.reachability import Search
 from accordant.inference.backward.walks import DeepWalks
 from accordant.inference.counterexample_sources import General
-from accordant.inference.declaration import Declaration
 from accordant.inference.ledger import Claimed, L
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.lists import ListLog, appended_lists
@@ -26,11 +25,11 @@ from accordant.inference.logs.shape import recognise
 from accordant.inference.logs.walks import Executions
 from accordant.inference.numeric.frames import Samples
 from accordant.inference.numeric.houdini import Houdini
-from accordant.inference.numeric.search import NumericSearch
+from accordant.inference.numeric.invariant_search import NumericSearch
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.replication.candidates import Candidate, candidates
 from accordant.inference.replication.records import Records
-from accordant.inference.replication.search import LogSelection, situation
+from accordant.inference.replication.schema_houdini import LogSelection, situation
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence, is_finite
 from accordant.inference.sampling.walks import Walks
@@ -41,6 +40,7 @@ from accordant.inference.source import LAST_SECONDS, SCHEMA_CREDIT, Found, Probl
 from accordant.model.system import Assertion, Model, Property
 from accordant.model.term import symbols_of
 from accordant.prove.counterexample import Context, CounterexampleFinder
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.verdict import Counterexample, Obligation
 
 _WALKS = 200

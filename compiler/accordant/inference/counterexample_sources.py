@@ -12,8 +12,7 @@ from msgspec import structs
 from accordant.deadline import OutOfTime
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.atoms.vocabulary import vocabulary
-from accordant.inference.declaration import Declaration
-from accordant.inference.denial.search import LEVELS, DenialSearch
+from accordant.inference.denial.ic3 import LEVELS, DenialSearch
 from accordant.inference.lemma import Lemma
 from accordant.inference.lemma_cache import recall, remember
 from accordant.inference.logs.evidence import DefiningEvidence
@@ -30,7 +29,8 @@ from accordant.inference.search.sparse import SparseTransition, narrowed
 from accordant.inference.source import LAST_SECONDS, SCHEMA_CREDIT, Found, Source, last
 from accordant.model.system import Model, Property
 from accordant.modelcheck.bmc.transition import Transition
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.verdict import Counterexample
 
 _RESTARTS = 2

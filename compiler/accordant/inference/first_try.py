@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from accordant.deadline import Deadline, allowance, meter
-from accordant.finite.integers import has_computed_values
+from accordant.finite.domains.integers import has_computed_values
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.counterexample_sources import General
@@ -24,7 +24,7 @@ from accordant.inference.sampling.store import Pool
 from accordant.inference.sampling.table import Tables
 from accordant.inference.source import Found, Options, Problem
 from accordant.model.system import Model
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 
 _ACTIONS, _ATOMS = 8, 48
 """The most actions and atoms of a spec that counts as small."""

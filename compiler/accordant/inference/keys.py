@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from functools import lru_cache
 
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.layout import leaves
 from accordant.model.sorts import ListSort, MapSort, OpaqueSort, SetSort
-from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Model
 from accordant.model.term import Sort, Var
 

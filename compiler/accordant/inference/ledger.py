@@ -15,7 +15,7 @@ from accordant.inference.printing.implications import as_implication
 from accordant.model.system import Assertion, Model, Property
 from accordant.model.term import Term
 from accordant.prove.goals import Hypothesis, Task
-from accordant.prove.session import Core, Session
+from accordant.prove.solvers.session import Core, Session
 
 
 class Stated(Hashable, Protocol):

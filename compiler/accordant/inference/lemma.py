@@ -18,7 +18,7 @@ from accordant.inference.atoms.atom import (
     positive,
 )
 from accordant.inference.atoms.facts import Facts, idle
-from accordant.model.forms import numbered, rename
+from accordant.model.formulas.forms import numbered, rename
 from accordant.model.term import (
     Not,
     Quantified,

@@ -14,7 +14,7 @@ from itertools import product
 from msgspec.structs import replace
 
 from accordant.inference.atoms.atom import witnessed
-from accordant.model.forms import (
+from accordant.model.formulas.forms import (
     Names,
     lift_conditionals,
     miniscope,
@@ -22,9 +22,9 @@ from accordant.model.forms import (
     numbered,
     rename,
 )
+from accordant.model.formulas.pending import Pattern, Query, in_flight
 from accordant.model.layout import History, SignatureLayout
 from accordant.model.links import Pending
-from accordant.model.pending import Pattern, Query, in_flight
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,

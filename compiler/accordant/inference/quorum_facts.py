@@ -15,12 +15,10 @@ from itertools import combinations_with_replacement
 from typing import TypeAlias
 
 from accordant.cache import Cache
-from accordant.inference.declaration import Declaration
 from accordant.inference.printing.names import snake
-from accordant.inference.printing.spec_names import declared_names
-from accordant.model.forms import Names
-from accordant.model.membership import Contains, at_least
-from accordant.model.substitute import bound_variables
+from accordant.model.formulas.forms import Names
+from accordant.model.formulas.membership import Contains, at_least
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Fact, Model, QuorumLayout
 from accordant.model.term import (
     Apply,
@@ -36,7 +34,9 @@ from accordant.model.term import (
     negation,
     subterms,
 )
-from accordant.prove.facts import prove_fact
+from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.lemmas.spec_names import declared_names
+from accordant.prove.quorums.facts import prove_fact
 from accordant.verdict import FactProved
 
 _About: TypeAlias = "tuple[frozenset[Sort], int, bool]"

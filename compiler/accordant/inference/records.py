@@ -10,7 +10,7 @@ from itertools import chain, islice, product
 from typing import Literal, TypeAlias
 
 from accordant.inference.shapes import argument_shapes, cases_of
-from accordant.model.forms import replace
+from accordant.model.formulas.forms import replace
 from accordant.model.layout import FieldLayout
 from accordant.model.slicing import relevant
 from accordant.model.system import Model

@@ -10,10 +10,10 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from accordant.deadline import Deadline
-from accordant.finite.integers import has_computed_values
+from accordant.finite.domains.integers import has_computed_values
 from accordant.inference.candidate_sources import Backward, Mined, Replicated
 from accordant.inference.counterexample_sources import Bounded, General
-from accordant.inference.denial.search import compares_logs, is_applicable
+from accordant.inference.denial.ic3 import compares_logs, is_applicable
 from accordant.inference.logs.shape import find_log
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import is_finite

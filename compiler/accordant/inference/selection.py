@@ -1,7 +1,7 @@
 """Houdini on demand: the candidates that the spec's claims depend on, proved for all sizes.
 
-See `prove.fixpoint` for the loop. Only the candidates in an unsat core become claims, so the result
-is that of plain Houdini, but unused candidates cost no proof.
+See `prove.lemmas.fixpoint` for the loop. Only the candidates in an unsat core become claims, so the
+result is that of plain Houdini, but unused candidates cost no proof.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from accordant.deadline import Deadline
 from accordant.inference.ledger import Claimed, L, Ledger
 from accordant.inference.lemma import Lemma
 from accordant.model.system import Assertion, Model, Property
-from accordant.prove.attempts import Attempt
-from accordant.prove.fixpoint import Fixpoint
 from accordant.prove.goals import Task
+from accordant.prove.lemmas.fixpoint import Fixpoint
+from accordant.prove.solvers.attempts import Attempt
 from accordant.verdict import Obligation
 
 

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from accordant.inference.numeric.linear import difference
-from accordant.model.forms import instantiate, rebuild, transform
-from accordant.model.membership import mentioned
+from accordant.model.formulas.forms import instantiate, rebuild, transform
+from accordant.model.formulas.membership import mentioned
 from accordant.model.sorts import RoleSort
 from accordant.model.system import Action, Model
 from accordant.model.term import (

@@ -18,10 +18,9 @@ from itertools import chain, count
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline
-from accordant.finite.integers import has_computed_values, has_integers
-from accordant.finite.ranges import collection_sorts
-from accordant.finite.successors import machine
-from accordant.inference.declaration import Declaration
+from accordant.finite.domains.collections import collection_sorts
+from accordant.finite.domains.integers import has_computed_values, has_integers
+from accordant.finite.steps.successors import machine
 from accordant.inference.lemma import Lemma
 from accordant.inference.logs.shape import find_log
 from accordant.inference.numeric.abstraction import Abstraction
@@ -30,7 +29,6 @@ from accordant.inference.numeric.guards import guarded
 from accordant.inference.numeric.positions import Positions, Unreadable
 from accordant.inference.numeric.support import default_members, finitely_supported, is_guarded
 from accordant.inference.printing.implications import as_implication
-from accordant.inference.printing.spec_names import spec_words
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.walks import Walks
 from accordant.inference.set_comparisons import with_set_comparisons
@@ -40,7 +38,14 @@ from accordant.model.sorts import QuorumSort
 from accordant.model.system import Boolean, Comparison, Condition, Model, QuorumLayout
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, Var, symbols_of
 from accordant.model.text import show_condition
-from accordant.prove.counted import implied, is_quorum, size_tests, with_quorum_tests
+from accordant.prove.encoding.sizes_as_quorums import (
+    implied,
+    is_quorum,
+    size_tests,
+    with_quorum_tests,
+)
+from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.lemmas.spec_names import spec_words
 from accordant.prove.obligations import uses_sums
 
 _WALKS = 12

@@ -13,7 +13,6 @@ from msgspec import structs
 
 from accordant.cache import Cache
 from accordant.deadline import GRACE, Deadline, OutOfTime, time_left
-from accordant.inference.declaration import Declaration
 from accordant.inference.derived.seeds import as_lemmas, seeds
 from accordant.inference.ledger import Ledger
 from accordant.inference.lemma import Lemma
@@ -27,8 +26,9 @@ from accordant.inference.search.cti import Claim
 from accordant.inference.simplify import Simplified
 from accordant.model.system import Model
 from accordant.model.term import Term, symbols_of
-from accordant.modelcheck.scope import Scope
-from accordant.prove.facts import prove_facts, usable
+from accordant.modelcheck.instances.scope import Scope
+from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.verdict import TIME_RAN_OUT, Counterexample, FactProved, FactResult
 
 LAST_SECONDS = 10.0

@@ -12,6 +12,6 @@ Its action has the parameters `self` and `candidate`. In outline:
     updates  voted(n, c)      :=  if n = self then c = candidate else voted(n, c)
              sent.Vote(n, c)  :=  sent.Vote(n, c) or (n = self and c = candidate)
 
-Read `storage` for how variables and messages become such symbols, `values` for what an expression
-evaluates to, `handlers` for statements, and `protocol` for how the model is put together.
+Read `state` for how variables and messages become such symbols, `terms` for what an expression
+evaluates to, `actions` for statements, and `protocol` for how the model is put together.
 """

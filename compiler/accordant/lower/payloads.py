@@ -44,10 +44,10 @@ from typing import Any, Final, assert_never
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, types, walk
-from accordant.typecheck.finiteness import uses_integers
-from accordant.typecheck.maps import is_default
-from accordant.typecheck.types import Type
+from accordant.typecheck.rules.finiteness import uses_integers
+from accordant.typecheck.tree import checked, types, walk
+from accordant.typecheck.tree.types import Type
+from accordant.typecheck.values.maps import is_default
 
 _DECLARED: Final = (types.RecordType, types.UnionType)
 _PAYLOADS: Final = (*_DECLARED, types.ListType, types.IntType)

@@ -24,51 +24,52 @@ from typing import assert_never
 from msgspec.structs import astuple, replace
 
 from accordant.diagnostics import Code, Diagnostic, Span, SpecError
-from accordant.lower.axioms import sort_axioms
-from accordant.lower.clock_terms import firing
-from accordant.lower.clocks import with_clocks
-from accordant.lower.defaults import initial_value
-from accordant.lower.events import bind_fields
-from accordant.lower.expressions import Scope, recorded
-from accordant.lower.forgeries import forgeries
-from accordant.lower.handlers import HandlerScope
-from accordant.lower.limits import limit_size, too_large
-from accordant.lower.links import with_links
-from accordant.lower.marks import with_marks
-from accordant.lower.membership import without_unused_sorts
-from accordant.lower.objects import with_objects
-from accordant.lower.obligations import raising_actions
-from accordant.lower.option_contents import eliminated
-from accordant.lower.parameters import parameter_axioms
-from accordant.lower.scenarios import lower_scenario
-from accordant.lower.sharing import NeedsSharing
-from accordant.lower.skips import skip_actions, yielding
-from accordant.lower.storage import Storage, build_storage, relative_quorums
-from accordant.lower.temporal import with_histories
-from accordant.lower.temporal_symbols import history_relation
-from accordant.lower.thresholds import (
+from accordant.lower.actions.events import bind_fields
+from accordant.lower.actions.handlers import HandlerScope
+from accordant.lower.actions.limits import limit_size, too_large
+from accordant.lower.actions.obligations import raising_actions
+from accordant.lower.actions.sharing import NeedsSharing
+from accordant.lower.actions.unhandled_events import skip_actions, yielding
+from accordant.lower.claims.linearization_points import with_marks
+from accordant.lower.claims.objects import with_objects
+from accordant.lower.claims.scenarios import lower_scenario
+from accordant.lower.claims.temporal import with_histories
+from accordant.lower.claims.temporal_symbols import history_relation
+from accordant.lower.environment.clock_terms import firing
+from accordant.lower.environment.clocks import with_clocks
+from accordant.lower.environment.forgeries import forgeries
+from accordant.lower.environment.links import with_links
+from accordant.lower.environment.time_bounds import with_time_bounds
+from accordant.lower.state.axioms import sort_axioms
+from accordant.lower.state.defaults import initial_value
+from accordant.lower.state.membership import without_unused_sorts
+from accordant.lower.state.parameters import parameter_axioms
+from accordant.lower.state.storage import Storage, build_storage, relative_quorums
+from accordant.lower.state.thresholds import (
     lower_condition,
     lower_fact,
     lower_faults,
     lower_quorum,
     lower_relative_quorum,
 )
-from accordant.lower.time_bounds import with_time_bounds
-from accordant.lower.updates import define
-from accordant.lower.values import (
+from accordant.lower.state.updates import define
+from accordant.lower.terms.expressions import Scope, recorded
+from accordant.lower.terms.option_contents import eliminated
+from accordant.lower.terms.values import (
     Names,
     Scalar,
 )
 from accordant.model import system
 from accordant.model.clocks import armed_symbol
-from accordant.model.forms import uniqueness
+from accordant.model.formulas.forms import uniqueness
+from accordant.model.formulas.substitute import substitute
+from accordant.model.formulas.tags import padding_axioms
 from accordant.model.layout import (
     RoleLayout,
     SignatureLayout,
     leaves,
     symbols_in,
 )
-from accordant.model.substitute import substitute
 from accordant.model.system import (
     Action,
     Axiom,
@@ -76,7 +77,6 @@ from accordant.model.system import (
     Trigger,
     Update,
 )
-from accordant.model.tags import padding_axioms
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -91,9 +91,9 @@ from accordant.model.term import (
     free_among,
     negation,
 )
-from accordant.typecheck import checked, search
-from accordant.typecheck.active_domain import with_guards
-from accordant.typecheck.questions import answer_keys
+from accordant.typecheck.code.questions import answer_keys
+from accordant.typecheck.rules.active_domain import with_guards
+from accordant.typecheck.tree import checked, find_nodes
 
 
 def lower(protocol: checked.Protocol) -> Model:
@@ -287,7 +287,7 @@ def _proof_step(
 def _spoken_of(protocol: checked.Protocol) -> frozenset[tuple[str, str]]:
     """Return the requests and outputs whose history some formula mentions."""
     found: set[tuple[str, str]] = set()
-    for node in search.find(checked.Sent, protocol):
+    for node in find_nodes.find(checked.Sent, protocol):
         match node.subject:
             case checked.Request(name=name):
                 found.add(("request", name))

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from accordant.api.calls import Callback, calling
 from accordant.deadline import Deadline
-from accordant.describe.verify import verification
+from accordant.describe.proofs.verify import verification
 from accordant.diagnostics import Severity, Source, SpecError
 from accordant.document.proofs import Property, Verification
 from accordant.errors import UsageError

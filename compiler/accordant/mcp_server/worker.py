@@ -133,7 +133,7 @@ def _answer(job: tools.Job, jobs: int | None, progress: Callback) -> Answer:
                 spec, size=job.size, time=job.timeout, itf=scratch, progress=progress
             )
         case tools.Simulate():
-            from accordant.pipeline.simulate import simulate
+            from accordant.pipeline.simulation.simulate import simulate
 
             # The code is generated here, so that no Python from the folder ever runs.
             built = functions.build(spec, output=scratch, unproved=True, timeout=job.timeout)

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
+from accordant.model.formulas.tags import padded
 from accordant.model.system import Action, Choice
-from accordant.model.tags import padded
 from accordant.model.term import Term, Var, conjunction, conjuncts, free_variables
 
 

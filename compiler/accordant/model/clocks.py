@@ -1,4 +1,4 @@
-"""Timers, and clocks with bounded drift. `lower.clocks` explains why the encoding is sound."""
+"""Timers, and clocks with bounded drift. `lower.environment.clocks` says why this is sound."""
 
 from __future__ import annotations
 
@@ -95,8 +95,9 @@ class ClockLayout(Placed, frozen=True):
     timer's fields and the earliest `now` at which the timer can fire, while the timer is armed.
 
     `late` and `within` bound the lateness of timers and the delay of messages, in milliseconds;
-    see `lower.time_bounds`. With `within`, `real` is an exact clock of `REAL_TIME` that starts at
-    zero and does not drift, and the last column of each relation in `stamps` is a value of it.
+    see `lower.environment.time_bounds`. With `within`, `real` is an exact clock of `REAL_TIME` that
+    starts at zero and does not drift, and the last column of each relation in `stamps` is a value
+    of it.
     """
 
     drift: tuple[int, int]

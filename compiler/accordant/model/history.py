@@ -15,8 +15,9 @@ from collections.abc import Mapping, Sequence
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.model import forms
-from accordant.model.forms import Names, rename, transform
+from accordant.model.formulas import forms
+from accordant.model.formulas.forms import Names, rename, transform
+from accordant.model.formulas.substitute import exists_conjunction, substitute
 from accordant.model.layout import (
     Flat,
     Leaf,
@@ -26,7 +27,6 @@ from accordant.model.layout import (
     StoredMap,
     VariableLayout,
 )
-from accordant.model.substitute import exists_conjunction, substitute
 from accordant.model.system import Action, Model, Property, Update
 from accordant.model.term import (
     BOOL,

@@ -43,7 +43,7 @@ from typing import TypeAlias
 from msgspec.structs import replace
 
 from accordant.model.fairness import Fairness
-from accordant.model.forms import numbered
+from accordant.model.formulas.forms import numbered
 from accordant.model.liveness import rules
 from accordant.model.liveness.finite_sets import FiniteSets
 from accordant.model.liveness.names import as_written

@@ -26,7 +26,8 @@ from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from accordant.model.clocks import rounded
-from accordant.model.forms import Names, rebuild, transform
+from accordant.model.formulas.forms import Names, rebuild, transform
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.layout import (
     Flat,
     Leaf,
@@ -40,7 +41,6 @@ from accordant.model.layout import (
     symbols_in,
 )
 from accordant.model.sorts import ListSort, MapSort, RoleSort
-from accordant.model.substitute import bound_variables
 from accordant.model.system import (
     Action,
     Content,

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import Generic, TypeVar
 
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 from accordant.turns import Share, Turns
 
 _CHECKS = 2

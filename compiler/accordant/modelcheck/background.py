@@ -20,7 +20,7 @@ from accordant_common.processes import Aside, pipe_for_answers
 
 from accordant.deadline import Deadline, enter_phase, unless
 from accordant.model.system import Model
-from accordant.modelcheck.needs import Needs
+from accordant.modelcheck.instances.needs import Needs
 from accordant.modelcheck.trace_transfer import Execution, by_name, taken_again
 from accordant.native.build import using_cores
 from accordant.turns import Share, Turns, coroutine, interleave
@@ -28,7 +28,7 @@ from accordant.verdict import NotReached, Reachable
 
 if TYPE_CHECKING:
     from accordant.modelcheck.evaluated import EvaluatedSearch
-    from accordant.modelcheck.search import Search
+    from accordant.modelcheck.portfolio import Search
 
 _AFTERWARDS = 1.5
 """The work for a shorter execution, and for the other claims, once one is violated."""
@@ -162,7 +162,7 @@ def answers(
 
     A later answer about a claim replaces an earlier one. `on_violation`, `begun`: see `Search`.
     """
-    from accordant.modelcheck.search import Search, SearchOptions
+    from accordant.modelcheck.portfolio import Search, SearchOptions
 
     if not (names := question.names):
         return

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from accordant.finite.evaluate import evaluate
 from accordant.finite.structure import Structure, Value
-from accordant.model.forms import lift_conditionals
+from accordant.model.formulas.forms import lift_conditionals
 from accordant.model.system import Model, Update
 from accordant.model.term import (
     BOOL,

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from accordant.model import forms
+from accordant.model.formulas import forms
 from accordant.model.system import Action, Model, Update
 from accordant.model.term import (
     FALSE,

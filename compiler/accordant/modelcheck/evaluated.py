@@ -16,17 +16,17 @@ from functools import cached_property
 from weakref import finalize
 
 from accordant.deadline import Deadline, allowance, meter, spend
-from accordant.model.membership import mentioned
+from accordant.model.formulas.membership import mentioned
 from accordant.model.system import Model
 from accordant.model.term import size_of
-from accordant.modelcheck.enumeration import (
+from accordant.modelcheck.instances.enumeration import (
     bounded_scopes,
     hinted_scopes,
     search_scopes,
     smallest_scopes,
 )
-from accordant.modelcheck.liveness.timed_calls import with_named_fields
-from accordant.modelcheck.needs import Needs, claim_needs
+from accordant.modelcheck.instances.needs import Needs, claim_needs
+from accordant.modelcheck.liveness.clocks.timed_calls import with_named_fields
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import ReplayError, replay
 from accordant.modelcheck.untimed import claims, retimed, simplified

@@ -13,17 +13,17 @@ from itertools import islice
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime
-from accordant.finite.integers import RADIUS
-from accordant.finite.priority import HandlerPriority, event_fields
-from accordant.finite.ranges import LENGTH
-from accordant.finite.rigid import constants
+from accordant.finite.domains.collections import LENGTH
+from accordant.finite.domains.integers import RADIUS
+from accordant.finite.domains.rigid import constants
+from accordant.finite.steps.priority import HandlerPriority, event_fields
+from accordant.finite.steps.successors import extend, machine
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import extend, machine
 from accordant.model.system import Action, Model, Started
 from accordant.model.term import BOOL, Var
 from accordant.modelcheck.explicit.exhaustive import begin
+from accordant.modelcheck.instances.scope import Scope, Sizes, is_single, with_parameters
 from accordant.modelcheck.replay import is_broken, violations
-from accordant.modelcheck.scope import Scope, Sizes, is_single, with_parameters
 from accordant.verdict import Step, Trace
 
 _MOST_NODES = 7

@@ -24,18 +24,18 @@ from typing import TypeAlias
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime, meter, spend, time_left
-from accordant.finite.ranges import size_of, values_inside
-from accordant.finite.rigid import constants
-from accordant.finite.smaller import without_elements
+from accordant.finite.domains.collections import size_of, values_inside
+from accordant.finite.domains.rigid import constants
+from accordant.finite.domains.substructures import without_elements
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import machine
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model, Received
 from accordant.model.term import Sort, Var
-from accordant.modelcheck.initial_states import starts
-from accordant.modelcheck.instance import small_sets
+from accordant.modelcheck.instances.initial_states import starts
+from accordant.modelcheck.instances.scenario_carriers import small_sets
+from accordant.modelcheck.instances.scope import Scope, carriers, voters_of
 from accordant.modelcheck.replay import ReplayError, replay, take, violations
-from accordant.modelcheck.scope import Scope, carriers, voters_of
 from accordant.modelcheck.shrinking import shrunk
 from accordant.modelcheck.task_order import TaskOrder
 from accordant.modelcheck.watch import Watch

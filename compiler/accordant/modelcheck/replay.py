@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from accordant.finite.domains.links import new_positions
 from accordant.finite.evaluate import evaluate
-from accordant.finite.links import new_positions
-from accordant.finite.priority import HandlerPriority
+from accordant.finite.steps.priority import HandlerPriority
+from accordant.finite.steps.successors import apply, enabled, extend, initial_structure, machine
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import apply, enabled, extend, initial_structure, machine
 from accordant.finite.unbounded import Unbounded, fails
-from accordant.model.substitute import bound_variables
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Action, Model
 from accordant.model.term import Apply, Term, Var, conjunction, conjuncts, equal
 from accordant.verdict import Step, Trace

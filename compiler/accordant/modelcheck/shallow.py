@@ -10,8 +10,8 @@ from collections.abc import Collection, Iterable
 from accordant.model.system import Model
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.evaluated import EvaluatedSearch
-from accordant.modelcheck.needs import Needs
-from accordant.modelcheck.search import Search, SearchOptions
+from accordant.modelcheck.instances.needs import Needs
+from accordant.modelcheck.portfolio import Search, SearchOptions
 from accordant.verdict import Reachable
 
 _PER_ACTION = 0.002

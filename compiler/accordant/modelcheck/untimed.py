@@ -4,7 +4,7 @@ A timer has a lower bound and no upper one, and a node can pause for any time. S
 lets any armed timer fire, and disables nothing. If nothing else that matters reads a clock, the
 executions are therefore exactly those of an *untimed* model whose timers fire while they are armed.
 That model is finite. `retimed` puts the ticks back into one of its executions, and also undoes
-the renumbering of positions by `finite.links.compacted`.
+the renumbering of positions by `finite.domains.links.compacted`.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from accordant.finite.links import compacted
+from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.domains.links import compacted
+from accordant.finite.steps.successors import initial_structure, machine
 from accordant.finite.structure import Structure
-from accordant.finite.successors import initial_structure, machine
-from accordant.finite.timed import has_ticks
 from accordant.model.clocks import Ticked
-from accordant.model.forms import transform
+from accordant.model.formulas.forms import transform
 from accordant.model.slicing import relevant
 from accordant.model.system import Action, Crashed, Model, TimedOut, TimerLayout, Update
 from accordant.model.term import (

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from accordant.deadline import spend
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure
-from accordant.finite.successors import machine
 from accordant.model.system import Model
 from accordant.model.term import symbols_of
 from accordant.modelcheck.replay import is_broken

@@ -17,9 +17,9 @@ from typing import Final, Literal, TypeAlias, get_args
 from accordant.diagnostics import Source, Span
 from accordant.diagnostics.placed import distinct, preorder
 from accordant.syntax import tree
-from accordant.typecheck import checked
-from accordant.typecheck.mentions import mentions
-from accordant.typecheck.types import BOOL, INT, EnumType, OptionType, Type
+from accordant.typecheck.names.mentions import mentions
+from accordant.typecheck.tree import checked
+from accordant.typecheck.tree.types import BOOL, INT, EnumType, OptionType, Type
 
 Kind: TypeAlias = Literal["condition", "assignment", "durable", "amount", "boolean", "member"]
 Block: TypeAlias = Sequence[tree.Statement]

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from accordant.mutation.marks import marks_of
-from accordant.typecheck import checked, search
+from accordant.typecheck.tree import checked, find_nodes
 
 
 def unclaimed_outputs(protocol: checked.Protocol) -> list[checked.Output]:
     """Return the outputs that the code makes, and of which no claim, assert or scenario speaks."""
-    asserts = tuple(search.find(checked.Assert, protocol.roles))
+    asserts = tuple(find_nodes.find(checked.Assert, protocol.roles))
     claims = checked.walk((protocol.properties, protocol.scenarios, asserts))
     subjects = (node.subject for node in claims if isinstance(node, checked.Sent))
     mentioned = {subject.name for subject in subjects if isinstance(subject, checked.Output)}

@@ -1,6 +1,6 @@
 """Compiles each action to a C function that enumerates the successors `t` of a state `s`.
 
-All updates read the old state. As in the compiled evaluator (`finite.stepping`), a relation's
+All updates read the old state. As in the compiled evaluator (`finite.steps.stepping`), a relation's
 update is split into the rows that it gains and those that it loses, and a variable that an equation
 determines needs no loop. Common subformulas, such as a test for a quorum, are computed once per
 step.
@@ -16,12 +16,12 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.finite.integers import inputs as chosen_inputs
-from accordant.finite.integers import is_keyed
-from accordant.finite.normal import assume, equations, same_row
-from accordant.finite.priority import HandlerPriority, event_fields, event_inputs
-from accordant.finite.propagate import propagated
-from accordant.model.forms import branches, instantiate, numbered, rebuild, rename
+from accordant.finite.domains.integers import inputs as chosen_inputs
+from accordant.finite.domains.integers import is_keyed
+from accordant.finite.fast.normal_form import assume, equations, same_row
+from accordant.finite.fast.propagate import propagated
+from accordant.finite.steps.priority import HandlerPriority, event_fields, event_inputs
+from accordant.model.formulas.forms import branches, instantiate, numbered, rebuild, rename
 from accordant.model.system import Action, Assertion, Content, Ticked, Update
 from accordant.model.term import (
     BOOL,

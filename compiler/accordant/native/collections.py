@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import assert_never
 
-from accordant.finite.ranges import (
+from accordant.finite.domains.collections import (
     Lists,
     Maps,
     collection_sorts,

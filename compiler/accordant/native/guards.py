@@ -1,8 +1,8 @@
 """Loops in C over the values that can matter for a variable of a computed sort.
 
-They are those that `finite.candidates` describes. A loop over integers takes the instance's range,
-and then the values outside it that the guards give. A loop over lists or maps takes the latter
-alone, unless the variable is an input: a range of lists is too large to go through.
+They are those that `finite.fast.candidates` describes. A loop over integers takes the instance's
+range, and then the values outside it that the guards give. A loop over lists or maps takes the
+latter alone, unless the variable is an input: a range of lists is too large to go through.
 """
 
 from __future__ import annotations
@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence, Set
 from functools import partial
 
-from accordant.finite.bounds import Span, interval, prefixed, spans
-from accordant.finite.integers import sources
-from accordant.finite.probes import is_key_probe
+from accordant.finite.domains.integers import sources
+from accordant.finite.fast.bounds import Span, interval, prefixed, spans
+from accordant.finite.fast.probes import is_key_probe
 from accordant.model.term import BOOL, INT, Symbol, Term, Var, free_variables
 from accordant.native.terms import Names, Terms
 

@@ -11,9 +11,9 @@ from __future__ import annotations
 from math import prod
 from typing import cast
 
-from accordant.finite.bounds import Span
-from accordant.finite.integers import intervals
-from accordant.finite.ranges import Lists, Maps
+from accordant.finite.domains.collections import Lists, Maps
+from accordant.finite.domains.integers import intervals
+from accordant.finite.fast.bounds import Span
 from accordant.model.term import INT, Arithmetic, Ite, Join, Number, Operation, Sort, Sum, Term, Var
 from accordant.native.build import TooLarge
 from accordant.native.layout import Layout

@@ -18,8 +18,9 @@ from functools import cached_property
 from itertools import accumulate
 from math import prod
 
-from accordant.finite.evaluate import carrier, table_rows
-from accordant.finite.integers import (
+from accordant.finite.domains.clock_taint import timed_symbols
+from accordant.finite.domains.collections import Range, computed_sorts, size_of, sorts_inside
+from accordant.finite.domains.integers import (
     OTHER,
     canonical,
     inputs,
@@ -28,9 +29,8 @@ from accordant.finite.integers import (
     stored_integers,
     with_own_integers,
 )
-from accordant.finite.ranges import Range, computed_sorts, size_of, sorts_inside
+from accordant.finite.evaluate import carrier, table_rows
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.timed import timed_symbols
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Apply, Sort, Symbol, Term, Var, children
 from accordant.native.zones import Zones

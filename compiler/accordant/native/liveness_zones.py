@@ -10,14 +10,14 @@ from collections.abc import Collection, Iterable, Sequence
 from itertools import product
 from typing import Final
 
-from accordant.finite.integer_classes import Place
-from accordant.finite.ranges import computed_sorts
+from accordant.finite.domains.clock_taint import arbitrary_symbols
+from accordant.finite.domains.collections import computed_sorts
+from accordant.finite.domains.integer_classes import Place
 from accordant.finite.structure import Structure
-from accordant.finite.timed import arbitrary_symbols
 from accordant.model.clocks import (
     is_any_value,
 )
-from accordant.model.forms import rebuild
+from accordant.model.formulas.forms import rebuild
 from accordant.model.system import (
     Model,
 )

@@ -16,8 +16,8 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from math import lcm
 
-from accordant.finite.integer_classes import Place
-from accordant.finite.integers import inputs
+from accordant.finite.domains.integer_classes import Place
+from accordant.finite.domains.integers import inputs
 from accordant.finite.structure import Structure
 from accordant.model.system import (
     Model,

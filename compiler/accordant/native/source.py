@@ -14,11 +14,11 @@ from math import prod
 from struct import iter_unpack
 from typing import TypeAlias
 
-from accordant.finite.integers import with_own_integers
-from accordant.finite.priority import HandlerPriority
-from accordant.finite.ranges import collection_sorts, sorts_inside
+from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.domains.collections import collection_sorts, sorts_inside
+from accordant.finite.domains.integers import with_own_integers
+from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.structure import Structure
-from accordant.finite.timed import has_ticks
 from accordant.model.sorts import IntegerSort, MapSort, OpaqueSort, RoleSort
 from accordant.model.system import Forged, Model, Requested, Ticked, TimedOut
 from accordant.model.term import BOOL, INT, Sort, Symbol, Term, symbols_of

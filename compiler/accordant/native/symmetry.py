@@ -11,8 +11,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from itertools import pairwise
 
-from accordant.finite.integers import lookup, with_own_integers
-from accordant.finite.ranges import (
+from accordant.finite.domains.collections import (
     Lists,
     Maps,
     Range,
@@ -21,7 +20,8 @@ from accordant.finite.ranges import (
     size_of,
     sorts_inside,
 )
-from accordant.finite.relative import Pair
+from accordant.finite.domains.integers import lookup, with_own_integers
+from accordant.finite.domains.set_quorums import Pair
 from accordant.finite.structure import OTHER, Row, Structure, Value
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort

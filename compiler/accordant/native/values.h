@@ -1,7 +1,7 @@
 /* Lists and maps, and the values that a guarded variable takes (see collections.py and guards.py).
 
    A list or map is a number, and equal values have equal numbers. A value in the instance's range
-   has its place there, which is a numeral whose digits are its rows (see finite/ranges.py). Any other
+   has its place there, which is a numeral whose digits are its rows (see finite/domains/collections.py). Any other
    value is a sequence of row numbers in the worker's pool, and its number comes after the range.
    Rows are numbered in the same way. The rows of a map are in the order of their numbers. */
 

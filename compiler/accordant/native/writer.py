@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
-from accordant.finite.bounds import contributes, spans
-from accordant.finite.joins import Conjunct, components, parts_of
-from accordant.finite.normal import support
-from accordant.model.forms import instantiate
+from accordant.finite.fast.bounds import contributes, spans
+from accordant.finite.fast.joins import Conjunct, components, parts_of
+from accordant.finite.fast.normal_form import support
+from accordant.model.formulas.forms import instantiate
 from accordant.model.system import Content
 from accordant.model.term import (
     BOOL,

@@ -11,17 +11,17 @@ from typing import Final, TypeAlias, cast
 
 from msgspec.structs import replace
 
-from accordant.finite.integer_classes import IntegerClasses, Place, Slot, result_of
-from accordant.finite.priority import event_inputs
+from accordant.finite.domains.clock_taint import timed_symbols
+from accordant.finite.domains.integer_classes import IntegerClasses, Place, Slot, result_of
+from accordant.finite.steps.priority import event_inputs
 from accordant.finite.structure import Row, Structure
-from accordant.finite.timed import timed_symbols
 from accordant.model.clocks import (
     REAL_TIME,
     Ticked,
     is_clock,
     stamp_symbol,
 )
-from accordant.model.forms import instantiate, rebuild
+from accordant.model.formulas.forms import instantiate, rebuild
 from accordant.model.sorts import EnumSort
 from accordant.model.system import (
     Action,

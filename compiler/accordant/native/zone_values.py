@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from itertools import product
 from typing import Final, NamedTuple, TypeAlias, cast
 
-from accordant.finite.integer_classes import IntegerClasses, Place, Slot
-from accordant.finite.integers import inputs
+from accordant.finite.domains.integer_classes import IntegerClasses, Place, Slot
+from accordant.finite.domains.integers import inputs
 from accordant.finite.structure import Row, Structure
 from accordant.model.clocks import ClockLayout, is_clock
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.system import (
     Action,
     Model,

@@ -12,37 +12,37 @@ from typing import TYPE_CHECKING
 
 from accordant.deadline import Account, OutOfTime, phase, time_left
 from accordant.describe.common import on_demand, spec_header
+from accordant.describe.proofs.verify import verification
 from accordant.describe.validation import validation as described
-from accordant.describe.verify import verification
 from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.document.modules import Build, Growth, Renamed
 from accordant.document.proofs import Checks
 from accordant.emit import emit, module_name
-from accordant.emit.open_roles import anonymous_roles
+from accordant.emit.indexing.scans import scans
+from accordant.emit.interface.open_roles import anonymous_roles
+from accordant.emit.interface.upgrades import Previous, summary
 from accordant.emit.output import write_modules
-from accordant.emit.scans import scans
 from accordant.emit.scopes import renamed
-from accordant.emit.upgrades import Previous, summary
 from accordant.errors import InternalError
 from accordant.frontend import Compiled, compile_within
 from accordant.model.assumptions import statements
 from accordant.options.settings import BuildSettings, VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
-from accordant.pipeline.overwriting import MODULE, may_write
+from accordant.pipeline.checks.validator_run import Validated, validated
+from accordant.pipeline.files.overwriting import MODULE, may_write
 from accordant.pipeline.sizes import known_names, sized_for
-from accordant.pipeline.upgrade_plan import Plan, plan_of
-from accordant.pipeline.upgrade_records import recorded
-from accordant.pipeline.validator_run import Validated, validated
+from accordant.pipeline.upgrades.plan import Plan, plan_of
+from accordant.pipeline.upgrades.records import recorded
 from accordant.report.text import independent_checks as rechecks
 from accordant.report.text import validation as wording
-from accordant.typecheck.growth import growing
+from accordant.typecheck.warnings.growth import growing
 from accordant.validation.result import Check
 from accordant.verdict import Possible, Report, Status
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
-    from accordant.pipeline.upgrade_verdicts import Checked
+    from accordant.pipeline.upgrades.verdicts import Checked
 
 BUILT: frozenset[Status] = frozenset(("proved", "as expected", "nothing claimed"))
 """What a spec may be found to be to be built: a module says itself if nothing was to be proved."""
@@ -242,7 +242,7 @@ def _checked(
         return _validated(
             one, target, proof, settings, call, rechecks.statement_in(_read(target) or "")
         )
-    from accordant.pipeline.independent_checks import Contradicted, recheck
+    from accordant.pipeline.checks.independent_checks import Contradicted, recheck
 
     checking = replace(settings, check=True)
     try:
@@ -372,7 +372,7 @@ def _may_build(report: Report) -> bool:
 
 
 def _upgrade(plan: Plan, settings: VerifySettings, pool: WorkerPool | None, call: Call) -> _Proof:
-    from accordant.pipeline.upgrade_modes import check_upgrade, upgrade_document
+    from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
     from accordant.pipeline.verify import report_on, run_stages
     from accordant.prove.observer import Observer
     from accordant.upgrade.deployment import limits

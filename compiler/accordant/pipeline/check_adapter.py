@@ -17,7 +17,7 @@ from typing import Any, TypeAlias
 from accordant_runtime.calls import fields, services
 from accordant_runtime.contract import Module, clock_drift
 from accordant_runtime.host.config import ConfigError
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.load import load
 from accordant_runtime.membership import ClusterError, make_cluster
 from accordant_runtime.payloads import unpack
@@ -33,8 +33,8 @@ from accordant.frontend import compile_within
 from accordant.options.kinds import sizes_of
 from accordant.options.settings import AdapterSettings
 from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.constants import constants_of
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
+from accordant.pipeline.simulation.constants import constants_of
 from accordant.testing.adapters.history import OUTPUTS, Unexplained, check_calls
 from accordant.testing.adapters.workload import Workload
 

@@ -21,7 +21,7 @@ from accordant.document.histories import HistoryCheck, ShownOperation, Window
 from accordant.errors import UsageError
 from accordant.options.settings import HistorySettings
 from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.overwriting import schedule_path
+from accordant.pipeline.files.overwriting import schedule_path
 
 _DRAWING: Final = re.compile(rb"\A<svg .*no linearization explains these results", re.DOTALL)
 

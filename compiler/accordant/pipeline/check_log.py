@@ -29,15 +29,15 @@ from accordant.conformance.logs import check
 from accordant.conformance.logs.files import LogError, Mapper, Reader, Record, is_native
 from accordant.conformance.logs.nodes import Members
 from accordant.conformance.logs.rotation import listing
-from accordant.describe.log_steps import log_execution
-from accordant.describe.logs import log_check
+from accordant.describe.runs.log_steps import log_execution
+from accordant.describe.runs.logs import log_check
 from accordant.document.runs import LogCheck
 from accordant.errors import UsageError
 from accordant.frontend import compile_within
 from accordant.options.kinds import path_of
 from accordant.options.settings import LogSettings
 from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.modules import module_of, refuse_services
+from accordant.pipeline.files.modules import module_of, refuse_services
 
 
 def is_recording(path: Path) -> bool:

@@ -15,7 +15,7 @@ from accordant.cache.store import Store
 from accordant.certify.renewal import Renewed
 from accordant.deadline import budget, phase
 from accordant.describe.common import spec_header
-from accordant.describe.independent_checks import checker
+from accordant.describe.proofs.independent_checks import checker
 from accordant.document.proofs import ProofCheck, Scripts
 from accordant.errors import UsageError
 from accordant.frontend import compile_within
@@ -23,9 +23,9 @@ from accordant.interrupts import interruptible
 from accordant.model.system import Model
 from accordant.options.settings import CheckProofSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
-from accordant.pipeline.certificates import read_certificate, safety_claims
-from accordant.pipeline.overwriting import SCRIPT, may_write
-from accordant.pipeline.upgrade_plan import plan_of
+from accordant.pipeline.checks.certificates import read_certificate, safety_claims
+from accordant.pipeline.files.overwriting import SCRIPT, may_write
+from accordant.pipeline.upgrades.plan import plan_of
 from accordant.proofcheck.certificate import Refused
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import SPEC, Checked, check_certificate, label

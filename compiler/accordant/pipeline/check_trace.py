@@ -13,15 +13,15 @@ from accordant_runtime.load import LoadError
 from accordant.conformance import CheckingError, trace
 from accordant.conformance.logs.rotation import all_files
 from accordant.conformance.recorded import TraceError, read_recording, trace_files
-from accordant.describe.trace import Witness, recorded_execution, trace_check
+from accordant.describe.runs.trace import Witness, recorded_execution, trace_check
 from accordant.document.runs import TraceCheck
 from accordant.errors import UsageError
 from accordant.frontend import compile_within, is_built_from
 from accordant.options.kinds import service_urls
 from accordant.options.settings import TraceSettings
 from accordant.pipeline.calls import Call, Extras
-from accordant.pipeline.mixed_versions import for_traces
-from accordant.pipeline.modules import load, module_of
+from accordant.pipeline.files.modules import load, module_of
+from accordant.pipeline.upgrades.mixed_versions import for_traces
 
 
 def check_trace(folder: Path, settings: TraceSettings, call: Call) -> TraceCheck:

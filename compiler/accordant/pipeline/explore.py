@@ -17,12 +17,12 @@ from accordant.modelcheck.armed import preferring_armed, with_armed_timers
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit import exhaustive
 from accordant.modelcheck.explicit.exhaustive import Exploration, ExploreOptions
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 from accordant.native.engine import Progress
 from accordant.options.settings import ExploreSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
+from accordant.pipeline.files.saved_executions import save_executions as save
 from accordant.pipeline.operations import with_operations
-from accordant.pipeline.saved_executions import save_executions as save
 from accordant.pipeline.sizes import instance_sizes
 
 _SECONDS = 60.0

@@ -12,17 +12,17 @@ from msgspec import structs
 from accordant import library
 from accordant.cache import Cache, default_directory
 from accordant.deadline import Deadline, budget
-from accordant.describe.infer import inference
+from accordant.describe.proofs.infer import inference
 from accordant.diagnostics import Source
 from accordant.document.proofs import Inference
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_source, compile_within
-from accordant.inference.declaration import Declaration, text_of
 from accordant.inference.find import Found
 from accordant.interrupts import interruptible
 from accordant.options.kinds import PathLike, path_of
 from accordant.options.settings import InferSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
+from accordant.pipeline.files.spec_file import replace_text
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import keep
 from accordant.pipeline.proof.failing_step import with_likely_step
@@ -30,7 +30,7 @@ from accordant.pipeline.proof.liveness_inference import infer_proofs, with_proof
 from accordant.pipeline.proof.outlining.selection import outlined, with_outlines
 from accordant.pipeline.proof.stages.of_infer import invariants_of, without_derived
 from accordant.pipeline.proof.unfinished import attempt_with, unfinished
-from accordant.pipeline.spec_file import replace_text
+from accordant.prove.lemmas.declaration import Declaration, text_of
 from accordant.prove.observer import Observer
 from accordant.verdict import Report
 

@@ -15,9 +15,9 @@ from accordant.conformance.object_model import ObjectModel
 from accordant.conformance.sequential import Sequential
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file
-from accordant.pipeline.modules import module_of
-from accordant.typecheck import checked, walk
+from accordant.pipeline.files.modules import module_of
 from accordant.typecheck.tasks.operations import operations
+from accordant.typecheck.tree import checked, walk
 
 _CHOICES: Final[dict[type, str]] = {
     checked.PickFrom: "pick",

@@ -9,9 +9,9 @@ from difflib import get_close_matches
 
 from accordant.deadline import OutOfTime, limited
 from accordant.errors import UsageError
-from accordant.finite.integers import needs_range
+from accordant.finite.domains.integers import needs_range
 from accordant.model.system import Model
-from accordant.modelcheck.scope import (
+from accordant.modelcheck.instances.scope import (
     OLDER,
     budget_names,
     integer_name,
@@ -49,7 +49,7 @@ def checked_sizes(model: Model, settings: VerifySettings) -> tuple[tuple[str, in
     """Return the sizes for `verify`. Raises `UsageError` if the spec allows no such instance."""
     if not settings.size:
         return ()
-    from accordant.modelcheck.enumeration import small_instances
+    from accordant.modelcheck.instances.enumeration import small_instances
 
     sizes = instance_sizes(dict(settings.size), model, liveness=True)
     with suppress(OutOfTime):

@@ -6,11 +6,11 @@ import pathlib
 import re
 
 from accordant import library
-from accordant.describe.clocks import readings
 from accordant.describe.common import command
-from accordant.describe.executions import describe_step
-from accordant.describe.scenario import scenario_text
-from accordant.describe.states import Painter
+from accordant.describe.counterexamples.clocks import readings
+from accordant.describe.counterexamples.executions import describe_step
+from accordant.describe.counterexamples.scenario import scenario_text
+from accordant.describe.counterexamples.states import Painter
 from accordant.diagnostics import Code, Source, SpecError
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_file, compile_source, demanding
@@ -18,14 +18,14 @@ from accordant.model.claims import names_of
 from accordant.model.system import Ticked
 from accordant.modelcheck.interactive import NoInstance, Offer, Path, small_scope
 from accordant.modelcheck.linearizability.check import decide_scenario
-from accordant.modelcheck.scenarios.search import decide
+from accordant.modelcheck.scenarios.check import decide
 from accordant.options.kinds import sizes_of
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call
-from accordant.pipeline.overwriting import schedule_path
-from accordant.pipeline.saved_executions import write_file
+from accordant.pipeline.files.overwriting import schedule_path
+from accordant.pipeline.files.saved_executions import write_file
+from accordant.pipeline.files.spec_file import replace_text
 from accordant.pipeline.sizes import instance_sizes
-from accordant.pipeline.spec_file import replace_text
 from accordant.verdict import FactResult, PropertyResult, Reachable, Result, ScenarioResult
 
 _CHECKING = 10.0
@@ -109,8 +109,8 @@ class Stepper:
         """
         from accordant_runtime.schedule import dumps
 
-        from accordant.pipeline.modules import module_of
-        from accordant.pipeline.schedules import schedule_of
+        from accordant.pipeline.files.modules import module_of
+        from accordant.pipeline.simulation.schedules import schedule_of
 
         self._check("schedule", name)
         module = module_of(self.one.protocol)

@@ -13,9 +13,9 @@ from accordant.document.modules import Validation
 from accordant.frontend import Compiled
 from accordant.options.settings import ValidateSettings
 from accordant.pipeline.calls import Call, Extras, Warnings
-from accordant.pipeline.module_source import ModuleSource, NotGenerated, read_module, spec_of
-from accordant.pipeline.unread_parts import compare, upgrades_of
-from accordant.pipeline.validator_run import Validated, validated
+from accordant.pipeline.checks.unread_parts import compare, upgrades_of
+from accordant.pipeline.checks.validator_run import Validated, validated
+from accordant.pipeline.files.module_source import ModuleSource, NotGenerated, read_module, spec_of
 from accordant.validation.result import Check
 
 _COMPARING = "comparing the module with a new one"

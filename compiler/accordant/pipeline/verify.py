@@ -1,7 +1,7 @@
 """`verify`: compile, prove, search, infer, check.
 
 `verify_specs` is the command. `report_on` proves one spec, for `build` and `coverage` too, and
-`run_stages` is its loop. `upgrade_modes.py` does the same for an upgrade.
+`run_stages` is its loop. `upgrades/modes.py` does the same for an upgrade.
 """
 
 from __future__ import annotations
@@ -18,27 +18,27 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from accordant.deadline import Account, OutOfTime, budget, limited, phase, reporting
-from accordant.describe.verify import verification
+from accordant.describe.proofs.verify import verification
 from accordant.document.proofs import Verification
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within, demanding
 from accordant.interrupts import interruptible, on_interrupt
 from accordant.model.claims import names_of, outline_claims, selected
 from accordant.model.system import Model
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.portfolio import Search
 from accordant.mutation.outputs import unaccepted_outputs
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
+from accordant.pipeline.files.saved_executions import save_executions
+from accordant.pipeline.partial_report import Stream
 from accordant.pipeline.proof.finishing import finished, infer_seconds, options_of, with_more
 from accordant.pipeline.proof.linearizable import with_objects
 from accordant.pipeline.proof.stages.last_run import continuing
 from accordant.pipeline.proof.stages.of_spec import STAGES, final_report, first_state, report_so_far
 from accordant.pipeline.proof.stages.state import run
 from accordant.pipeline.proof.time_limit import EarlyLiveness, TimeLimit, out_of_time
-from accordant.pipeline.saved_executions import save_executions
 from accordant.pipeline.sizes import checked_sizes, sized_for
-from accordant.pipeline.so_far import Stream
-from accordant.pipeline.upgrade_plan import Plan, plan_of
+from accordant.pipeline.upgrades.plan import Plan, plan_of
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import Times, recording, timed
@@ -52,7 +52,7 @@ from accordant.verdict import (
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
-    from accordant.pipeline.upgrade_verdicts import Checked
+    from accordant.pipeline.upgrades.verdicts import Checked
 
 Keep = Callable[[Verification, Extras], None]
 """Takes a result that more time would not change, as the next run would give it."""
@@ -63,7 +63,7 @@ def verify_specs(
 ) -> list[Verification]:
     """Verify specs. With `only`, those that have none of the names are left out."""
     if settings.certificate is not None:
-        from accordant.pipeline.certificates import check_writable
+        from accordant.pipeline.checks.certificates import check_writable
 
         if settings.only or len(paths) > 1:
             raise UsageError("--certificate is for one whole spec: name one, without --only")
@@ -120,7 +120,7 @@ def _document(
         report = alone(settings, pool)
         document = verification(report, one.source.path, warnings)
     else:
-        from accordant.pipeline.upgrade_modes import check_upgrade, upgrade_document
+        from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
 
         declared = not settings.previous  # `--from` omits the verdicts on the spec by itself
         unheard = Observer(call.advance, announce=call.warn)
@@ -138,12 +138,12 @@ def _document(
 
     # Check the verdicts independently.
     if settings.rechecks:
-        from accordant.pipeline.independent_checks import with_checks
+        from accordant.pipeline.checks.independent_checks import with_checks
 
         with timed("rechecking"):
             document = with_checks(document, one, report, upgrade, settings, call)
     if settings.profile:
-        from accordant.describe.profile import with_stages
+        from accordant.describe.proofs.profile import with_stages
 
         document = replace(document, profile=with_stages(document.profile, times))
 

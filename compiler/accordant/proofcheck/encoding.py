@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from accordant.model import term as t
-from accordant.model.forms import uniqueness
+from accordant.model.formulas.forms import uniqueness
 from accordant.model.sorts import ListSort, MapSort
 from accordant.model.system import Model
 from accordant.model.term import Sort, Term

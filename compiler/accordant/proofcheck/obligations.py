@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from accordant.model import term as t
-from accordant.model.forms import uniqueness
+from accordant.model.formulas.forms import uniqueness
+from accordant.model.formulas.tags import padding_invariants
 from accordant.model.system import Action, Fact, Model, Update
-from accordant.model.tags import padding_invariants
 from accordant.model.term import Symbol, Term, Var
 from accordant.proofcheck import laws
 from accordant.proofcheck.certificate import Refused

@@ -34,9 +34,9 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.prove.goals import Goal, Question
-from accordant.prove.light import Light
 from accordant.prove.obligations import Obligations, consequence
 from accordant.prove.solve import solve
+from accordant.prove.solvers.light import Light
 from accordant.verdict import Obligation, Proved
 
 _TAUTOLOGY_WORK: Final = 0.3

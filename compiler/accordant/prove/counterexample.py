@@ -23,28 +23,28 @@ from typing import NamedTuple, TypeAlias
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, allowance
+from accordant.finite.domains.integers import has_computed_values, is_keyed
 from accordant.finite.evaluate import evaluate
-from accordant.finite.integers import has_computed_values, is_keyed
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure
-from accordant.finite.successors import machine
-from accordant.model.forms import transform
+from accordant.model.formulas.forms import transform
+from accordant.model.formulas.tags import padding_invariants
 from accordant.model.system import Action, Axiom, Model, Property
-from accordant.model.tags import padding_invariants
 from accordant.model.term import BOOL, FALSE, INT, TRUE, Symbol, Term, conjunction, symbols_of
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, Literal
 from accordant.modelcheck.bmc.transition import State, Transition
 from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
-from accordant.modelcheck.enumeration import (
+from accordant.modelcheck.instances.enumeration import (
     induction_scopes,
     resized_scopes,
     uneven_scopes,
 )
-from accordant.modelcheck.needs import claim_needs
+from accordant.modelcheck.instances.needs import claim_needs
+from accordant.modelcheck.instances.scope import Scope, is_single, uniform_scopes, with_parameters
 from accordant.modelcheck.replay import ReplayError, is_initial, take
-from accordant.modelcheck.scope import Scope, is_single, uniform_scopes, with_parameters
-from accordant.prove.columns import Columns
+from accordant.prove.encoding.columns import Columns
+from accordant.prove.hypotheses.relevance import Relevance, Relevant
 from accordant.prove.obligations import uses_sums
-from accordant.prove.relevance import Relevance, Relevant
 from accordant.verdict import Counterexample, Obligation, Step
 
 _Start: TypeAlias = typing.Literal["initial", "step", "state"]

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from accordant.model.system import Property
     from accordant.modelcheck.evaluated import EvaluatedSearch
     from accordant.modelcheck.liveness.instances import Survey
-    from accordant.modelcheck.search import Search
+    from accordant.modelcheck.portfolio import Search
     from accordant.verdict import ScenarioResult
 
 

@@ -34,7 +34,7 @@ from typing import NamedTuple, assert_never
 
 from msgspec import structs
 
-from accordant.model.forms import (
+from accordant.model.formulas.forms import (
     instantiate,
     lift_conditionals,
     members,
@@ -47,10 +47,10 @@ from accordant.model.forms import (
     uniqueness,
     without_finite,
 )
-from accordant.model.membership import mentioned
+from accordant.model.formulas.membership import mentioned
+from accordant.model.formulas.tags import padding_invariants
 from accordant.model.sorts import IntegerSort, ListSort
 from accordant.model.system import Action, Axiom, Model, Property, Update
-from accordant.model.tags import padding_invariants
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -85,9 +85,9 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
+from accordant.prove.encoding.size_axioms import axioms_about_totals, with_known_bases
 from accordant.prove.goals import Goal, Hypothesis, Premise, Question, Task
-from accordant.prove.light import Light
-from accordant.prove.size_axioms import axioms_about_totals, with_known_bases
+from accordant.prove.solvers.light import Light
 from accordant.verdict import Obligation
 
 

@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 
 from accordant.cache import Cache
 from accordant.modelcheck import LIVENESS_STATES
-from accordant.prove.policy import FULL, Policy
+from accordant.prove.effort.policy import FULL, Policy
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
-    from accordant.prove.advice import Advisor
+    from accordant.prove.hypotheses.advice import Advisor
 
 
 @dataclass(frozen=True, slots=True)

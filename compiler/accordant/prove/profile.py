@@ -14,11 +14,11 @@ from dataclasses import replace
 from accordant.deadline import Deadline
 from accordant.model.system import Model
 from accordant.model.term import And, Implies, Quantified
-from accordant.prove.assumed import work_of
-from accordant.prove.engines import Counts
-from accordant.prove.facts import prove_facts, usable
 from accordant.prove.goals import Task
-from accordant.prove.prover import Prover, Theory
+from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.quorums.facts import prove_facts, usable
+from accordant.prove.solvers.engines import Counts
+from accordant.prove.solvers.prover import Prover, Theory
 from accordant.verdict import ObligationResult, Profile, Profiled, Proved
 
 _PROFILED = 5

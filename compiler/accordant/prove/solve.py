@@ -33,16 +33,16 @@ from accordant_common.workers.pool import Job, Lost, Piece, WorkerPool
 from accordant.cache import Cache, RunCache
 from accordant.deadline import Deadline, meter
 from accordant.prove.cache_keys import Seals
+from accordant.prove.effort.policy import FULL, Policy
 from accordant.prove.goals import Goal
 from accordant.prove.obligations import Obligations, total_digest
-from accordant.prove.policy import FULL, Policy
 from accordant.prove.theory import Effort, Failures, Finding, Theory
 from accordant.stopwatch import note_proof
 from accordant.verdict import Key, Obligation, Proved, Unknown
 
 if TYPE_CHECKING:
-    from accordant.prove.prover import Prover
-    from accordant.prove.worker import Question
+    from accordant.prove.solvers.prover import Prover
+    from accordant.prove.solvers.worker import Question
 
 _FEW = 6  # goals that are not worth starting processes for
 
@@ -377,7 +377,7 @@ class _Run:
                 yield turn
 
     def _question(self, number: int, turn: _Turn) -> Question:
-        from accordant.prove.worker import Question
+        from accordant.prove.solvers.worker import Question
 
         task, left = turn.goal.task, self._end.seconds_left
         near = self._cache.near(task.digest)
@@ -390,7 +390,7 @@ class _Run:
 
     @cached_property
     def _prover(self) -> Prover:
-        from accordant.prove.prover import Prover  # loads Z3
+        from accordant.prove.solvers.prover import Prover  # loads Z3
 
         return Prover(Theory.of(self._work), self._seed)
 
@@ -408,7 +408,7 @@ class _Run:
 
     def _shared(self, waiting: deque[_Turn]) -> Iterator[tuple[_Turn, Finding]]:
         """Yield what the processes of a pool find out."""
-        from accordant.prove.worker import Setup, begin
+        from accordant.prove.solvers.worker import Setup, begin
 
         pool = self._pool or Processes(min(self._jobs, len(waiting)))
         asked: dict[int, _Turn] = {}

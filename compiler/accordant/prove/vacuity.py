@@ -27,7 +27,7 @@ from accordant.prove.theory import Effort
 from accordant.verdict import Finding, Proved
 
 if TYPE_CHECKING:
-    from accordant.modelcheck.search import Search
+    from accordant.modelcheck.portfolio import Search
     from accordant.prove.counterexample import CounterexampleFinder
 
 _WORK = 3.0  # for executions of every action; one that is not seen by then is a note

@@ -33,20 +33,20 @@ from accordant.conformance.trace import (
     Unfinished,
     check_trace,
 )
-from accordant.describe.trace import why_unfinished
+from accordant.describe.runs.trace import why_unfinished
 from accordant.diagnostics import SpecError
 from accordant.diagnostics.render import render
 from accordant.errors import UsageError
 from accordant.frontend import compile_file, compile_spec_of, is_built_from
 from accordant.model.system import Model
-from accordant.pipeline.mixed_versions import for_simulation, for_traces
-from accordant.pipeline.upgrade_plan import Plan
+from accordant.pipeline.upgrades.mixed_versions import for_simulation, for_traces
+from accordant.pipeline.upgrades.plan import Plan
 from accordant.pytest_plugin.played import PlayedCluster
 from accordant.report.text.trace import HEADLINES
 from accordant.syntax import load as load_spec
 from accordant.testing.model_based.cast import TIMEOUT, Cast, Player
 from accordant.testing.model_based.connection import PlayError
-from accordant.typecheck.imports import imported
+from accordant.typecheck.names.imports import imported
 
 Body: TypeAlias = Callable[[Any], Awaitable[None]]
 

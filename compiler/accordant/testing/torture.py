@@ -23,7 +23,7 @@ from accordant_runtime.cluster.clients import Load, LoadOptions
 from accordant_runtime.cluster.cluster import Cluster, ClusterEvent
 from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
-from accordant_runtime.cluster.nemesis import FAULTS, Nemesis, fault_named, possible_faults
+from accordant_runtime.cluster.faults.nemesis import FAULTS, Nemesis, fault_named, possible_faults
 from accordant_runtime.cluster.plan import cluster_with
 from accordant_runtime.cluster.random_load import RandomLoad
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions, way_back

@@ -14,13 +14,13 @@ from typing import Self, assert_never
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, keyword_arguments, terms, walk
-from accordant.typecheck.bindings import Scope
-from accordant.typecheck.error_type import ERROR, agree, broken, failure
 from accordant.typecheck.mode import Mode
-from accordant.typecheck.suggestions import LITERALS, count_of, snake_case
-from accordant.typecheck.symbols import Symbols
-from accordant.typecheck.types import (
+from accordant.typecheck.names.bindings import Scope
+from accordant.typecheck.names.suggestions import LITERALS, count_of, snake_case
+from accordant.typecheck.names.symbols import Symbols
+from accordant.typecheck.tree import checked, terms, walk
+from accordant.typecheck.tree.error_type import ERROR, agree, broken, failure
+from accordant.typecheck.tree.types import (
     BOOL,
     INT,
     EnumType,
@@ -34,6 +34,7 @@ from accordant.typecheck.types import (
     Type,
     UnionType,
 )
+from accordant.typecheck.values import keyword_arguments
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,7 @@ from typing import Protocol, TypeVar
 from msgspec.structs import replace
 
 from accordant.syntax import tree
-from accordant.typecheck.channels import handlers
+from accordant.typecheck.environment.channels import handlers
 
 
 class _Named(Protocol):

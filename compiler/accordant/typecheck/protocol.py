@@ -15,47 +15,40 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics, Label, Source, Span
 from accordant.syntax import parse, tree
-from accordant.typecheck import (
-    arithmetic,
-    checked,
-    clocks,
-    groups,
-    links,
-    objects,
-    proofs,
-    settings,
+from accordant.typecheck.claims import liveness_proofs, objects
+from accordant.typecheck.claims.facts import fact
+from accordant.typecheck.claims.scenarios import scenario
+from accordant.typecheck.claims.temporal import check_handlers, check_history
+from accordant.typecheck.code.handlers import role_handlers
+from accordant.typecheck.code.routines import Routines
+from accordant.typecheck.environment import clocks, groups, links, settings, thresholds
+from accordant.typecheck.environment.byzantine import (
+    check_speaks_of_correct_nodes,
+    most_faulty,
+    with_forgeries,
 )
-from accordant.typecheck.active_domain import with_guards
-from accordant.typecheck.byzantine import check_speaks_of_correct_nodes, most_faulty, with_forgeries
-from accordant.typecheck.channels import Traffic, handling, senders, tellers
-from accordant.typecheck.constants import assumption
-from accordant.typecheck.declarations import Declarations, gather
-from accordant.typecheck.defaults import Defaults
-from accordant.typecheck.error_type import ERROR, broken
-from accordant.typecheck.expressions import Expressions
-from accordant.typecheck.facts import fact
-from accordant.typecheck.finiteness import check_finiteness, uses_integers
+from accordant.typecheck.environment.channels import Traffic, handling, senders, tellers
+from accordant.typecheck.environment.constants import assumption
+from accordant.typecheck.environment.time_bounds import check_bounds
 from accordant.typecheck.fragments import among
-from accordant.typecheck.handlers import role_handlers
-from accordant.typecheck.imports import Resolved, check_captures, resolve
-from accordant.typecheck.long_ranges import report_long_ranges
-from accordant.typecheck.mentions import nodes
 from accordant.typecheck.mode import Mode
-from accordant.typecheck.neighbours import check_formula_counting, check_initial_counting
-from accordant.typecheck.nesting import DEEPEST, HOPELESS, check_nesting
-from accordant.typecheck.resolve import Types
-from accordant.typecheck.routines import Routines
-from accordant.typecheck.scenarios import scenario
-from accordant.typecheck.stalled_timers import report_stalled_timers
-from accordant.typecheck.starvation import report_starvation
-from accordant.typecheck.suggestions import listing
-from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.names.declarations import Declarations, gather
+from accordant.typecheck.names.imports import Resolved, check_captures, resolve
+from accordant.typecheck.names.mentions import nodes
+from accordant.typecheck.names.nesting import DEEPEST, HOPELESS, check_nesting
+from accordant.typecheck.names.resolve import Types
+from accordant.typecheck.names.suggestions import listing
+from accordant.typecheck.names.symbols import Symbols
+from accordant.typecheck.names.uses import Uses
+from accordant.typecheck.rules.active_domain import with_guards
+from accordant.typecheck.rules.finiteness import check_finiteness, uses_integers
+from accordant.typecheck.rules.neighbours import check_formula_counting, check_initial_counting
 from accordant.typecheck.tasks.names import with_call_type
 from accordant.typecheck.tasks.rules import check_declarations, check_fresh
 from accordant.typecheck.tasks.whole import Rewrite
-from accordant.typecheck.temporal import check_handlers, check_history
-from accordant.typecheck.time_bounds import check_bounds
-from accordant.typecheck.types import (
+from accordant.typecheck.tree import checked
+from accordant.typecheck.tree.error_type import ERROR, broken
+from accordant.typecheck.tree.types import (
     BOOL,
     EnumType,
     MapType,
@@ -69,8 +62,12 @@ from accordant.typecheck.types import (
     UnionType,
     has_default,
 )
-from accordant.typecheck.unused import report_unused
-from accordant.typecheck.uses import Uses
+from accordant.typecheck.values.defaults import Defaults
+from accordant.typecheck.values.expressions import Expressions
+from accordant.typecheck.warnings.long_ranges import report_long_ranges
+from accordant.typecheck.warnings.stalled_timers import report_stalled_timers
+from accordant.typecheck.warnings.starvation import report_starvation
+from accordant.typecheck.warnings.unused import report_unused
 
 _DEFAULT_DELAY = (150, 300)
 _VariableKind = Literal["durable", "volatile", "const", "ghost"]
@@ -511,7 +508,7 @@ class _ProtocolCheck:
         return tuple(
             checked.ProtocolParameter(
                 d.name.text,
-                None if d.assumption is None else arithmetic.assumption(self.symbols, d.assumption),
+                None if d.assumption is None else thresholds.assumption(self.symbols, d.assumption),
                 d.doc,
                 d.span,
             )
@@ -525,7 +522,7 @@ class _ProtocolCheck:
             if isinstance(d, tree.QuorumDeclaration):
                 type_ = self.symbols.types.named(d.name)
                 if isinstance(type_, QuorumType):
-                    threshold = arithmetic.threshold(self.symbols, d, type_.of)
+                    threshold = thresholds.threshold(self.symbols, d, type_.of)
                     found.append(checked.Quorum(type_, threshold, d.doc, d.span))
         return tuple(found)
 
@@ -584,7 +581,7 @@ class _ProtocolCheck:
             body = place.check(declaration.body, BOOL)
             check_formula_counting(body, self.diagnostics)
             check_speaks_of_correct_nodes(self.symbols, body)
-            proof = tuple(proofs.steps(place, body, declaration.proof, earlier))
+            proof = tuple(liveness_proofs.steps(place, body, declaration.proof, earlier))
         idle = tuple(self._idle(declaration))
         return checked.Property(
             cast("_PropertyKind", declaration.kind),

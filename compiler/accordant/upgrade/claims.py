@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TypeAlias
 
-from accordant.typecheck import checked
+from accordant.typecheck.tree import checked
 from accordant.upgrade.handlers import canonical
 from accordant.upgrade.lemmas import is_step_property
 from accordant.upgrade.pairing import Pairing, Place

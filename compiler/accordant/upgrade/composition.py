@@ -40,9 +40,9 @@ from accordant.lower.protocol import lower
 from accordant.model.system import Model, Requested
 from accordant.model.validate import validate
 from accordant.syntax import parse, tree
-from accordant.typecheck import checked, terms
-from accordant.typecheck.active_domain import with_guards
-from accordant.typecheck.finiteness import check_finiteness, uses_integers
+from accordant.typecheck.rules.active_domain import with_guards
+from accordant.typecheck.rules.finiteness import check_finiteness, uses_integers
+from accordant.typecheck.tree import checked, terms
 from accordant.upgrade import service_changes, services, texts
 from accordant.upgrade.extension import top_level_names
 from accordant.upgrade.gates import gated

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from accordant.diagnostics import Span
-from accordant.emit.effects import given_up
-from accordant.typecheck import checked
+from accordant.emit.code.effects import given_up
+from accordant.typecheck.tree import checked
 from accordant.upgrade.pairing import Pairing, Place
 from accordant.upgrade.renaming import owner_of
 from accordant.upgrade.result import Incompatible, incompatible

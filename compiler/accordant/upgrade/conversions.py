@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, types
+from accordant.typecheck.tree import checked, types
 from accordant.upgrade.extension import events_of, field_default
 from accordant.upgrade.result import incompatible
 

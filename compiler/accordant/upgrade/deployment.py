@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from accordant.emit.open_roles import fixed_roles
+from accordant.emit.interface.open_roles import fixed_roles
 from accordant.emit.scopes import build_names
 from accordant.frontend import Compiled
-from accordant.typecheck import checked
+from accordant.typecheck.tree import checked
 from accordant.upgrade.composition import Composed
 from accordant.upgrade.service_changes import migrations_of
 from accordant.upgrade.texts import Spec

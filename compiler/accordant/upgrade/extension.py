@@ -14,9 +14,9 @@ from typing import assert_never
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, terms, types, walk
-from accordant.typecheck.checked import Expression
-from accordant.typecheck.types import Type
+from accordant.typecheck.tree import checked, terms, types, walk
+from accordant.typecheck.tree.checked import Expression
+from accordant.typecheck.tree.types import Type
 from accordant.upgrade.result import incompatible
 
 

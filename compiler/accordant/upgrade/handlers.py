@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
-from accordant.typecheck import checked, terms, walk
+from accordant.typecheck.tree import checked, terms, walk
 from accordant.upgrade.pairing import Place
 from accordant.upgrade.renaming import owner_of, signature_of
 

@@ -12,10 +12,10 @@ from typing import Literal
 from msgspec.structs import replace
 
 from accordant.diagnostics import Diagnostic, Span, SpecError
-from accordant.emit.effects import durability
-from accordant.typecheck import checked, terms, types
-from accordant.typecheck.checked import Expression
-from accordant.typecheck.finiteness import uses_integers
+from accordant.emit.code.effects import durability
+from accordant.typecheck.rules.finiteness import uses_integers
+from accordant.typecheck.tree import checked, terms, types
+from accordant.typecheck.tree.checked import Expression
 from accordant.upgrade import handlers, lemmas, service_changes, service_reads, services, texts
 from accordant.upgrade.claims import Continuity
 from accordant.upgrade.conflicts import conflicts, is_given_up

@@ -9,8 +9,8 @@ from typing import Any
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, terms, types, walk
-from accordant.typecheck.checked import Expression
+from accordant.typecheck.tree import checked, terms, types, walk
+from accordant.typecheck.tree.checked import Expression
 from accordant.upgrade.extension import events_of
 from accordant.upgrade.pairing import Pairing, state_variable, variables_of
 from accordant.upgrade.result import Incompatible, Lemma, Step

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Set
 
 from msgspec.structs import replace
 
-from accordant.model.forms import transform
+from accordant.model.formulas.forms import transform
 from accordant.model.system import Action, Model, Received, Update
 from accordant.model.term import (
     FALSE,

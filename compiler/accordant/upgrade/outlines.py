@@ -11,8 +11,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from accordant.typecheck import checked, outlines, walk
+from accordant.typecheck.code import outlines
 from accordant.typecheck.tasks.outlines import locals_of
+from accordant.typecheck.tree import checked, walk
 
 
 def without_outlines(protocol: checked.Protocol) -> checked.Protocol:

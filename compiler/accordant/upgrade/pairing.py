@@ -20,8 +20,8 @@ from typing import Final, Literal, TypeVar
 from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics
-from accordant.emit.effects import durability
-from accordant.typecheck import checked, terms, types
+from accordant.emit.code.effects import durability
+from accordant.typecheck.tree import checked, terms, types
 from accordant.upgrade.extension import Extension, events_of, field_default, top_level_names
 from accordant.upgrade.renaming import Translation, owner_of
 from accordant.upgrade.result import Incompatible, incompatible

@@ -25,7 +25,7 @@ from typing import Any, TypeAlias, TypeVar, cast, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
-from accordant.model.forms import transform
+from accordant.model.formulas.forms import transform
 from accordant.model.system import (
     Action,
     Assertion,

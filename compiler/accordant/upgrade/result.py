@@ -8,7 +8,7 @@ from typing import Literal, TypeAlias
 
 from accordant.diagnostics import Code, Diagnostic, Label, Span, SpecError
 from accordant.frontend import Compiled
-from accordant.typecheck import checked
+from accordant.typecheck.tree import checked
 
 Mode: TypeAlias = Literal["rolling", "stop", "rollback"]
 Direction: TypeAlias = Literal["upgrade", "rollback"]

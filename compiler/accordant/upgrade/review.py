@@ -15,8 +15,8 @@ from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
 from accordant.frontend import Compiled
 from accordant.model.assumptions import Assumed, of_model
-from accordant.typecheck import checked, types
-from accordant.typecheck.walk import all_statements
+from accordant.typecheck.tree import checked, types
+from accordant.typecheck.tree.walk import all_statements
 from accordant.upgrade.claims import claims_of
 from accordant.upgrade.handlers import canonical
 

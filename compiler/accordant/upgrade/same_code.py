@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from accordant.emit.identity import spec_hash
-from accordant.typecheck import checked
+from accordant.typecheck.tree import checked
 from accordant.upgrade.pairing import variables_of
 from accordant.upgrade.programs import Programs
 from accordant.upgrade.result import Mode, incompatible

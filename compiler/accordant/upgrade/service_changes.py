@@ -8,8 +8,8 @@ from msgspec.structs import replace
 
 from accordant.emit.identity import spec_hash
 from accordant.syntax import tree
-from accordant.typecheck import checked
 from accordant.typecheck.tasks.operations import operations
+from accordant.typecheck.tree import checked
 from accordant.upgrade.handlers import canonical, without_ghosts
 from accordant.upgrade.pairing import NO_MIGRATION, Operation, Pairing, variables_of
 from accordant.upgrade.programs import Programs

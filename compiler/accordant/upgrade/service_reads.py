@@ -25,8 +25,8 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, terms, types, walk
-from accordant.typecheck.checked import Expression, Statement
+from accordant.typecheck.tree import checked, terms, types, walk
+from accordant.typecheck.tree.checked import Expression, Statement
 from accordant.upgrade.extension import Extension
 from accordant.upgrade.pairing import Pairing, variables_of
 

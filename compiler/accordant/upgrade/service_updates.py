@@ -14,7 +14,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from accordant.typecheck import checked, terms, types, walk
+from accordant.typecheck.tree import checked, terms, types, walk
 from accordant.upgrade.extension import Extension
 
 

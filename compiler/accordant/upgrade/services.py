@@ -26,8 +26,8 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Diagnostics
 from accordant.syntax import tree
-from accordant.typecheck import checked, terms, types, walk
 from accordant.typecheck.protocol import check
+from accordant.typecheck.tree import checked, terms, types, walk
 from accordant.upgrade.outlines import without_outlines
 from accordant.upgrade.pairing import Pairing, variables_of
 from accordant.upgrade.programs import reset

@@ -12,18 +12,18 @@ from msgspec.structs import replace
 from accordant.diagnostics import Code, Diagnostics, Source, Span
 from accordant.frontend import Compiled
 from accordant.syntax import parse, tree
-from accordant.typecheck import checked, types, walk
-from accordant.typecheck.bindings import Scope
-from accordant.typecheck.error_type import ERROR
-from accordant.typecheck.expressions import Expressions
-from accordant.typecheck.extremes import check_extremes
-from accordant.typecheck.imports import resolve
-from accordant.typecheck.loops import resolve_loops
-from accordant.typecheck.mentions import nodes
+from accordant.typecheck.code.loops import resolve_loops
+from accordant.typecheck.code.statements import Statements
 from accordant.typecheck.mode import Mode
-from accordant.typecheck.neighbours import check_handler_counting
+from accordant.typecheck.names.bindings import Scope
+from accordant.typecheck.names.imports import resolve
+from accordant.typecheck.names.mentions import nodes
 from accordant.typecheck.protocol import vocabulary
-from accordant.typecheck.statements import Statements
+from accordant.typecheck.rules.neighbours import check_handler_counting
+from accordant.typecheck.tree import checked, types, walk
+from accordant.typecheck.tree.error_type import ERROR
+from accordant.typecheck.values.expressions import Expressions
+from accordant.typecheck.values.extremes import check_extremes
 from accordant.upgrade.extension import named_types
 from accordant.upgrade.outlines import stripped, without_outlines
 from accordant.upgrade.pairing import Place, is_stored, state_variable

@@ -22,8 +22,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, terms, types, walk
-from accordant.typecheck.checked import Expression
+from accordant.typecheck.tree import checked, terms, types, walk
+from accordant.typecheck.tree.checked import Expression
 from accordant.upgrade.result import incompatible
 
 _T = TypeVar("_T")

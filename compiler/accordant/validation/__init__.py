@@ -8,6 +8,6 @@ evaluated on the same set. The solver must then show that both accept the same e
 the same variables, messages and stored data. If the emitter forgot the durable write, or wrote `>=`
 for `>`, that fails for some state.
 
-Read `world` for the unknown state, `nodes` for the code's side, `actions` for the model's, and
-`obligations` for the comparison.
+Read `world` for the unknown state, `python.nodes` for the code's side, `actions` for the model's,
+and `obligations` for the comparison.
 """

@@ -24,9 +24,9 @@ from accordant.validation import algebra, functions, logic
 from accordant.validation.algebra import merge
 from accordant.validation.events import Event, Vocabulary
 from accordant.validation.logic import FALSE, NODE, Row, Substitution, Term, both
+from accordant.validation.python.source import Unsupported
 from accordant.validation.schema import Undecidable
 from accordant.validation.semantics import Scope, Semantics
-from accordant.validation.source import Unsupported
 from accordant.validation.types import AtomType, OptionType, ProductType, SetType, Type
 from accordant.validation.values import (
     Atom,

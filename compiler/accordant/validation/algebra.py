@@ -36,7 +36,7 @@ from accordant.validation.logic import (
     ite,
     negate,
 )
-from accordant.validation.source import Class, Unsupported
+from accordant.validation.python.source import Class, Unsupported
 from accordant.validation.types import (
     NO_TYPE,
     AtomType,

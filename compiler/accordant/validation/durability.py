@@ -19,11 +19,11 @@ from accordant.validation import algebra, functions, logic
 from accordant.validation.algebra import equal, merge, within
 from accordant.validation.effects import selected
 from accordant.validation.events import Vocabulary
-from accordant.validation.library import APPENDED, POSITIONS, Encoding, Rows, Stored
 from accordant.validation.logic import BOOL, FALSE, TRUE, Term, all_of, both, implies, negate
-from accordant.validation.operations import integer
+from accordant.validation.python.library import APPENDED, POSITIONS, Encoding, Rows, Stored
+from accordant.validation.python.operations import integer
+from accordant.validation.python.source import plain
 from accordant.validation.semantics import Semantics
-from accordant.validation.source import plain
 from accordant.validation.types import BOOLEAN, ListType, MapType, SetType, Type
 from accordant.validation.values import (
     NOTHING,

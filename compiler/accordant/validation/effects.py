@@ -14,7 +14,7 @@ from functools import partial
 from accordant.validation import algebra, logic
 from accordant.validation.events import Vocabulary
 from accordant.validation.logic import FALSE, ONE, ZERO, Term, both, implies
-from accordant.validation.source import Class
+from accordant.validation.python.source import Class
 from accordant.validation.types import ANY_NODE, ProductType
 from accordant.validation.values import (
     Item,

@@ -11,7 +11,7 @@ from accordant.model.term import Sort
 from accordant.validation import logic
 from accordant.validation.algebra import merge
 from accordant.validation.logic import BOOL, TRUE, Term, negate
-from accordant.validation.source import Class, Unsupported
+from accordant.validation.python.source import Class, Unsupported
 from accordant.validation.types import ProductType, Type
 from accordant.validation.values import Product, Value, is_none, number, truth_value
 from accordant.validation.world import World, unknown

@@ -35,7 +35,7 @@ from accordant.validation.logic import (
     implies,
     negate,
 )
-from accordant.validation.source import Unsupported
+from accordant.validation.python.source import Unsupported
 from accordant.validation.types import (
     join_all,
 )

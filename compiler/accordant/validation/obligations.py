@@ -24,11 +24,11 @@ from accordant.validation.durability import Durability
 from accordant.validation.effects import same_effects, selected
 from accordant.validation.events import Event, Vocabulary
 from accordant.validation.logic import FALSE, TRUE, Term, any_of, both, implies, negate
-from accordant.validation.loops import UNREPEATABLE
-from accordant.validation.nodes import Run
-from accordant.validation.paths import Fault
+from accordant.validation.python.loops import UNREPEATABLE
+from accordant.validation.python.nodes import Run
+from accordant.validation.python.paths import Fault
+from accordant.validation.python.source import Unsupported
 from accordant.validation.semantics import Semantics
-from accordant.validation.source import Unsupported
 from accordant.validation.values import (
     NOTHING,
     UNSORTED,

@@ -11,14 +11,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import assert_never
 
-from accordant.lower.shapes import Shapes
+from accordant.lower.state.shapes import Shapes
 from accordant.model import layout, sorts, term
 from accordant.model.system import Model
-from accordant.typecheck import checked, types
+from accordant.typecheck.tree import checked, types
 from accordant.validation import algebra, functions, logic
 from accordant.validation.algebra import merge
 from accordant.validation.logic import FALSE, INT, NODE, OPAQUE, TAG, TRUE, Term, negate
-from accordant.validation.source import Class, Source, Unsupported, plain
+from accordant.validation.python.source import Class, Source, Unsupported, plain
 from accordant.validation.types import (
     BOOLEAN,
     INTEGER,

@@ -21,7 +21,7 @@ from accordant.validation import algebra, functions, logic
 from accordant.validation.algebra import as_sequence, merge, within
 from accordant.validation.functions import truth
 from accordant.validation.logic import FALSE, TRUE, ZERO, Row, Term, both, negate
-from accordant.validation.operations import integer
+from accordant.validation.python.operations import integer
 from accordant.validation.schema import Undecidable
 from accordant.validation.types import ListType, MapType, SetType, Type
 from accordant.validation.values import (

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Final, Literal, TypeAlias
 
 from accordant.validation.logic import BOOL, INT, NODE, Sort
-from accordant.validation.source import Class, Unsupported
+from accordant.validation.python.source import Class, Unsupported
 
 
 @dataclass(frozen=True, slots=True)

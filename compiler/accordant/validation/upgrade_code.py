@@ -18,9 +18,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Literal
 
-from accordant.typecheck import checked
+from accordant.typecheck.tree import checked
 from accordant.validation.events import DRIVER_CLASSES
-from accordant.validation.source import Source, Unsupported, outside, without_docstring
+from accordant.validation.python.source import Source, Unsupported, outside, without_docstring
 
 
 @dataclass(frozen=True, slots=True)

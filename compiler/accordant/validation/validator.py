@@ -41,29 +41,29 @@ from typing import Final
 
 from accordant.lower.protocol import lower
 from accordant.model.system import Model
-from accordant.typecheck import checked
+from accordant.typecheck.tree import checked
 from accordant.validation import algebra, logic
 from accordant.validation.actions import Handler
-from accordant.validation.concrete import load
-from accordant.validation.confirm import Confirmation
+from accordant.validation.differences.concrete import load
+from accordant.validation.differences.confirm import Confirmation
+from accordant.validation.differences.witness import SIZES, Input, small_inputs
 from accordant.validation.durability import Durability
 from accordant.validation.events import Event, Vocabulary
-from accordant.validation.index_upkeep import Upkeep
-from accordant.validation.indexes import Index
-from accordant.validation.interpreter import Interpreter
-from accordant.validation.library import Stored
+from accordant.validation.indexing.index_upkeep import Upkeep
+from accordant.validation.indexing.indexes import Index
 from accordant.validation.logic import FALSE, INT, TRUE, ZERO, Term, all_of, both, either, negate
-from accordant.validation.nodes import Node, Run
 from accordant.validation.obligations import Goal, Obligations
+from accordant.validation.python.interpreter import Interpreter
+from accordant.validation.python.library import Stored
+from accordant.validation.python.nodes import Node, Run
+from accordant.validation.python.source import Class, Source, Unsupported
 from accordant.validation.result import INDEXES, Check, Difference, Validation
 from accordant.validation.schema import Schema, Undecidable
 from accordant.validation.semantics import Semantics
 from accordant.validation.solver import Effort, Query
-from accordant.validation.source import Class, Source, Unsupported
 from accordant.validation.types import Type, UnionType
 from accordant.validation.typings import Typings
 from accordant.validation.upgrade_code import UpgradeCode, as_module
-from accordant.validation.witness import SIZES, Input, small_inputs
 from accordant.validation.world import World, unknown
 
 _EFFORTS: Final = (Effort(1_000_000), Effort(2_000_000, 2, instances=True), Effort(3_000_000, 4))

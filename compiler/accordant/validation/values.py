@@ -12,7 +12,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 
 from accordant.validation import logic
 from accordant.validation.logic import BOOL, FALSE, INT, TRUE, Row, Substitution, Term
-from accordant.validation.source import Class
+from accordant.validation.python.source import Class
 from accordant.validation.types import NO_TYPE, Type
 
 

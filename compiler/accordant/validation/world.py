@@ -13,7 +13,7 @@ from functools import partial
 from typing import assert_never
 
 from accordant.model import layout, term, thresholds
-from accordant.typecheck import checked
+from accordant.typecheck.tree import checked
 from accordant.validation import algebra, functions, logic
 from accordant.validation.algebra import merge, within
 from accordant.validation.logic import INT, NODE, ZERO, Term, all_of, both, negate

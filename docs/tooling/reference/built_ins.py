@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from accordant.typecheck.builtins import BUILTINS
+from accordant.typecheck.values.builtins import BUILTINS
 
 
 def page() -> Iterator[str]:

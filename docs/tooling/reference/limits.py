@@ -33,7 +33,7 @@ class _Section:
     limits: tuple[_Limit, ...]
 
 
-_GREATEST = "accordant.modelcheck.enumeration.GREATEST"
+_GREATEST = "accordant.modelcheck.instances.enumeration.GREATEST"
 _SECTIONS = (
     _Section(
         "Specs",
@@ -42,24 +42,28 @@ _SECTIONS = (
             _Limit("levels of nesting in the text", "accordant.syntax.parser.DEEPEST"),
             _Limit(
                 "levels of nesting, with functions and definitions expanded",
-                "accordant.typecheck.nesting.DEEPEST",
+                "accordant.typecheck.names.nesting.DEEPEST",
             ),
-            _Limit("loops within each other", "accordant.typecheck.loops.DEEPEST"),
+            _Limit("loops within each other", "accordant.typecheck.code.loops.DEEPEST"),
             _Limit(
                 "statements of one async handler or operation, after it is cut at each `await`",
                 "accordant.typecheck.tasks.segments.LARGEST",
             ),
             _Limit(
                 "statements in a loop that skips elements, after they are copied into its branches",
-                "accordant.typecheck.skips.LARGEST",
+                "accordant.typecheck.code.skipped_passes.LARGEST",
             ),
             _Limit(
                 "nodes of the syntax tree to which one call expands",
-                "accordant.typecheck.calls.LARGEST",
+                "accordant.typecheck.values.calls.LARGEST",
             ),
-            _Limit("subterms of one formula in the model", "accordant.lower.limits.LARGEST"),
-            _Limit("levels of one formula in the model", "accordant.lower.limits.DEEPEST"),
-            _Limit("files in a chain of imports", "accordant.typecheck.imports._LONGEST_CHAIN"),
+            _Limit(
+                "subterms of one formula in the model", "accordant.lower.actions.limits.LARGEST"
+            ),
+            _Limit("levels of one formula in the model", "accordant.lower.actions.limits.DEEPEST"),
+            _Limit(
+                "files in a chain of imports", "accordant.typecheck.names.imports._LONGEST_CHAIN"
+            ),
         ),
     ),
     _Section(
@@ -68,7 +72,8 @@ _SECTIONS = (
         (
             _Limit("errors that are shown for one file", "accordant.command.main.MOST_ERRORS"),
             _Limit(
-                "megabytes of a generated module", "accordant.pipeline.module_source.MOST_MEGABYTES"
+                "megabytes of a generated module",
+                "accordant.pipeline.files.module_source.MOST_MEGABYTES",
             ),
             _Limit(
                 "megabytes of the cache, unless `ACCORDANT_CACHE_MB` is set",
@@ -107,20 +112,23 @@ _SECTIONS = (
             _Limit("the size `tick`", f"{_GREATEST}.ticks"),
             _Limit("the size `Call`", f"{_GREATEST}.call"),
             _Limit(
-                "assignments of the constants", "accordant.modelcheck.initial_states._CONSTANTS"
+                "assignments of the constants",
+                "accordant.modelcheck.instances.initial_states._CONSTANTS",
             ),
             _Limit(
                 "the same, if there are shared constants and their values can be listed",
-                "accordant.modelcheck.shared_constants.CLASSES",
+                "accordant.modelcheck.instances.shared_constants.CLASSES",
             ),
             _Limit(
                 "values of a setting that steps can tell apart, for all to be tried",
-                "accordant.finite.settings.KINDS",
+                "accordant.finite.domains.settings.KINDS",
             ),
-            _Limit("values in the range of such a setting", "accordant.finite.settings.WIDEST"),
+            _Limit(
+                "values in the range of such a setting", "accordant.finite.domains.settings.WIDEST"
+            ),
             _Limit(
                 "combinations of one step's integer inputs with all of those values",
-                "accordant.finite.settings._COMBINATIONS",
+                "accordant.finite.domains.settings._COMBINATIONS",
             ),
             _Limit("sets of one type that messages can carry", "accordant.finite.unbounded.SETS"),
             _Limit(
@@ -153,7 +161,7 @@ _SECTIONS = (
             ),
             _Limit(
                 "a request, which is half of `message_limit`",
-                "accordant_runtime.host.requests.LARGEST",
+                "accordant_runtime.host.clients.requests.LARGEST",
                 in_bytes=True,
             ),
             _Limit(
@@ -178,7 +186,7 @@ _SECTIONS = (
             _Limit("levels of nesting in a payload", "accordant_runtime.payloads.DEEPEST"),
             _Limit(
                 "connections whose handshake is pending",
-                "accordant_runtime.host.peers.MOST_STRANGERS",
+                "accordant_runtime.host.network.peers.MOST_STRANGERS",
             ),
         ),
     ),
@@ -193,15 +201,15 @@ _SECTIONS = (
             ),
             _Limit(
                 "connections of clients to one node",
-                "accordant_runtime.host.sessions.MOST_SESSIONS",
+                "accordant_runtime.host.clients.sessions.MOST_SESSIONS",
             ),
             _Limit(
                 "unfinished operations of one connection",
-                "accordant_runtime.host.sessions.MOST_OPERATIONS",
+                "accordant_runtime.host.clients.sessions.MOST_OPERATIONS",
             ),
             _Limit(
                 "data that a client may leave unread before it is disconnected",
-                "accordant_runtime.host.sessions.MOST_UNSENT",
+                "accordant_runtime.host.clients.sessions.MOST_UNSENT",
                 in_bytes=True,
             ),
             _Limit(

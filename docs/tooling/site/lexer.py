@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from accordant.syntax.words import KEYWORDS, ROLE_WORDS, STATEMENT_WORDS
-from accordant.typecheck.builtins import NAMES
+from accordant.typecheck.values.builtins import NAMES
 from pygments.lexer import RegexLexer, words
 from pygments.token import Comment, Keyword, Name, Number, Operator, String, Text
 

@@ -19,7 +19,7 @@ from typing import Any, Final
 from accordant_runtime.atomic.errors import UsageError
 from accordant_runtime.atomic.pool import Pool
 from accordant_runtime.atomic.protocol import spec
-from accordant_runtime.services.transaction import Database, Unusable
+from accordant_runtime.services.sql.transaction import Database, Unusable
 
 FORMAT: Final = "1"
 PURGED_AT_ONCE = 10_000

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Final, Protocol, TypeAlias
 
 from accordant_runtime.atomic.sites import Login, Sites
-from accordant_runtime.services.postgresql_session import identifier
+from accordant_runtime.services.engines.postgresql_session import identifier
 
 Execute: TypeAlias = Callable[[str], object]
 """Runs the SQL that prepares, in the open transaction of an application's connection."""

@@ -10,11 +10,17 @@ from contextlib import contextmanager, suppress
 from typing import Final
 
 from accordant_runtime.atomic.errors import Unavailable, UsageError
-from accordant_runtime.services.database_urls import as_url, scheme
-from accordant_runtime.services.transaction import Database, Failure, Result, Statement, Unusable
+from accordant_runtime.services.sql.database_urls import as_url, scheme
+from accordant_runtime.services.sql.transaction import (
+    Database,
+    Failure,
+    Result,
+    Statement,
+    Unusable,
+)
 
 try:
-    from accordant_runtime.services.postgresql import open_database
+    from accordant_runtime.services.engines.postgresql import open_database
 except ImportError as missing:
     raise ImportError(
         f"atomic commit needs psycopg ({missing}): pip install 'psycopg[binary]'", name="psycopg"

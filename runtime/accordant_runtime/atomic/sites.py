@@ -11,7 +11,7 @@ from accordant_runtime.atomic.errors import Unavailable, UsageError
 from accordant_runtime.atomic.log import Log
 from accordant_runtime.atomic.pool import Pool
 from accordant_runtime.atomic.results import Branch
-from accordant_runtime.services.transaction import Database
+from accordant_runtime.services.sql.transaction import Database
 
 EXAMINE: Final = """SELECT
     (SELECT system_identifier FROM pg_catalog.pg_control_system())::text || '/' || oid::text,

@@ -2,15 +2,15 @@
 
     backup.json     what it is of; written last, so a directory without it is no backup
     cluster.toml    the cluster file
-    nodes/s1/       the directory of each node, all as they were at one moment (host/copies.py)
+    nodes/s1/       the directory of each node, all of one moment (host/backups/copies.py)
     traces/s1.trace its steps until then
 
 A cluster that is given a backup is given it whole. Its nodes' disks get other names
 (storage/disk_ids.py): so a node that has missed it, or one that was given it alone, is refused
 by the others, whoever starts first.
 
-A backup of Raft that is taken over the network has only the leader's directory (host/backup.py),
-and becomes a new cluster (cluster/recovery.py).
+A backup of Raft that is taken over the network has only the leader's directory
+(host/backups/backup.py), and becomes a new cluster (cluster/recovery.py).
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from accordant_common.files import sync_directory
 from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout
-from accordant_runtime.cluster.process import NodeProcess
+from accordant_runtime.cluster.processes.process import NodeProcess
 from accordant_runtime.cluster.services import refuse
 from accordant_runtime.contract import NodeId
 from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config

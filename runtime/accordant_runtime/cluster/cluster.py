@@ -27,29 +27,29 @@ from msgspec.structs import replace
 
 from accordant_runtime.calls import services
 from accordant_runtime.cluster.backup import back_up, restore
-from accordant_runtime.cluster.call_steering import CallSteering
 from accordant_runtime.cluster.driver import NodeDown, NodeOutput, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, groups_of
-from accordant_runtime.cluster.forking import Forker
-from accordant_runtime.cluster.launch import Launch
+from accordant_runtime.cluster.faults.call_steering import CallSteering
+from accordant_runtime.cluster.faults.proxy import Link
+from accordant_runtime.cluster.faults.steering import check_all_met
 from accordant_runtime.cluster.members import Membership
 from accordant_runtime.cluster.plan import Layout, configure, hold, member, write_config, write_view
-from accordant_runtime.cluster.process import NodeProcess
-from accordant_runtime.cluster.proxy import Link
+from accordant_runtime.cluster.processes.forking import Forker
+from accordant_runtime.cluster.processes.launch import Launch
+from accordant_runtime.cluster.processes.process import NodeProcess
 from accordant_runtime.cluster.services import absolute, refuse, urls
 from accordant_runtime.cluster.status import ClusterEvent as ClusterEvent
 from accordant_runtime.cluster.status import Happening as Happening
 from accordant_runtime.cluster.status import NodeStatus as NodeStatus
 from accordant_runtime.cluster.status import Outcome as Outcome
-from accordant_runtime.cluster.steering import check_all_met
 from accordant_runtime.cluster.upgrade import Turn, Versions
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.application import RequestError
+from accordant_runtime.host.clients.requests import Requests
 from accordant_runtime.host.config import Address, ClusterConfig
-from accordant_runtime.host.identity import founding
-from accordant_runtime.host.requests import Requests
+from accordant_runtime.host.membership.identity import founding
 from accordant_runtime.integers import show
 from accordant_runtime.load import LoadError, ModuleLike, load, locate
 from accordant_runtime.payload_boundary import boundary_of

@@ -46,7 +46,7 @@ from accordant_runtime.host.config import (
     shared_values,
 )
 from accordant_runtime.host.creation import create_data, is_created
-from accordant_runtime.host.directory import read_directory
+from accordant_runtime.host.membership.directory import read_directory
 from accordant_runtime.membership import ClusterError, make_cluster, nodes, parameters
 from accordant_runtime.shared import encode_shared
 from accordant_runtime.storage.counter_file import read_count
@@ -394,7 +394,7 @@ def _free(stack: ExitStack, wanted: Address | None, reserved: ExitStack) -> Addr
 def _certificates(layout: Layout, members: Iterable[NodeId]) -> TlsFiles:
     """Return the files of certificates; those that are missing are made."""
     # Only clusters with TLS need it, and it takes long to load.
-    from accordant_runtime.host import certificates
+    from accordant_runtime.host.security import certificates
 
     directory = layout.certificates.resolve()
     files = TlsFiles(directory / "ca.pem", directory)

@@ -7,7 +7,7 @@ application's files and the entries are taken as they are.
 
 The founders are that node and a removed one with a random name. Every runtime compares founders in
 the handshake, so no node of the old cluster can connect, nor one of another restore of this data
-(see host/restores.py).
+(see host/backups/restores.py).
 """
 
 from __future__ import annotations
@@ -23,12 +23,13 @@ from typing import Any, Final, cast
 from accordant_runtime.cluster.backup import REMOTE_FORMAT, checksums, data_files, read_manifest
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.contract import Module, NodeId, Write, clock_drift, links, shared_fields
-from accordant_runtime.host import directory, restores
+from accordant_runtime.host.backups import restores
 from accordant_runtime.host.config import NOWHERE, ClusterConfig, ConfigError, NodeConfig
 from accordant_runtime.host.creation import ORIGIN
-from accordant_runtime.host.identity import identity
-from accordant_runtime.host.upgrade import migrate
-from accordant_runtime.host.zero import choose
+from accordant_runtime.host.membership import directory
+from accordant_runtime.host.membership.identity import identity
+from accordant_runtime.host.membership.zero_owner import choose
+from accordant_runtime.host.upgrades.data import migrate
 from accordant_runtime.kv.disk_replacement import is_raft
 from accordant_runtime.raft_state import reconfigurable
 from accordant_runtime.storage import disk_ids

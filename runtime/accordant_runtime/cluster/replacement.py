@@ -21,9 +21,14 @@ from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.plan import Layout, member
 from accordant_runtime.contract import Module, NodeId, Role, Write, clock_drift, links
 from accordant_runtime.host.config import ClusterConfig, ConfigError, read_config
-from accordant_runtime.host.directory import Directory, combine, read_directory, write_directory
-from accordant_runtime.host.identity import identity
-from accordant_runtime.host.members import Removed
+from accordant_runtime.host.membership.directory import (
+    Directory,
+    combine,
+    read_directory,
+    write_directory,
+)
+from accordant_runtime.host.membership.identity import identity
+from accordant_runtime.host.membership.members import Removed
 from accordant_runtime.kv.disk_replacement import inherited, is_raft, newest
 from accordant_runtime.raft_state import reconfigurable
 from accordant_runtime.storage.copying import link_files, sync_files

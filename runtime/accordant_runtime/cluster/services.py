@@ -18,7 +18,7 @@ from accordant_runtime.groups import (
     wrong_label,
 )
 from accordant_runtime.host.config import ClusterConfig
-from accordant_runtime.services.database_urls import scheme, sqlite_url_in
+from accordant_runtime.services.sql.database_urls import scheme, sqlite_url_in
 
 _RELATIVE: Final = re.compile(r"^(file:|raft:)(?=[^/:])|\?certificate=(?=[^/].*\.pem$)")
 

@@ -26,9 +26,7 @@ from typing import Any, Final, Protocol
 from accordant_runtime.calls import draws, services
 from accordant_runtime.cluster.driver import NodeDown, NodeOutput, encode_answers, overdue
 from accordant_runtime.cluster.errors import ClusterFailure, Violated, groups_of, unknown_node
-from accordant_runtime.cluster.plan import cluster_with
-from accordant_runtime.cluster.simulated_calls import Courses
-from accordant_runtime.cluster.steering import (
+from accordant_runtime.cluster.faults.steering import (
     Fault,
     check_all_met,
     check_fault,
@@ -37,6 +35,8 @@ from accordant_runtime.cluster.steering import (
     nothing_to_land,
     picked_index,
 )
+from accordant_runtime.cluster.plan import cluster_with
+from accordant_runtime.cluster.simulated_calls import Courses
 from accordant_runtime.cluster.variables import variables
 from accordant_runtime.codec import Codec, Json
 from accordant_runtime.constants import require_assumptions
@@ -56,8 +56,8 @@ from accordant_runtime.contract import (
 )
 from accordant_runtime.effects import Questions, carrier
 from accordant_runtime.host.application import RequestError
+from accordant_runtime.host.clients.requests import Requests
 from accordant_runtime.host.config import ConfigError, constants_by_node, decode_constants
-from accordant_runtime.host.requests import Requests
 from accordant_runtime.load import LoadError, ModuleLike, load
 from accordant_runtime.membership import ClusterError
 from accordant_runtime.membership import nodes as members_of

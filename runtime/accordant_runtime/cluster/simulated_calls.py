@@ -6,7 +6,7 @@ from collections import defaultdict
 from typing import NamedTuple
 
 from accordant_runtime.calls import Call
-from accordant_runtime.cluster.steering import Fault, Faults, name_of, take_fault
+from accordant_runtime.cluster.faults.steering import Fault, Faults, name_of, take_fault
 from accordant_runtime.contract import NodeId
 from accordant_runtime.simulation.open_calls import Awaited, Fresh, OpenCalls
 from accordant_runtime.step import Request

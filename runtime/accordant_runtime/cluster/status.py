@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from accordant_runtime.cluster.process import State
+from accordant_runtime.cluster.processes.process import State
 from accordant_runtime.contract import NodeId
 
 

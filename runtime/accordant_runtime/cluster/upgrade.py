@@ -41,8 +41,8 @@ from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import read_config
-from accordant_runtime.host.upgrade import require_proof, require_rollback
-from accordant_runtime.host.upgrade_links import UndeliveredMessages
+from accordant_runtime.host.upgrades.data import require_proof, require_rollback
+from accordant_runtime.host.upgrades.outboxes import UndeliveredMessages
 from accordant_runtime.load import ModuleLike, load, locate
 from accordant_runtime.module_copies import adopted
 from accordant_runtime.storage.directory import StorageError

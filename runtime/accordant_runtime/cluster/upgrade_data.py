@@ -23,15 +23,9 @@ from accordant_runtime.host.config import (
     read_config,
     shared_data,
 )
-from accordant_runtime.host.identity import identity
-from accordant_runtime.host.logger import node_logger
-from accordant_runtime.host.service_overrides import (
-    Unproved,
-    find_unproved,
-    states_to_check,
-    upgrade_anyway,
-)
-from accordant_runtime.host.upgrade import (
+from accordant_runtime.host.membership.identity import identity
+from accordant_runtime.host.monitoring.logger import node_logger
+from accordant_runtime.host.upgrades.data import (
     TYPES_ONLY,
     Preview,
     migrate,
@@ -41,7 +35,13 @@ from accordant_runtime.host.upgrade import (
     require_rollback,
     roll_back,
 )
-from accordant_runtime.host.upgrade_history import earlier_config
+from accordant_runtime.host.upgrades.history import earlier_config
+from accordant_runtime.host.upgrades.service_overrides import (
+    Unproved,
+    find_unproved,
+    states_to_check,
+    upgrade_anyway,
+)
 from accordant_runtime.load import LoadError
 from accordant_runtime.storage.directory import StorageError, unusable
 from accordant_runtime.storage.store import DATABASE

@@ -21,10 +21,10 @@ from accordant_runtime.embedding import termination, uwsgi_forks
 from accordant_runtime.embedding.blocking import FORKED, Blocking
 from accordant_runtime.embedding.endpoint import Endpoint
 from accordant_runtime.host.application import HostError, RequestError
+from accordant_runtime.host.calls.running_tasks import STOP_TIMEOUT
 from accordant_runtime.host.config import ConfigError
-from accordant_runtime.host.health import Health
 from accordant_runtime.host.host import Host
-from accordant_runtime.host.running_tasks import STOP_TIMEOUT
+from accordant_runtime.host.monitoring.health import Health
 from accordant_runtime.wire.calls import Unavailable
 
 _HEALTH_PATIENCE: Final = 2.0

@@ -21,13 +21,13 @@ from accordant_runtime.embedding.blocking import Blocking, BlockingClient
 from accordant_runtime.embedding.endpoint import TIMEOUT, Endpoint, Outputs, configuration
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.bridge import Where
-from accordant_runtime.host.calling import ignored
-from accordant_runtime.host.channel import Channel
-from accordant_runtime.host.client_codec import client_codec
+from accordant_runtime.host.clients.calling import ignored
+from accordant_runtime.host.clients.channel import Channel
+from accordant_runtime.host.clients.client_codec import client_codec
+from accordant_runtime.host.clients.requests import Requests
 from accordant_runtime.host.config import ClusterConfig, ConfigError, TlsFiles
-from accordant_runtime.host.peers import LONGEST_PAUSE, SHORTEST_PAUSE
-from accordant_runtime.host.requests import Requests
-from accordant_runtime.host.tls import client_context
+from accordant_runtime.host.network.peers import LONGEST_PAUSE, SHORTEST_PAUSE
+from accordant_runtime.host.security.tls import client_context
 from accordant_runtime.integers import show
 from accordant_runtime.load import ModuleLike, load
 from accordant_runtime.module_copies import adopted, translated

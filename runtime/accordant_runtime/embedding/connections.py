@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 from weakref import WeakKeyDictionary
 
 from accordant_runtime.host.application import RequestError
-from accordant_runtime.services.submission_table import Target
+from accordant_runtime.services.sql.submission_table import Target
 
 Row: TypeAlias = tuple[str, str, str]
 Insert: TypeAlias = Callable[[Any, Target, Row], Any]

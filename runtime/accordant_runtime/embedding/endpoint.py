@@ -14,8 +14,8 @@ from accordant_runtime.calls import Calls
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.bridge import Where
+from accordant_runtime.host.calls.task_admission import NOT_STEPPED
 from accordant_runtime.host.config import ClusterConfig, read_config
-from accordant_runtime.host.turns import NOT_STEPPED
 from accordant_runtime.integers import show
 from accordant_runtime.module_copies import counterpart, translated
 from accordant_runtime.wire.calls import Unavailable

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from accordant_runtime.load import ModuleLike, load
-from accordant_runtime.services.tables import owned_table_name
+from accordant_runtime.services.sql.tables import owned_table_name
 
 _KEPT: Final = 45
 """So many characters of a name are kept if it gets a hash."""

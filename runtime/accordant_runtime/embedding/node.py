@@ -20,15 +20,16 @@ from accordant_runtime.embedding.blocking_node import BlockingNode, LocalNode
 from accordant_runtime.embedding.endpoint import configuration
 from accordant_runtime.embedding.failure_notice import FailureNotice
 from accordant_runtime.embedding.submitting import insert
-from accordant_runtime.host import anonymous, calling
-from accordant_runtime.host.alone import alone
 from accordant_runtime.host.application import HostError, Node, RequestError
 from accordant_runtime.host.bridge import Where
+from accordant_runtime.host.calls.running_tasks import STOP_TIMEOUT
+from accordant_runtime.host.clients import calling
 from accordant_runtime.host.config import ClusterConfig, ConfigError
-from accordant_runtime.host.health import Health
 from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
-from accordant_runtime.host.logger import node_logger
-from accordant_runtime.host.running_tasks import STOP_TIMEOUT
+from accordant_runtime.host.membership import anonymous
+from accordant_runtime.host.membership.without_cluster import alone
+from accordant_runtime.host.monitoring.health import Health
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.load import ModuleLike, load
 from accordant_runtime.module_copies import counterpart
 from accordant_runtime.settings import declared_settings

@@ -10,7 +10,7 @@ from accordant_runtime.contract import Message
 from accordant_runtime.embedding.connections import Insert, OtherDatabase, Row, inserter
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.host import Host
-from accordant_runtime.services.submission_table import Target
+from accordant_runtime.services.sql.submission_table import Target
 
 _OTHER_DATABASE: Final = ("42P01", "23514")
 """PostgreSQL's codes for a missing table, also in a missing schema, and for a failed `CHECK`."""

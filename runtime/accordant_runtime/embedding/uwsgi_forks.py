@@ -1,8 +1,8 @@
 """What a node must know about uWSGI, which forks from C and by default runs no fork hooks.
 
 Its workers inherit whatever another thread holds at that moment: SQLite's record of a lock
-(services/fork_guard.py), or even Python's interpreter lock. It also forks again whenever a worker
-ends. So no thread of a node may run in the process from which the workers are forked.
+(services/engines/fork_guard.py), or even Python's interpreter lock. It also forks again whenever a
+worker ends. So no thread of a node may run in the process from which the workers are forked.
 """
 
 from __future__ import annotations

@@ -145,11 +145,12 @@ class NodeConfig:
 class ClusterConfig:
     """A cluster file: the protocol's name, its parameters, and the nodes in order.
 
-    `zero` has, by role, the nodes that own the least values, if the file names any (host/zero.py).
-    With `require_init`, nodes start only from data that was created before (host/creation.py).
-    `shared` are the shared constants, as in the file. `removed` are the nodes that have left, which
-    are not among `nodes`. `path` is the file, if the config was read from one. `services` has
-    their URLs. A config that is `alone` has one node, and knows no others (host/alone.py).
+    `zero` has, by role, the nodes that own the least values, if the file names any
+    (host/membership/zero_owner.py). With `require_init`, nodes start only from data that was
+    created before (host/creation.py). `shared` are the shared constants, as in the file. `removed`
+    are the nodes that have left, which are not among `nodes`. `path` is the file, if the config was
+    read from one. `services` has their URLs. A config that is `alone` has one node, and knows no
+    others (host/membership/without_cluster.py).
     """
 
     protocol: str

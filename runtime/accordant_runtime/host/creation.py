@@ -17,9 +17,9 @@ from typing import Final
 
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.config import ClusterConfig, ConfigError
-from accordant_runtime.host.directory import recorded, write_directory
-from accordant_runtime.host.identity import identity
-from accordant_runtime.host.zero import choose
+from accordant_runtime.host.membership.directory import recorded, write_directory
+from accordant_runtime.host.membership.identity import identity
+from accordant_runtime.host.membership.zero_owner import choose
 from accordant_runtime.storage.directory import StorageError, unusable
 from accordant_runtime.storage.disk_ids import FILE, DiskIds
 from accordant_runtime.storage.store import DATABASE, Identity, MissingData, SqliteStore, Store

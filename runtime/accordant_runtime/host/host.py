@@ -35,45 +35,46 @@ from accordant_runtime.contract import (
     links,
     time_bounds,
 )
-from accordant_runtime.host import anonymous, joining, lifecycle, zero
+from accordant_runtime.host import lifecycle
 from accordant_runtime.host.admission import Admission
 from accordant_runtime.host.application import Application, NoApplication, forgets, stores_outputs
 from accordant_runtime.host.application import HostError as HostError
+from accordant_runtime.host.backups.copies import Copies
 from accordant_runtime.host.bridge import Bridge
-from accordant_runtime.host.callers import Callers
+from accordant_runtime.host.calls.running_tasks import RunningTasks
+from accordant_runtime.host.calls.service_calls import ServiceCalls
+from accordant_runtime.host.calls.submissions import Submissions
+from accordant_runtime.host.calls.task_admission import Turns
+from accordant_runtime.host.clients.callers import Callers
+from accordant_runtime.host.clients.operations import OPERATIONS
+from accordant_runtime.host.clients.requests import Answers, Requests
+from accordant_runtime.host.clients.sessions import Sessions
 from accordant_runtime.host.config import ClusterConfig, ConfigError
-from accordant_runtime.host.copies import Copies
 from accordant_runtime.host.creation import ORIGIN, open_data
-from accordant_runtime.host.credentials import Credentials
-from accordant_runtime.host.directory import effective
-from accordant_runtime.host.disk_checks import Disks
-from accordant_runtime.host.drift import DriftMonitor
 from accordant_runtime.host.events import DELIVER, OUTCOME, REQUEST
-from accordant_runtime.host.health import Health, health
-from accordant_runtime.host.identity import assumed, identity, shared
-from accordant_runtime.host.incoming import Intake
-from accordant_runtime.host.links import Links, durable_kinds
-from accordant_runtime.host.listening import bind, check_addresses
-from accordant_runtime.host.logger import node_logger
-from accordant_runtime.host.members import Members, Removed
+from accordant_runtime.host.membership import anonymous, joining, zero_owner
+from accordant_runtime.host.membership.directory import effective
+from accordant_runtime.host.membership.identity import assumed, identity, shared
+from accordant_runtime.host.membership.members import Members, Removed
+from accordant_runtime.host.monitoring.health import Health, health
+from accordant_runtime.host.monitoring.logger import node_logger
+from accordant_runtime.host.monitoring.statistics import Lag, MetricsServer, Statistics, Variables
+from accordant_runtime.host.monitoring.trace import Trace
+from accordant_runtime.host.network.disk_checks import Disks
+from accordant_runtime.host.network.incoming import Intake
+from accordant_runtime.host.network.links import Links, durable_kinds
+from accordant_runtime.host.network.listening import bind, check_addresses
+from accordant_runtime.host.network.peer import Limits
+from accordant_runtime.host.network.peers import Peers
 from accordant_runtime.host.node_clock import NodeClock, SystemClock
-from accordant_runtime.host.operations import OPERATIONS
 from accordant_runtime.host.options import DEFAULT_OPTIONS as DEFAULT_OPTIONS
 from accordant_runtime.host.options import Options as Options
-from accordant_runtime.host.peer import Limits
-from accordant_runtime.host.peers import Peers
-from accordant_runtime.host.requests import Answers, Requests
 from accordant_runtime.host.restarts import PAUSED, beginning, paused_state, resume
-from accordant_runtime.host.running_tasks import RunningTasks
-from accordant_runtime.host.service_calls import ServiceCalls
-from accordant_runtime.host.sessions import Sessions
+from accordant_runtime.host.security.credentials import Credentials
 from accordant_runtime.host.staging import Staging
-from accordant_runtime.host.statistics import Lag, MetricsServer, Statistics, Variables
 from accordant_runtime.host.steps import Steps
-from accordant_runtime.host.submissions import Submissions
-from accordant_runtime.host.trace import Trace
-from accordant_runtime.host.turns import Turns
-from accordant_runtime.host.upgrade import TYPES_ONLY, migrate
+from accordant_runtime.host.timing.drift import DriftMonitor
+from accordant_runtime.host.upgrades.data import TYPES_ONLY, migrate
 from accordant_runtime.large_values import LARGE, large_parts
 from accordant_runtime.membership import nodes
 from accordant_runtime.outbox import Outbox
@@ -215,7 +216,9 @@ class Host:
     def _members_changed(self, config: ClusterConfig) -> None:
         try:
             self._configure(config)
-            self.cluster = zero.arrange(self.module, self.cluster, self.members.directory.zero)
+            self.cluster = zero_owner.arrange(
+                self.module, self.cluster, self.members.directory.zero
+            )
             cast(Any, self.code).cluster = self.cluster
             if self._trace is not None:
                 self._trace.members(self.cluster)
@@ -303,8 +306,8 @@ class Host:
         own = identity(module, self._cluster_config, self.id)
         self._store = store = self._open(own)
         self.copies.store = store
-        owners = zero.settle(self._cluster_config, getattr(store, "zero", own.zero))
-        self.cluster = zero.arrange(module, self.cluster, owners)
+        owners = zero_owner.settle(self._cluster_config, getattr(store, "zero", own.zero))
+        self.cluster = zero_owner.arrange(module, self.cluster, owners)
         if self._has_data:
             self._open_members(owners)
         notes = notes_of(store)
@@ -428,7 +431,7 @@ class Host:
                     advice="put `require_init = true` at the top of the cluster file",
                 )
 
-    def _open_members(self, owners: zero.Owners) -> None:
+    def _open_members(self, owners: zero_owner.Owners) -> None:
         """Read what the node's data says of the other nodes and their disks."""
         loop = self._loop
         doubtful = [id for id, role in self._roles.items() if role in forgeable(self.module)]

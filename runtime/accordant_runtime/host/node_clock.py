@@ -19,9 +19,9 @@ from random import Random
 from typing import Any, Final, NamedTuple
 
 from accordant_runtime.contract import NANOSECONDS, Message, Module, time_bounds
-from accordant_runtime.host.clocks import CLOCK, awake_ns, unslewed_ns
-from accordant_runtime.host.timers import Timers
-from accordant_runtime.host.violations import Violations
+from accordant_runtime.host.timing.bound_violations import Violations
+from accordant_runtime.host.timing.suspension import CLOCK, awake_ns, unslewed_ns
+from accordant_runtime.host.timing.timers import Timers
 
 NOTE: Final = "clock"
 RESERVED: Final = 1_000_000_000

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from accordant_runtime.services.database_urls import as_url
+from accordant_runtime.services.sql.database_urls import as_url
 from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.frames import DEFAULT_LIMIT
 

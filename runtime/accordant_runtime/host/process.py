@@ -17,11 +17,11 @@ from accordant_common import hangups
 
 from accordant_runtime.contract import Module
 from accordant_runtime.host.application import Application
+from accordant_runtime.host.calls.running_tasks import STOP_TIMEOUT
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.host import Host, HostError, Options
 from accordant_runtime.host.lifecycle import ApplicationError, make
-from accordant_runtime.host.logger import node_logger
-from accordant_runtime.host.running_tasks import STOP_TIMEOUT
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.user_modules import import_user_module
 
 T = TypeVar("T")
@@ -38,7 +38,7 @@ def application_factory(name: str) -> Callable[[], Application]:
     `service:MODULE:SERVICE` is the one that runs a spec's service on Raft.
     """
     if name.startswith("service:") and name.count(":") > 1:
-        declared = import_module("accordant_runtime.replicated.declared")
+        declared = import_module("accordant_runtime.replicated.spec_services.server")
         return cast(Callable[[], Application], declared.factory(name))
     place, colon, attribute = name.partition(":")
     if not colon or not place or not attribute:

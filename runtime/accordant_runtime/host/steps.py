@@ -51,8 +51,12 @@ from accordant_runtime.contract import (
 )
 from accordant_runtime.effects import Questions, carrier
 from accordant_runtime.host.application import Application
-from accordant_runtime.host.callers import Callers
-from accordant_runtime.host.clocks import Sleep
+from accordant_runtime.host.calls.idle_polling import Idling
+from accordant_runtime.host.calls.open_calls import OpenCalls
+from accordant_runtime.host.calls.running_tasks import RunningTasks
+from accordant_runtime.host.calls.service_calls import ServiceCalls
+from accordant_runtime.host.calls.tasks import Origin
+from accordant_runtime.host.clients.callers import Callers
 from accordant_runtime.host.events import (
     COMMIT,
     DELIVER,
@@ -63,20 +67,16 @@ from accordant_runtime.host.events import (
     TIMEOUT,
     Event,
 )
-from accordant_runtime.host.idling import Idling
-from accordant_runtime.host.links import Links
+from accordant_runtime.host.monitoring.state_log import States
+from accordant_runtime.host.monitoring.statistics import Statistics
+from accordant_runtime.host.monitoring.trace import Trace
+from accordant_runtime.host.network.links import Links
+from accordant_runtime.host.network.peers import Peers
 from accordant_runtime.host.node_clock import ClockedTimers, NodeClock, PunctualTimers
-from accordant_runtime.host.open_calls import OpenCalls
-from accordant_runtime.host.peers import Peers
 from accordant_runtime.host.restarts import PAUSED, TIMERS, WHOLE, Beginning, RunningTimers
-from accordant_runtime.host.running_tasks import RunningTasks
-from accordant_runtime.host.service_calls import ServiceCalls
-from accordant_runtime.host.state_log import States
-from accordant_runtime.host.statistics import Statistics
-from accordant_runtime.host.tasks import Origin
-from accordant_runtime.host.timers import Timers
-from accordant_runtime.host.trace import Trace
-from accordant_runtime.host.violations import Violations
+from accordant_runtime.host.timing.bound_violations import Violations
+from accordant_runtime.host.timing.suspension import Sleep
+from accordant_runtime.host.timing.timers import Timers
 from accordant_runtime.outbox import DISCARDED, Outbox
 from accordant_runtime.settings import TunedTimers
 from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Timeout, answered

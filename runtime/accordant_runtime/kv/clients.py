@@ -20,7 +20,7 @@ from accordant_runtime.kv.descriptors import clients_for
 from accordant_runtime.kv.local import Client
 from accordant_runtime.kv.options import Options, settings
 from accordant_runtime.kv.session import Turn
-from accordant_runtime.replicated.disk import Disk
+from accordant_runtime.replicated.log.disk_space import Disk
 
 _KEEPALIVE: Final = 300
 """Seconds after which the system asks whether a silent client is still there, as Redis has it."""

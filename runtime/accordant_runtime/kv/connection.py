@@ -12,7 +12,7 @@ from accordant_runtime.kv.local import Client
 from accordant_runtime.kv.options import Options
 from accordant_runtime.kv.resp import BEFORE_LOGIN, Arguments, Failure, Parser, Reply
 from accordant_runtime.kv.session import LONGEST_TURN, Server, Session, Turn
-from accordant_runtime.replicated.waiting import DOWN
+from accordant_runtime.replicated.log.waiting import DOWN
 
 MOST_WAITING: Final = 4 * LONGEST_TURN
 """Commands of one client that may wait before it is no longer read from."""

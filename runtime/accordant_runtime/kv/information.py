@@ -12,9 +12,9 @@ from accordant_runtime.host.application import Node
 from accordant_runtime.kv.clients import Clients
 from accordant_runtime.kv.local import VERSION
 from accordant_runtime.kv.machine import Machine
-from accordant_runtime.replicated.clock import Clock
-from accordant_runtime.replicated.members import learners, voters
-from accordant_runtime.replicated.replica import Replica
+from accordant_runtime.replicated.log.clock import Clock
+from accordant_runtime.replicated.log.members import learners, voters
+from accordant_runtime.replicated.log.replica import Replica
 
 
 def information(

@@ -1,4 +1,4 @@
-"""`replicated.compaction` with the store's snapshot format."""
+"""`replicated.log.compaction` with the store's snapshot format."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from typing import Any
 
 from accordant_runtime.kv import snapshots
 from accordant_runtime.kv.machine import Machine
-from accordant_runtime.replicated import compaction
-from accordant_runtime.replicated.compaction import ENTRY_BYTES as ENTRY_BYTES
+from accordant_runtime.replicated.log import compaction
+from accordant_runtime.replicated.log.compaction import ENTRY_BYTES as ENTRY_BYTES
 
 
 class Keeper(compaction.Compactor[Machine]):

@@ -1,4 +1,4 @@
-"""`replicated.loading` with the store's snapshot format."""
+"""`replicated.log.loading` with the store's snapshot format."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import Any
 
 from accordant_runtime.kv import snapshots
 from accordant_runtime.kv.machine import Machine
-from accordant_runtime.replicated import loading
+from accordant_runtime.replicated.log import loading
 
 
 class Loading(loading.Loading[Machine]):

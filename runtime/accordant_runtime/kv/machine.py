@@ -11,7 +11,7 @@ from accordant_runtime.kv.keyspace import MOST_EFFORT, Keyspace
 from accordant_runtime.kv.replies import LARGEST_REPLY, LARGEST_RESULTS, TOO_LARGE, Room
 from accordant_runtime.kv.resp import OK, Arguments, Reply
 from accordant_runtime.kv.transactions import execute
-from accordant_runtime.replicated.batch import (
+from accordant_runtime.replicated.log.batch import (
     Applied,
     BatchError,
     Header,

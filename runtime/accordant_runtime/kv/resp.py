@@ -18,8 +18,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, TypeAlias
 
-from accordant_runtime.replicated.batch import Arguments as Arguments
-from accordant_runtime.replicated.waiting import Failure as Failure
+from accordant_runtime.replicated.log.batch import Arguments as Arguments
+from accordant_runtime.replicated.log.waiting import Failure as Failure
 
 """A command: its name and its arguments."""
 

@@ -1,4 +1,4 @@
-"""The key-value service: a replicated state machine (replicated/service.py) for Redis clients.
+"""The key-value service: a replicated state machine (replicated/log/service.py) for Redis clients.
 
 Keys expire by the times that batches carry. When a key is due and nobody writes, the leader
 proposes an empty batch.
@@ -19,8 +19,8 @@ from accordant_runtime.kv.information import information
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.options import Options
 from accordant_runtime.kv.remote import pack_replies, read_reads, read_replies
-from accordant_runtime.replicated.expirations import Expirations
-from accordant_runtime.replicated.service import Service
+from accordant_runtime.replicated.log.expirations import Expirations
+from accordant_runtime.replicated.log.service import Service
 
 PASSWORD_VARIABLE: Final = "ACCORDANT_KV_PASSWORD"
 LOG_VARIABLE: Final = "ACCORDANT_KV_LOG_BYTES"

@@ -9,9 +9,9 @@ that nothing else is ever taken for it.
     others are `Part`s; then the CRC-32 of all that
 
 A small state is one value: format 2. A larger one has its keys in files
-(replicated/snapshot_files.py), and the image only names them: format 3, with one more piece, which
-is a list of `File`s. Each has the keys of the buckets from the previous file's `end` to before its
-own, as pieces like those.
+(replicated/log/snapshot_files.py), and the image only names them: format 3, with one more piece,
+which is a list of `File`s. Each has the keys of the buckets from the previous file's `end` to
+before its own, as pieces like those.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ import msgspec
 
 from accordant_runtime.kv.keyspace import BUCKETS, END, Frozen, Keyspace, Part, Totals
 from accordant_runtime.kv.machine import Machine
-from accordant_runtime.replicated.batch import Applied, Maker
-from accordant_runtime.replicated.snapshot_files import File as File
-from accordant_runtime.replicated.snapshot_files import ImageError as ImageError
+from accordant_runtime.replicated.log.batch import Applied, Maker
+from accordant_runtime.replicated.log.snapshot_files import File as File
+from accordant_runtime.replicated.log.snapshot_files import ImageError as ImageError
 
 FORMAT: Final = 2
 FORMAT_OF_FILES: Final = 3

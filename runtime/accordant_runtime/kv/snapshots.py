@@ -1,4 +1,4 @@
-"""The store's implementation of `replicated.machine.Snapshots`; snapshot_format.py has the format.
+"""The store's `replicated.log.machine.Snapshots`; snapshot_format.py has the format.
 
 A snapshot is written in slices of a few milliseconds, with pauses in which the node works. Each
 part of a large state is on the disk before the next is made, so the snapshot is never whole in
@@ -27,8 +27,8 @@ from accordant_runtime.kv.snapshot_format import (
 )
 from accordant_runtime.kv.snapshot_format import files_of as files_of
 from accordant_runtime.kv.snapshot_format import read as read
-from accordant_runtime.replicated.slices import Slices
-from accordant_runtime.replicated.snapshot_files import File, Files, ImageError
+from accordant_runtime.replicated.log.slices import Slices
+from accordant_runtime.replicated.log.snapshot_files import File, Files, ImageError
 
 _SLICE: Final = 0.002
 _PAUSE: Final = 0.004

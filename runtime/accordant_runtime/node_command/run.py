@@ -13,18 +13,18 @@ from typing import Final, TypeAlias
 
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.contract import Module, NodeId
-from accordant_runtime.host.alone import alone
-from accordant_runtime.host.anonymous import new_name
+from accordant_runtime.host.calls.service_opening import called_by, check_names, labels_for, locate
 from accordant_runtime.host.config import ClusterConfig, ConfigError, parse_address, read_config
 from accordant_runtime.host.creation import create_data
-from accordant_runtime.host.directory import effective
 from accordant_runtime.host.host import Options
-from accordant_runtime.host.joining import as_founders, is_empty, join
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.membership.anonymous import new_name
+from accordant_runtime.host.membership.directory import effective
+from accordant_runtime.host.membership.joining import as_founders, is_empty, join
+from accordant_runtime.host.membership.without_cluster import alone
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.host.process import run_node
-from accordant_runtime.host.service_opening import called_by, check_names, labels_for, locate
-from accordant_runtime.host.service_overrides import find_unproved, states_to_check
-from accordant_runtime.host.upgrade import Preview, migrate, pending, preview, roll_back
+from accordant_runtime.host.upgrades.data import Preview, migrate, pending, preview, roll_back
+from accordant_runtime.host.upgrades.service_overrides import find_unproved, states_to_check
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.memory import NO_DIRECTORY

@@ -22,12 +22,12 @@ from typing import Any, Final, TypeVar
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.contract import NodeId
-from accordant_runtime.host.backup import receive_copy
-from accordant_runtime.host.channel import Channel
+from accordant_runtime.host.backups.backup import receive_copy
+from accordant_runtime.host.clients.channel import Channel
 from accordant_runtime.host.config import Address, ClusterConfig
-from accordant_runtime.host.directory import address_of
-from accordant_runtime.host.joining import View, ask_view
-from accordant_runtime.host.tls import client_context
+from accordant_runtime.host.membership.directory import address_of
+from accordant_runtime.host.membership.joining import View, ask_view
+from accordant_runtime.host.security.tls import client_context
 from accordant_runtime.raft_state import RaftState
 from accordant_runtime.wire.calls import AccessDenied, ClientError, Disconnected, Unavailable
 from accordant_runtime.wire.directory import Entry

@@ -28,8 +28,6 @@ from unittest import mock
 from accordant_common.processes import pipe_for_answers, python
 
 from accordant_runtime.payloads import PayloadError
-from accordant_runtime.replicated import shapes, source, state
-from accordant_runtime.replicated.batch import Header, pack
 from accordant_runtime.replicated.classes import Class, mismatch, versions
 from accordant_runtime.replicated.errors import (
     CheckFailed,
@@ -38,7 +36,10 @@ from accordant_runtime.replicated.errors import (
     described,
     outcome,
 )
-from accordant_runtime.replicated.objects import INVOKE, ObjectSnapshots, image_of
+from accordant_runtime.replicated.log.batch import Header, pack
+from accordant_runtime.replicated.user_objects import bytecode, shapes
+from accordant_runtime.replicated.user_objects import encoding as state
+from accordant_runtime.replicated.user_objects.objects import INVOKE, ObjectSnapshots, image_of
 
 _SEEDS: Final = 1, 2, 3
 """Hash seeds: of the original, and of its copies."""
@@ -255,7 +256,7 @@ def main() -> None:
     try:
         snapshots = ObjectSnapshots(versions(_imported(*pickle.load(requests))))
         class_ = snapshots.empty(0).class_  # is analysed here, and not again in each fork
-        _ = class_.outside, [*map(shapes.declared, source.used_classes(class_.kind))]
+        _ = class_.outside, [*map(shapes.declared, bytecode.used_classes(class_.kind))]
     except Exception as error:
         snapshots = f"{described(error)}; {_IMPORTABLE}"
     gc.freeze()

@@ -14,10 +14,11 @@ from inspect import Parameter
 from typing import Any, Final, TypeAlias, TypeVar
 
 from accordant_runtime.payloads import PayloadError, blank
-from accordant_runtime.replicated import determinism, shapes, source, state
+from accordant_runtime.replicated import determinism
 from accordant_runtime.replicated.determinism import now as now
+from accordant_runtime.replicated.divergence.outside_state import Outside
 from accordant_runtime.replicated.errors import ClassError
-from accordant_runtime.replicated.outside import Outside
+from accordant_runtime.replicated.user_objects import bytecode, encoding, shapes
 
 _F = TypeVar("_F", bound=Callable[..., Any])
 _C = TypeVar("_C", bound=type)
@@ -114,7 +115,7 @@ class Class:
         self.name = kind.__name__
         if isinstance(sample, dict | list | set | deque | bytearray):
             raise ClassError(f"{self.name} is a container; keep the container in an attribute")
-        members = source.members(kind)
+        members = bytecode.members(kind)
         self._slots = shapes.slots_of(kind)
         self.version, self.previous = members.get("__replicated_version__", (1, None))
         self.migrates = self.version > 1 and "upgrade" in members
@@ -159,26 +160,26 @@ class Class:
 
     def hazards(self) -> list[tuple[str, str, str]]:
         """Return where the methods that change the state use a clock or randomness."""
-        members = source.members(self.kind)
-        outside = {f for n in self.reads | self.values for f in source.functions(members.get(n))}
-        found = determinism.hazards([f for f in source.methods(self.kind) if f not in outside])
+        members = bytecode.members(self.kind)
+        outside = {f for n in self.reads | self.values for f in bytecode.functions(members.get(n))}
+        found = determinism.hazards([f for f in bytecode.methods(self.kind) if f not in outside])
         again = self.changed(self.save(self.make(), comparing=True), comparing=True)
         initial = f"the initial values of {self.name}"
         return found + [(initial, name, "a constant") for name in again if again[name]]
 
     def unsaved(self) -> list[str]:
         """Return the mutable values that belong to this class or one that it uses."""
-        own = source.own_methods(self.kind)
+        own = bytecode.own_methods(self.kind)
         return [
             f"{kind.__name__}.{name}"
-            for kind in source.used_classes(self.kind)
-            for name, member in source.members(kind).items()
+            for kind in bytecode.used_classes(self.kind)
+            for name, member in bytecode.members(kind).items()
             if not (name.isupper() or name.startswith("__") or issubclass(kind, Enum | tuple))
             and not (kind is self.kind and name in self.initial)
             and shapes.is_mutable(member)
             # The user can neither move nor rename a library's, such as pydantic's `model_config`.
             and not any(
-                name in vars(base) and source.is_library(base.__module__, own)
+                name in vars(base) and bytecode.is_library(base.__module__, own)
                 for base in kind.__mro__
             )
         ]
@@ -190,26 +191,26 @@ class Class:
 
     def fingerprint(self, method: str) -> tuple[bytes, bytes]:
         """Return digests of the code that a method may run, and of the constants that it names."""
-        functions, constants = source.called(self.kind, method), set()
-        members = [source.members(kind) for kind in source.used_classes(self.kind)]
+        functions, constants = bytecode.called(self.kind, method), set()
+        members = [bytecode.members(kind) for kind in bytecode.used_classes(self.kind)]
         for function in functions:
-            names = source.names(function)
-            values = [value for value, _ in source.references(function)]
+            names = bytecode.names(function)
+            values = [value for value, _ in bytecode.references(function)]
             for value in values + [one[name] for one in members for name in names & one.keys()]:
                 with suppress(PayloadError):  # it is not data
-                    constants.add(state.save({"": value}, comparing=True)[""])
+                    constants.add(encoding.save({"": value}, comparing=True)[""])
         # Code that a library generates, such as the `__hash__` of attrs, may differ in each run.
         written = [
             f for f in functions if not re.match("<(?!string|stdin)", f.__code__.co_filename)
         ]
-        return source.digest(written), sha256(b"".join(sorted(constants))).digest()[:16]
+        return bytecode.digest(written), sha256(b"".join(sorted(constants))).digest()[:16]
 
     def save(
-        self, instance: object, *, comparing: bool = False, omitted: state.Omitted | None = None
+        self, instance: object, *, comparing: bool = False, omitted: encoding.Omitted | None = None
     ) -> dict[str, bytes]:
         """Encode each attribute; one that was deleted is empty. Raises `PayloadError`."""
         attributes = self.attributes(instance)
-        saved = state.save(attributes, comparing=comparing, owner=instance, omitted=omitted)
+        saved = encoding.save(attributes, comparing=comparing, owner=instance, omitted=omitted)
         return saved | dict.fromkeys(sorted(self.initial - saved.keys()), b"")
 
     def changed(self, saved: Mapping[str, bytes], *, comparing: bool = False) -> dict[str, bool]:
@@ -237,7 +238,7 @@ class Class:
         instance = self.make()
         if instance is self._sample and not live:
             instance = blank(self.kind)
-            for name, value in state.restore(self._new[False], instance).items():
+            for name, value in encoding.restore(self._new[False], instance).items():
                 shapes.assign(instance, name, value)
         return instance
 
@@ -270,8 +271,8 @@ class Class:
         """
         if changed is None:  # in format 1: an unused attribute beside a new one was renamed
             renamed = any(not name.isupper() for name in self.declared - saved.keys())
-            hidden = source.hidden(self.kind)
-            unused = (n for n in saved if n in hidden or not source.may_use(self.kind, n))
+            hidden = bytecode.hidden(self.kind)
+            unused = (n for n in saved if n in hidden or not bytecode.may_use(self.kind, n))
             changed = dict.fromkeys(unused if renamed else (), True)
         self.check_takes(changed)
         gone = self.dropped.union(changed) - self.declared
@@ -280,11 +281,11 @@ class Class:
         present = {name: one for name, one in saved.items() if one}
         try:
             kept = {name: one for name, one in present.items() if name not in gone}
-            found = state.restore(kept, instance, live=live)
+            found = encoding.restore(kept, instance, live=live)
         except PayloadError:
             if gone.isdisjoint(present):
                 raise
-            found = state.restore(present, instance, live=live)  # others refer to their values
+            found = encoding.restore(present, instance, live=live)  # others refer to their values
         for name in self.initial.intersection(saved, self.attributes(instance)):
             object.__delattr__(instance, name)
         for name, value in found.items():
@@ -350,7 +351,7 @@ class Class:
                 elif not is_assigned(inner):
                     yield name
 
-        assigned = source.assigned_in(source.functions(source.members(self.kind)["upgrade"]))
+        assigned = bytecode.assigned_in(bytecode.functions(bytecode.members(self.kind)["upgrade"]))
         fresh, unused = (one.restore(one._new[False], {}) for one in (self, previous))
         before, lost = previous.save(old, comparing=True), []
         for name in sorted(previous.holding_data(old) - self.dropped):
@@ -384,7 +385,7 @@ class Class:
         if not live:
             self._check_added(instance, attributes)
         if cyclic:
-            attributes = state.restore(state.save(attributes, owner=old), instance, live=live)
+            attributes = encoding.restore(encoding.save(attributes, owner=old), instance, live=live)
         for name, value in attributes.items():
             if name in self._slots or hasattr(instance, "__dict__"):
                 shapes.assign(instance, name, value)
@@ -424,7 +425,7 @@ def _at(value: object, path: _Path) -> object:
 def _saved_at(instance: object, path: _Path) -> dict[str, bytes] | None:
     if (value := _at(instance, path)) is Parameter.empty:
         return None
-    return state.save({"": value}, comparing=True, owner=instance)
+    return encoding.save({"": value}, comparing=True, owner=instance)
 
 
 def _leads_to(attributes: Mapping[str, object], owner: object) -> bool:

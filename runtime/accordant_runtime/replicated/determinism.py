@@ -16,7 +16,7 @@ from random import Random
 from types import FunctionType
 from typing import Final
 
-from accordant_runtime.replicated import source
+from accordant_runtime.replicated.user_objects import bytecode
 
 
 class Moment:
@@ -90,7 +90,7 @@ def hazards(functions: list[FunctionType]) -> list[tuple[str, str, str]]:
     """Return where functions or their helpers use a clock or randomness: place, name, remedy."""
     found = {
         (place, name, instead)
-        for value, place in source.reachable(functions)
+        for value, place in bytecode.reachable(functions)
         for known, name, instead in _REPLACEMENTS
         if type(value) is type(known) and value == known
     }

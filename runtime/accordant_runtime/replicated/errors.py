@@ -10,7 +10,8 @@ from typing import Any, Final
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.payloads import PayloadError, decode, encode
-from accordant_runtime.replicated import shapes, state
+from accordant_runtime.replicated.user_objects import encoding as state
+from accordant_runtime.replicated.user_objects import shapes
 from accordant_runtime.storage.directory import StorageError
 
 _RESULT: Final = b"r"

@@ -16,12 +16,12 @@ from contextlib import suppress
 from typing import Any, Final
 
 from accordant_runtime.host.application import HostError
-from accordant_runtime.host.clocks import elapsed
+from accordant_runtime.host.timing.suspension import elapsed
 from accordant_runtime.payloads import encode
 from accordant_runtime.replicated.errors import LeaseLost, Unavailable, Uncertain
-from accordant_runtime.replicated.object_service import Call
-from accordant_runtime.replicated.objects import LEASE
 from accordant_runtime.replicated.proxy import runner_of
+from accordant_runtime.replicated.user_objects.object_service import Call
+from accordant_runtime.replicated.user_objects.objects import LEASE
 
 _RENEW: Final = 0.25
 _VALID: Final = 0.75

@@ -21,16 +21,16 @@ from accordant_runtime.embedding.failure_notice import FailureNotice
 from accordant_runtime.host.application import HostError
 from accordant_runtime.host.config import ClusterConfig, ConfigError, NodeConfig, parse_address
 from accordant_runtime.host.host import DEFAULT_OPTIONS, Host, Options
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.load import ModuleLike, load
 from accordant_runtime.payloads import PayloadError, encode
-from accordant_runtime.replicated import state
 from accordant_runtime.replicated.classes import versions
 from accordant_runtime.replicated.determinism import MOMENT
 from accordant_runtime.replicated.errors import Uncertain, outcome
-from accordant_runtime.replicated.object_service import Call, ObjectService
-from accordant_runtime.replicated.objects import INVOKE
 from accordant_runtime.replicated.tuning import Tuning
+from accordant_runtime.replicated.user_objects import encoding
+from accordant_runtime.replicated.user_objects.object_service import Call, ObjectService
+from accordant_runtime.replicated.user_objects.objects import INVOKE
 
 T = TypeVar("T")
 
@@ -179,7 +179,7 @@ class Runner:
         if arguments is not None and kind == INVOKE:
             positional, named = arguments
             form = len(positional), tuple(named)
-            data = state.dumps(arguments)
+            data = encoding.dumps(arguments)
         elif arguments is not None:
             data = encode(arguments, keep_order=True)
         if len(data) > LARGEST_ARGUMENTS:

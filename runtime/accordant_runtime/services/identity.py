@@ -33,7 +33,7 @@ INSTANCE_OF: Final = "service "
 """With a service's name, the entry of `Identity.founding` that has its instance (deployment.py)."""
 
 NODES_OF: Final = "nodes of the role "
-"""With a role's name, the entry of `Identity.founding` that has its nodes (host/identity.py)."""
+"""With a role's name, the key of its nodes in `Identity.founding` (host/membership/identity.py)."""
 
 _GROUP: Final = "group"
 """The entry of `Identity.founding` that has the name of the group whose state this is."""

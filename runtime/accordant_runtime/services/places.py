@@ -9,19 +9,19 @@ from typing import Final
 
 from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import ADAPTED, Caller, Connection, ServiceError
-from accordant_runtime.services.database_urls import scheme
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, OtherState, described
 from accordant_runtime.services.snapshots import Reading
+from accordant_runtime.services.sql.database_urls import scheme
 
 _ADAPTER: Final = "accordant_runtime.services.adapter"
 _MODULES: Final = {
-    "sqlite": "accordant_runtime.services.sqlite",
-    "postgresql": "accordant_runtime.services.postgresql",
-    "postgres": "accordant_runtime.services.postgresql",
-    "file": "accordant_runtime.services.directory",
-    "s3": "accordant_runtime.services.s3",
-    "raft": "accordant_runtime.replicated.declared_client",
+    "sqlite": "accordant_runtime.services.engines.sqlite",
+    "postgresql": "accordant_runtime.services.engines.postgresql",
+    "postgres": "accordant_runtime.services.engines.postgresql",
+    "file": "accordant_runtime.services.buckets.directory",
+    "s3": "accordant_runtime.services.buckets.s3",
+    "raft": "accordant_runtime.replicated.spec_services.client",
     "python": _ADAPTER,
 }
 """Each has a `connect` and, except for adapters, a `read` as below. They are imported on use."""

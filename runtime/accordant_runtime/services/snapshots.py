@@ -16,8 +16,8 @@ from accordant_runtime.contract import Module, NodeId, Role, Write
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.declaration import Declaration, declared_with
 from accordant_runtime.services.identity import NODES_OF, Identity, check_group, parse_identity
-from accordant_runtime.services.tables import table_name, tables_of
-from accordant_runtime.services.transaction import Result
+from accordant_runtime.services.sql.tables import table_name, tables_of
+from accordant_runtime.services.sql.transaction import Result
 
 UNREADABLE: Final = (CodecError, ValueError, TypeError)
 """What decoding a damaged row raises."""

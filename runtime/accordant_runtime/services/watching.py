@@ -1,12 +1,13 @@
 """Cheap hints that a call which only reads may now get another answer than last time.
 
-A node uses them only to delay a timer (host/idling.py). So a wrong hint costs time, and can break
-no claim: nothing here takes part in the comparison of transactions, and nothing is written.
+A node uses them only to delay a timer (host/calls/idle_polling.py). So a wrong hint costs time, and
+can break no claim: nothing here takes part in the comparison of transactions, and nothing is
+written.
 
 An answer changes with the variables, or with `now`. Every change of a variable raises a mark
-(marks.py), so one query finds it. A service that has been quiet for a while needs even that only
-seldom, since the first change after a pause notifies the listeners. For `now`, the operation is
-tried at the coming times, in a transaction that is rolled back.
+(restore_marks.py), so one query finds it. A service that has been quiet for a while needs even that
+only seldom, since the first change after a pause notifies the listeners. For `now`, the operation
+is tried at the coming times, in a transaction that is rolled back.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from dataclasses import dataclass
 from typing import Final, Protocol, runtime_checkable
 
 from accordant_runtime.services.connection import LastAnswer
-from accordant_runtime.services.transaction import Database, Result, Statement
+from accordant_runtime.services.sql.transaction import Database, Result, Statement
 
 PAUSE = 0.5
 """A connection that has changed nothing for so many seconds notifies with its next change."""

@@ -8,8 +8,8 @@ from typing import Any, ClassVar
 from accordant_runtime.contract import Effects, Module, NodeId, Write
 from accordant_runtime.node import Node
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.indexes import Entry, Searcher
-from accordant_runtime.services.memory_indexes import MemoryIndexes
+from accordant_runtime.services.indexing.indexes import Entry, Searcher
+from accordant_runtime.services.indexing.memory_indexes import MemoryIndexes
 
 
 class IndexedNode(Node):

@@ -23,9 +23,9 @@ The node knows the number of the row of each place, so SQLite needs no index to 
 writes for the first time comes to lie side by side at the end, in one page or two, where rows in
 the order of their places would have touched a page each.
 
-SQLite's WAL-reset bug (`services/sqlite_file.py`) needs two connections that write or checkpoint at
-once. The store has one, whose exclusive lock keeps out even other programs; a copy or a backup is
-read through that same connection into a new file without a log.
+SQLite's WAL-reset bug (`services/engines/sqlite_file.py`) needs two connections that write or
+checkpoint at once. The store has one, whose exclusive lock keeps out even other programs; a copy or
+a backup is read through that same connection into a new file without a log.
 
 A commit succeeds only if the database and its log are still at their paths afterwards. Otherwise
 the next start would not find it.
@@ -150,9 +150,9 @@ class Identity:
     """Whose data a directory holds.
 
     `cluster` is the membership, as text: with other nodes beside it, a node's promises mean
-    something else. `zero` says who owns the least values (host/zero.py), for data that begins, and
-    `earlier` what data means that does not say it; both are empty where nobody asks. With
-    `must_exist`, opening the store never creates it.
+    something else. `zero` says who owns the least values (host/membership/zero_owner.py), for data
+    that begins, and `earlier` what data means that does not say it; both are empty where nobody
+    asks. With `must_exist`, opening the store never creates it.
     """
 
     protocol: str

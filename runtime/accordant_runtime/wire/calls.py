@@ -10,8 +10,8 @@ and a JSON object as its body:
             or {"id": 7, "error": CODE, "message": …}
 
 The node's "spec" is the version that it speaks on this connection. Operations run concurrently,
-and start in the order in which they were sent. host/operations.py has their table, and "operations"
-their names; earlier releases omit that field, and the "cause" of a refused connection.
+and start in the order in which they were sent. host/clients/operations.py has their table, and
+"operations" their names; earlier releases omit that field, and the "cause" of a refused connection.
 """
 
 from __future__ import annotations

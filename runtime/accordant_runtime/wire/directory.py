@@ -1,4 +1,4 @@
-"""The frame in which nodes tell each other who belongs to the cluster (host/members.py)."""
+"""The frame in which nodes tell each other who is in the cluster (host/membership/members.py)."""
 
 from __future__ import annotations
 

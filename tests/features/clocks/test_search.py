@@ -3,8 +3,8 @@
 import pytest
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Ticked
+from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import is_initial, violations
-from accordant.modelcheck.search import Search
 from accordant.pipeline.proof.claims import decide_claims
 
 from tests.compiling import model_of

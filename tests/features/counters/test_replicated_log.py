@@ -8,9 +8,9 @@ import pytest
 from accordant.conformance import Monitor
 from accordant.emit import emit
 from accordant.model.term import Sort
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
-from accordant.pipeline.schedules import schedule_of
+from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.testing.campaign import Plan, run_campaign
 from accordant.verdict import Reachable
 from accordant_runtime.schedule import dumps, loads

@@ -5,10 +5,12 @@ from __future__ import annotations
 import re
 
 import pytest
-from accordant.lower.expressions import Scope
-from accordant.lower.option_contents import _Eliminator
-from accordant.typecheck import integers, loop_sums, skips
+from accordant.lower.terms.expressions import Scope
+from accordant.lower.terms.option_contents import _Eliminator
+from accordant.typecheck.code import loop_sums
+from accordant.typecheck.code import skipped_passes as skips
 from accordant.typecheck.tasks.iteration import Cursor
+from accordant.typecheck.values import integers
 
 from tests.fuzz.services import FEATURES, SHARES, examine
 from tests.services.test_random_specs import mutate

@@ -6,9 +6,9 @@ import random
 from collections import Counter
 
 import pytest
-from accordant.finite.histories import History, SequentialObject
+from accordant.finite.runs.histories import History, SequentialObject
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure
-from accordant.finite.successors import machine
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.linearizability.slots import with_slots

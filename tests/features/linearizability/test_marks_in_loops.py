@@ -3,10 +3,10 @@
 import accordant
 import pytest
 from accordant.diagnostics import SpecError
-from accordant.finite import successors
+from accordant.finite.steps import successors
 from accordant.interpreter import Machine
-from accordant.modelcheck.search import Search
-from accordant.pipeline.interpreted import replay, spec_of
+from accordant.modelcheck.portfolio import Search
+from accordant.pipeline.checks.interpreted import replay, spec_of
 from accordant.verdict import Reachable
 
 from tests.compiling import compile_text

@@ -10,11 +10,11 @@ from typing import Any
 import accordant as api
 import pytest
 from accordant.conformance import objects
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant.pytest_plugin.fixtures import Runner
 from accordant_runtime.cluster import Driver
 from accordant_runtime.history.check import Bounds
-from accordant_runtime.host.trace import Trace
+from accordant_runtime.host.monitoring.trace import Trace
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.step import Request
 

@@ -12,7 +12,7 @@ from accordant import VerifyResult
 from accordant.emit import emit
 from accordant.frontend import compile_file
 from accordant.model.assumptions import statements
-from accordant.modelcheck.enumeration import operation_scopes
+from accordant.modelcheck.instances.enumeration import operation_scopes
 from accordant.modelcheck.linearizability.check import decide
 from accordant.verdict import Unknown
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from accordant.diagnostics import SpecError
 from accordant.finite.evaluate import evaluate
-from accordant.finite.successors import machine
+from accordant.finite.steps.successors import machine
 
 from tests.compiling import model_of
 from tests.features.links.test_model import deliveries, sends, start

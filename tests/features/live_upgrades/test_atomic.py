@@ -19,10 +19,10 @@ from typing import Any, Final
 
 import pytest
 from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig, dump_config
-from accordant_runtime.host.identity import identity
-from accordant_runtime.host.logger import node_logger
+from accordant_runtime.host.membership.identity import identity
+from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.host.restarts import WHOLE
-from accordant_runtime.host.upgrade import migrate, pending
+from accordant_runtime.host.upgrades.data import migrate, pending
 from accordant_runtime.large_values import LARGE
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import NOTES, SqliteStore

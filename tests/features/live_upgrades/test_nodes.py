@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.host import links
-from accordant_runtime.host.logger import node_logger
-from accordant_runtime.host.upgrade import UpgradeRefused, migrate, roll_back
-from accordant_runtime.host.upgrade_history import history
+from accordant_runtime.host.monitoring.logger import node_logger
+from accordant_runtime.host.network import links
+from accordant_runtime.host.upgrades.data import UpgradeRefused, migrate, roll_back
+from accordant_runtime.host.upgrades.history import history
 from accordant_runtime.large_values import LARGE
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.wire.frames import frame

@@ -8,7 +8,7 @@ from typing import Any, Final, Literal
 
 from accordant.emit import emit
 from accordant.frontend import compile_file
-from accordant.pipeline.upgrade_records import previous
+from accordant.pipeline.upgrades.records import previous
 from accordant_runtime.load import load
 
 HERE: Final = Path(__file__).parent

@@ -6,7 +6,7 @@ import dataclasses
 
 from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Axiom
-from accordant.prove.assumed import work_of
+from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.solve import solve
 from accordant.verdict import Proved
 

@@ -13,7 +13,7 @@ import pytest
 from accordant.conformance import Monitor
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.pipeline.modules import emitted
+from accordant.pipeline.files.modules import emitted
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.testing.campaign import Plan, simulate_seed, stable_runs

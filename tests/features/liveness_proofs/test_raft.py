@@ -10,7 +10,7 @@ from accordant.diagnostics import Source
 from accordant.frontend import compile_source, demanding
 from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Axiom
-from accordant.prove.assumed import work_of
+from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.solve import solve
 from accordant.verdict import Proved
 from msgspec.structs import replace

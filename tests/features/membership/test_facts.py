@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import pytest
+from accordant.finite.domains.rigid import rigid_structure, sized_carriers
 from accordant.finite.evaluate import evaluate
-from accordant.finite.rigid import rigid_structure, sized_carriers
 from accordant.model.sorts import IntegerSort, SetSort
 from accordant.model.system import Model
 from accordant.model.validate import validate
 from accordant.pipeline.proof.claims import decide_claims
-from accordant.prove.facts import prove_facts
+from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import FactProved, FactRefuted
 
 from tests.compiling import model_of

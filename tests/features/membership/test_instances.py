@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.finite.compiled import compile_formula
+from accordant.finite.domains.set_quorums import Pairs
 from accordant.finite.evaluate import evaluate
-from accordant.finite.relative import Pairs
+from accordant.finite.fast.compiled import compile_formula
+from accordant.finite.steps.successors import initial_structure, rigid_structure, sized_carriers
 from accordant.finite.structure import Structure
-from accordant.finite.successors import initial_structure, rigid_structure, sized_carriers
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Sort
-from accordant.modelcheck.initial_states import are_all, starts
+from accordant.modelcheck.instances.initial_states import are_all, starts
 from accordant.native.symmetry import symmetric_sorts
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate

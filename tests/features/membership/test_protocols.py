@@ -10,7 +10,7 @@ from accordant import infer
 from accordant.inference.atoms.vocabulary import vocabulary
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.quorum_facts import missing_facts
-from accordant.model.forms import numbered, rename
+from accordant.model.formulas.forms import numbered, rename
 from accordant.model.term import forall
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pytest_plugin.fixtures import Runner

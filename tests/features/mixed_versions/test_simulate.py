@@ -9,7 +9,7 @@ import accordant
 import pytest
 from accordant.errors import UsageError
 from accordant.frontend import compile_file
-from accordant.pipeline.mixed_versions import Mixed, for_simulation, upgrade_of
+from accordant.pipeline.upgrades.mixed_versions import Mixed, for_simulation, upgrade_of
 from accordant_runtime import Monitor, Run, Violation, load_module, make_cluster, simulate
 from accordant_runtime.step import Request
 

@@ -11,11 +11,11 @@ import accordant
 import pytest
 from accordant.errors import UsageError
 from accordant.frontend import compile_file
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant_runtime import Monitor, Observer, load_module, make_cluster, simulate
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Effects, Module, NodeId, Role
-from accordant_runtime.host.trace import Trace
+from accordant_runtime.host.monitoring.trace import Trace
 from accordant_runtime.simulation.mixed import inner_node, lower_step, mixture_of, version_of
 from accordant_runtime.step import Crash, Deliver, Request, Restart, Step
 

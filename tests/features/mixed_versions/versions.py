@@ -7,7 +7,7 @@ from typing import Literal
 
 from accordant.emit import emit
 from accordant.frontend import compile_file
-from accordant.pipeline.upgrade_records import previous
+from accordant.pipeline.upgrades.records import previous
 
 from tests.upgrade.verified import edited as changed
 

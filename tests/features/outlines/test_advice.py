@@ -4,10 +4,10 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.inference.declaration import Declaration
 from accordant.inference.find import Found
 from accordant.pipeline.proof import unfinished
 from accordant.pipeline.proof.stages import inference
+from accordant.prove.lemmas.declaration import Declaration
 
 from tests.compiling import compile_text
 from tests.inference.derived.off import without_derived_lemmas as without_derived_lemmas

@@ -7,7 +7,7 @@ from accordant.diagnostics import SpecError
 from accordant.emit import emit
 from accordant.emit.identity import spec_hash
 from accordant.interpreter import Machine
-from accordant.pipeline.interpreted import spec_of
+from accordant.pipeline.checks.interpreted import spec_of
 
 from tests.compiling import compile_text
 

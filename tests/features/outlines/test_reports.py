@@ -5,7 +5,7 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.describe.task_states import in_words
+from accordant.describe.counterexamples.task_states import in_words
 
 from tests.compiling import compile_text
 from tests.features.outlines.test_verdicts import ANSWERS, BUSY, FALSE

@@ -7,13 +7,13 @@ import accordant
 import pytest
 from accordant.cache import Cache, default_directory
 from accordant.emit.identity import spec_hash
-from accordant.inference.declaration import Declaration, text_of
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import keep
 from accordant.pipeline.proof.outlining.awaits import awaits_of, inserted
 from accordant.pipeline.proof.outlining.clauses import clauses_of
 from accordant.pipeline.proof.outlining.restating import outlines_for
 from accordant.pipeline.proof.outlining.selection import outlined
+from accordant.prove.lemmas.declaration import Declaration, text_of
 
 from tests.compiling import compile_spec, compile_text
 from tests.features.liveness_proofs.test_additions import READS_BACK

@@ -8,7 +8,7 @@ from accordant.diagnostics import Source, SpecError
 from accordant.frontend import compile_source
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit
 from accordant.modelcheck.explicit.sample import instance
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 
 from tests.embedding.shops import cluster_file, node
 from tests.fuzz.cases import compiled

@@ -8,17 +8,17 @@ from random import Random
 
 import pytest
 from accordant.conformance import Monitor
-from accordant.describe.executions import trace_text
+from accordant.describe.counterexamples.executions import trace_text
 from accordant.emit import emit
-from accordant.finite.rigid import all_sets, rigid_structure, sized_carriers
+from accordant.finite.domains.rigid import all_sets, rigid_structure, sized_carriers
+from accordant.finite.steps.successors import extend, initial_structure, successors
 from accordant.finite.structure import Structure
-from accordant.finite.successors import extend, initial_structure, successors
 from accordant.model.system import Model
 from accordant.model.term import TRUE, Sort
 from accordant.modelcheck.liveness.possible import decide
-from accordant.pipeline.modules import module_of
+from accordant.pipeline.files.modules import module_of
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
-from accordant.pipeline.schedules import schedule_of
+from accordant.pipeline.simulation.schedules import schedule_of
 from accordant.verdict import Possible, Reachable, Unknown
 from accordant_runtime.codec import Codec
 from accordant_runtime.load import load

@@ -8,12 +8,13 @@ import pytest
 from accordant.diagnostics import Source
 from accordant.emit.identity import spec_hash
 from accordant.errors import UsageError
-from accordant.finite.successors import machine
-from accordant.interpreter import Machine, Spec, search
+from accordant.finite.steps.successors import machine
+from accordant.interpreter import Machine, Spec
+from accordant.interpreter import random_executions as search
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Crashed, Requested, Ticked
 from accordant.modelcheck.explicit.starts import begin
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.portfolio import Search
 from accordant.pipeline.export import to_tla
 from accordant.upgrade.composition import compose
 from accordant.upgrade.result import Incompatible

@@ -10,8 +10,8 @@ from accordant.conformance.monitor import Monitor
 from accordant.emit import emit
 from accordant.testing.state_machine import protocol_machine
 from accordant_runtime.cluster.plan import cluster_with
-from accordant_runtime.host import drift
-from accordant_runtime.host.drift import Comparison
+from accordant_runtime.host.timing import drift
+from accordant_runtime.host.timing.drift import Comparison
 from accordant_runtime.schedule import dumps, loads
 from accordant_runtime.simulation.replay import ReplayError, replay
 from accordant_runtime.simulation.simulator import simulate

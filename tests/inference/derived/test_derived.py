@@ -5,12 +5,12 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.cache import Cache
-from accordant.inference.declaration import Declaration
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import keep, remembered, with_those_that_compile
 from accordant.pipeline.proof.sent_outlines import of_messages
 from accordant.pipeline.proof.stages import selection
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.verdict import Refuted
 
 from tests.compiling import compile_text

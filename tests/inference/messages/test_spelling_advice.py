@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from accordant.describe.failure import failure_of
+from accordant.describe.proofs.failure import failure_of
 from accordant.describe.spellings.advice import obstacles, spelling_advice
 from accordant.inference.find import Found
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 from accordant.deadline import Deadline
+from accordant.finite.domains.integers import has_computed_values
 from accordant.finite.evaluate import evaluate
-from accordant.finite.integers import has_computed_values
 from accordant.finite.structure import Structure
 from accordant.inference.derived.derivation import candidates
 from accordant.inference.derived.stating import declarations

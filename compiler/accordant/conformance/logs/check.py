@@ -17,10 +17,10 @@ from accordant_runtime.contract import Module, NodeId, Role
 
 from accordant.conformance.logs.decide import Limits, Unexplained, decide, passes
 from accordant.conformance.logs.events import MISSING, Line, Vocabulary
+from accordant.conformance.logs.execution_search import Search, path
 from accordant.conformance.logs.files import LogError, Reader, Source
 from accordant.conformance.logs.nodes import Decoder, Logged, Members, find_members, resolved
 from accordant.conformance.logs.rotation import is_oldest_first
-from accordant.conformance.logs.search import Search, path
 from accordant.conformance.logs.spool import Spool, Store
 from accordant.conformance.logs.system import Freedoms, Steps, System
 from accordant.model.system import Model

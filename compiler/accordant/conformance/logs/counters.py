@@ -20,10 +20,10 @@ from accordant.conformance.logs.network import Packet, atoms
 from accordant.conformance.logs.spool import Spool, Store
 from accordant.conformance.logs.system import System
 from accordant.conformance.logs.unsynced import Changes
-from accordant.model import forms
+from accordant.model.formulas import forms
+from accordant.model.formulas.substitute import substitute
 from accordant.model.layout import Leaf
 from accordant.model.sorts import OrderedSort
-from accordant.model.substitute import substitute
 from accordant.model.system import Action, Update
 from accordant.model.term import BOOL, INT, Apply, Symbol, Term, Var, conjuncts, negation
 

@@ -10,6 +10,7 @@ from typing import Final
 from accordant_runtime.contract import NodeId
 
 from accordant.conformance.logs.events import Line
+from accordant.conformance.logs.execution_search import Search
 from accordant.conformance.logs.explain import (
     Explanation,
     describe,
@@ -19,7 +20,6 @@ from accordant.conformance.logs.explain import (
 )
 from accordant.conformance.logs.forgetting import PER_LINE, forget, settle, trail_of
 from accordant.conformance.logs.moves import Trail
-from accordant.conformance.logs.search import Search
 from accordant.conformance.logs.system import System
 
 _STALLED: Final = 2_000

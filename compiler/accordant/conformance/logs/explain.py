@@ -11,13 +11,13 @@ from accordant_runtime.integers import show
 
 from accordant.conformance.abstraction import Unnamed
 from accordant.conformance.logs.events import EFFECTS, MISSING, Event, Line
+from accordant.conformance.logs.execution_search import Search, path
 from accordant.conformance.logs.guards import Guard, bypassing, disabling, required
 from accordant.conformance.logs.handlers import Handler
 from accordant.conformance.logs.moves import Due, Move, State
-from accordant.conformance.logs.search import Search, path
 from accordant.conformance.logs.system import System
 from accordant.conformance.logs.unsynced import Changes
-from accordant.finite.integers import OTHER, lookup
+from accordant.finite.domains.integers import OTHER, lookup
 from accordant.finite.structure import Row
 from accordant.model.layout import (
     FieldLayout,

@@ -15,10 +15,10 @@ from collections import Counter
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Final
 
+from accordant.conformance.logs.execution_search import Search, path
 from accordant.conformance.logs.explain import variable_texts
 from accordant.conformance.logs.moves import State, Trail
 from accordant.conformance.logs.network import Network, Packet
-from accordant.conformance.logs.search import Search, path
 from accordant.conformance.logs.unsynced import net_change
 
 PER_LINE: Final = 30

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from accordant.conformance.logs.events import Event
 from accordant.conformance.logs.handlers import Handler
 from accordant.conformance.logs.system import System
-from accordant.model.substitute import substitute
+from accordant.model.formulas.substitute import substitute
 from accordant.model.system import Branch
 from accordant.model.term import Element, Equal, Term, Var, conjuncts, exists, free_variables
 

@@ -15,11 +15,12 @@ from accordant_runtime.types import Types
 from msgspec.structs import replace
 
 from accordant.conformance.actions import event_shapes, trigger_name
-from accordant.finite.sweeps import ghosts
-from accordant.model import forms, system
+from accordant.finite.runs.sweeps import ghosts
+from accordant.model import system
+from accordant.model.formulas import forms
+from accordant.model.formulas.substitute import substitute
 from accordant.model.layout import Flat, Leaf, Product, Variant, leaves, symbols_in
 from accordant.model.slicing import without_unused_quorums
-from accordant.model.substitute import substitute
 from accordant.model.system import Action, Choice, Effect, Elements, Model
 from accordant.model.term import (
     BOOL,

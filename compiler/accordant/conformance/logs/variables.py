@@ -10,8 +10,8 @@ from accordant_runtime.contract import NodeId
 
 from accordant.conformance.abstraction import Rows, is_phase
 from accordant.conformance.logs.values import Context, Values
-from accordant.finite.integers import lookup
-from accordant.finite.stepping import Change
+from accordant.finite.domains.integers import lookup
+from accordant.finite.steps.stepping import Change
 from accordant.finite.structure import Row, Structure
 from accordant.model.layout import (
     Flat,

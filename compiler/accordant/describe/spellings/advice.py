@@ -7,7 +7,7 @@ from typing import TypeAlias
 
 from accordant.describe.spellings import blind_spots, coefficients, logs, numbers, offsets, pairs
 from accordant.describe.spellings.spelling import Spelling
-from accordant.typecheck.checked import Protocol
+from accordant.typecheck.tree.checked import Protocol
 
 _Finder: TypeAlias = Callable[[Protocol], Iterable[Spelling]]
 

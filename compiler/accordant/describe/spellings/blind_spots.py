@@ -7,8 +7,8 @@ from math import prod
 from typing import cast
 
 from accordant.describe.spellings.spelling import Spelling
-from accordant.typecheck import checked, types, walk
-from accordant.typecheck.checked import Expression, Protocol
+from accordant.typecheck.tree import checked, types, walk
+from accordant.typecheck.tree.checked import Expression, Protocol
 
 _YOURSELF = "If the proof depends on that, write the invariant yourself."
 

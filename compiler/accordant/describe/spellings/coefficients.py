@@ -14,8 +14,8 @@ from typing import NamedTuple
 
 from accordant.describe.spellings.spelling import Spelling
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, walk
-from accordant.typecheck.checked import Expression, Protocol, Variable
+from accordant.typecheck.tree import checked, walk
+from accordant.typecheck.tree.checked import Expression, Protocol, Variable
 
 
 class _Change(NamedTuple):

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from accordant.describe.spellings.spelling import Spelling
-from accordant.typecheck import checked, types, walk
-from accordant.typecheck.checked import Assign, Expression, Handler, Protocol, Role, Variable
+from accordant.typecheck.tree import checked, types, walk
+from accordant.typecheck.tree.checked import Assign, Expression, Handler, Protocol, Role, Variable
 
 
 @dataclass(frozen=True, slots=True)

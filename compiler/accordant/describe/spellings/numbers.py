@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from accordant.describe.spellings.spelling import Spelling
-from accordant.typecheck import checked, walk
-from accordant.typecheck.checked import Expression, Protocol
-from accordant.typecheck.types import INT, RoleType
+from accordant.typecheck.tree import checked, walk
+from accordant.typecheck.tree.checked import Expression, Protocol
+from accordant.typecheck.tree.types import INT, RoleType
 
 
 def counted_nodes(protocol: Protocol) -> Iterator[Spelling]:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from accordant.describe.spellings.spelling import Spelling
-from accordant.typecheck import checked
-from accordant.typecheck.checked import Expression, Protocol, Variable
-from accordant.typecheck.types import ListType
+from accordant.typecheck.tree import checked
+from accordant.typecheck.tree.checked import Expression, Protocol, Variable
+from accordant.typecheck.tree.types import ListType
 
 
 def batched_lists(protocol: Protocol) -> Iterator[Spelling]:

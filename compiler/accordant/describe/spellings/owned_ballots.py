@@ -14,8 +14,8 @@ from itertools import takewhile
 from accordant.describe.spellings.pairs import Ballots, unused
 from accordant.diagnostics import Edit, Source, Span, SpecError
 from accordant.frontend import compile_source
-from accordant.typecheck import checked, types, walk
-from accordant.typecheck.checked import Expression, Protocol, Statement
+from accordant.typecheck.tree import checked, types, walk
+from accordant.typecheck.tree.checked import Expression, Protocol, Statement
 
 
 class _Irregular(Exception):

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from itertools import count
 
 from accordant.describe.spellings.spelling import Spelling
-from accordant.typecheck import checked, types
-from accordant.typecheck.checked import Expression, Protocol, Role, Variable
+from accordant.typecheck.tree import checked, types
+from accordant.typecheck.tree.checked import Expression, Protocol, Role, Variable
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,7 @@ from typing import Final, Literal, TypeAlias
 
 from msgspec import Struct
 
-from accordant.model.forms import instantiate, numbered, rename
+from accordant.model.formulas.forms import instantiate, numbered, rename
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,

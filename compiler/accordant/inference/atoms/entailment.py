@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import TypeAlias
 
-from accordant.model.forms import numbered, rename
+from accordant.model.formulas.forms import numbered, rename
 from accordant.model.term import Apply, Implies, Or, Quantified, Term, Var
 
 _Bindings: TypeAlias = Mapping[Var, Term | None]

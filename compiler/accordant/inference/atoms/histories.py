@@ -14,7 +14,7 @@ from msgspec import structs
 
 from accordant.inference.atoms.atom import FORMALS, PART, SENDER, Atom, rows, variables
 from accordant.inference.shapes import cases_of, has_variant
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.layout import FieldLayout, History, Product, SignatureLayout
 from accordant.model.system import Model
 from accordant.model.term import BOOL, FALSE, TRUE, Apply, Sort, Term, Var, disjunction, exists

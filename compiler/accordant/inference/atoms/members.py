@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 
 from accordant.inference.atoms.atom import Atom, formals_for
 from accordant.inference.lemma import Lemma, Part
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.system import Model
 from accordant.model.term import Implies, Quantified, Sort, Term, conjuncts, free_variables
 

@@ -10,8 +10,8 @@ from msgspec import structs
 from accordant.inference.atoms.atom import EXISTS, PART, Atom
 from accordant.inference.atoms.histories import of_signature
 from accordant.inference.pending import Links
-from accordant.model.forms import instantiate
-from accordant.model.pending import Pattern, Query
+from accordant.model.formulas.forms import instantiate
+from accordant.model.formulas.pending import Pattern, Query
 from accordant.model.system import Model
 from accordant.model.term import Apply, Sort, Term, Var, subterms
 

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 
 from accordant.inference.atoms.atom import EXISTS, Atom
 from accordant.inference.atoms.quorums import of_all_nodes, some_quorum
+from accordant.model.formulas.substitute import bound_variables
+from accordant.model.formulas.tags import paddings
 from accordant.model.sorts import RoleSort
-from accordant.model.substitute import bound_variables
 from accordant.model.system import Model
-from accordant.model.tags import paddings
 from accordant.model.term import (
     BOOL,
     Apply,

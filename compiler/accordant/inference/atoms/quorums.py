@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 from itertools import combinations, product
 
 from accordant.inference.atoms.atom import EXISTS, Atom, growing
-from accordant.model.forms import instantiate
-from accordant.model.membership import only_of_sets
-from accordant.model.substitute import bound_variables
+from accordant.model.formulas.forms import instantiate
+from accordant.model.formulas.membership import only_of_sets
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Model, QuorumLayout
 from accordant.model.term import (
     BOOL,

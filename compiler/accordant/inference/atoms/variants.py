@@ -16,7 +16,7 @@ from accordant.inference.atoms.atom import (
 )
 from accordant.inference.atoms.histories import projected, selections
 from accordant.inference.shapes import argument_shapes, cases_of, has_variant, stored_parts, unused
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.layout import StoredVariant, leaves
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Apply, Term, Var, conjunction, equal

@@ -40,7 +40,8 @@ from accordant.inference.atoms.witnesses import of_witnesses, unguarded_byzantin
 from accordant.inference.keys import keys
 from accordant.inference.pending import has_position
 from accordant.inference.printing.formulas import FormulaPrinter
-from accordant.model.forms import instantiate, rebuild, replace
+from accordant.model.formulas.forms import instantiate, rebuild, replace
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
@@ -53,7 +54,6 @@ from accordant.model.sorts import (
     RoleSort,
     SetSort,
 )
-from accordant.model.substitute import bound_variables
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,

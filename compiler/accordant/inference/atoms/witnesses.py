@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from accordant.inference.atoms.atom import EXISTS, PART, Atom, byzantine_nodes, rows, variables
-from accordant.model.forms import (
+from accordant.model.formulas.forms import (
     instantiate,
     lift_conditionals,
     miniscope,
@@ -23,7 +23,7 @@ from accordant.model.forms import (
     rebuild,
     rename,
 )
-from accordant.model.substitute import bound_variables
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,

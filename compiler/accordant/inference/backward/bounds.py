@@ -14,7 +14,7 @@ from math import gcd
 
 from accordant.inference.numeric.linear import comparison, difference, written
 from accordant.model.clocks import is_clock, rounded
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.system import Model
 from accordant.model.term import (
     INT,

@@ -11,7 +11,7 @@ from itertools import islice, product
 
 from accordant.inference.backward.formulas import Preimages, definitions, is_row
 from accordant.inference.numeric.linear import difference, written
-from accordant.model.forms import branches, instantiate, replace
+from accordant.model.formulas.forms import branches, instantiate, replace
 from accordant.model.sorts import QuorumSort
 from accordant.model.system import Model, Received
 from accordant.model.term import (

@@ -32,7 +32,7 @@ from accordant.inference.numeric.linear import coefficients, written
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.records import records
 from accordant.inference.shapes import tag_sorts
-from accordant.model.forms import instantiate, numbered, replace, transform
+from accordant.model.formulas.forms import instantiate, numbered, replace, transform
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -60,7 +60,7 @@ from accordant.model.term import (
     negation,
     subterms,
 )
-from accordant.prove.ematching import present
+from accordant.prove.solvers.ematching import present
 
 _SIZE = 60
 """The most subterms of a literal."""

@@ -12,8 +12,8 @@ from typing import TypeGuard
 
 from msgspec import structs
 
-from accordant.finite.ranges import collection_sorts
-from accordant.model.forms import (
+from accordant.finite.domains.collections import collection_sorts
+from accordant.model.formulas.forms import (
     instantiate,
     lift_conditionals,
     numbered,
@@ -21,11 +21,11 @@ from accordant.model.forms import (
     rename,
     transform,
 )
+from accordant.model.formulas.operations import at, contains, get, length
+from accordant.model.formulas.tags import in_range
 from accordant.model.layout import leaves as columns
-from accordant.model.operations import at, contains, get, length
 from accordant.model.sorts import ListSort, MapSort
 from accordant.model.system import Action, Model, Ticked, Update
-from accordant.model.tags import in_range
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -63,8 +63,8 @@ from accordant.model.term import (
     negation,
     subterms,
 )
-from accordant.prove.collection_rewriting import Rewriter, all_equal
-from accordant.prove.ematching import presence, present
+from accordant.prove.encoding.collection_rewriting import Rewriter, all_equal
+from accordant.prove.solvers.ematching import presence, present
 
 _INSTANCES = 100
 """The most instances of one universal formula."""

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import cache, cached_property
 from itertools import chain, filterfalse, islice, product
 
-from accordant.finite.integers import is_keyed
+from accordant.finite.domains.integers import is_keyed
 from accordant.inference.backward.formulas import (
     Preimages,
     atom_of,
@@ -24,7 +24,7 @@ from accordant.inference.backward.formulas import (
 )
 from accordant.inference.backward.samples import variables_of
 from accordant.inference.backward.solver import Cti
-from accordant.model.forms import branches, instantiate, numbered, replace
+from accordant.model.formulas.forms import branches, instantiate, numbered, replace
 from accordant.model.system import Action, Model
 from accordant.model.term import (
     BOOL,
@@ -50,7 +50,7 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
-from accordant.prove.ematching import present
+from accordant.prove.solvers.ematching import present
 
 _PATHS = 16
 """The most cases of one update."""

@@ -24,7 +24,7 @@ from accordant.inference.backward.walks import DeepWalks
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.sampling.evidence import Evidence
 from accordant.model.term import Not, Var, children, equal, subterms
-from accordant.prove.fixpoint import reached, self_supporting
+from accordant.prove.lemmas.fixpoint import reached, self_supporting
 
 _BATCH = 0.75
 """The work for new walks from initial states."""

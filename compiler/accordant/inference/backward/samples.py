@@ -15,12 +15,12 @@ from pysat.examples.rc2 import RC2
 from pysat.formula import WCNF
 
 from accordant.deadline import Deadline, spend
+from accordant.finite.domains.collections import computed_sorts
+from accordant.finite.domains.integers import is_keyed
 from accordant.finite.evaluate import carrier
-from accordant.finite.integers import is_keyed
 from accordant.finite.operations import get
-from accordant.finite.ranges import computed_sorts
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import OTHER, Row, Structure, Value
-from accordant.finite.successors import machine
 from accordant.inference.atoms.atom import FORMALS, occurrences
 from accordant.inference.backward.formulas import definitions, elements, is_inequality, is_row
 from accordant.inference.lemma import Lemma, Part
@@ -54,7 +54,7 @@ from accordant.model.term import (
     python_operation,
     subterms,
 )
-from accordant.prove.ematching import present
+from accordant.prove.solvers.ematching import present
 
 State: TypeAlias = tuple[Any, ...]
 """A structure, then a table for each symbol, then the keys of each option that have a content."""

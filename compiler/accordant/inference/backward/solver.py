@@ -28,9 +28,9 @@ from accordant.inference.backward.formulas import (
     negated,
     skolemized,
 )
-from accordant.model.forms import instantiate, numbered
+from accordant.model.formulas.forms import instantiate, numbered
+from accordant.model.formulas.tags import padding_invariants
 from accordant.model.system import Model
-from accordant.model.tags import padding_invariants
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -55,7 +55,7 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.prove.ematching import EMatching, presence, present
+from accordant.prove.solvers.ematching import EMatching, presence, present
 
 _Claim = TypeVar("_Claim", bound=Hashable)
 

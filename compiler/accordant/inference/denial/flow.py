@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import product
 
 from accordant.inference.denial.acknowledgements import comparisons, terms_of
-from accordant.model.forms import branches
+from accordant.model.formulas.forms import branches
 from accordant.model.system import Model, Update
 from accordant.model.term import BOOL, TRUE, Apply, Symbol, Term, subterms
 

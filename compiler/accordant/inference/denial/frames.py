@@ -21,7 +21,7 @@ from accordant.inference.denial.records import ABSENT, Record, Records
 from accordant.inference.denial.states import Row, State
 from accordant.inference.lemma import Lemma
 from accordant.inference.sampling.table import library
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.sorts import OrderedSort, RoleSort, SetSort
 from accordant.model.term import (
     BOOL,

@@ -23,7 +23,7 @@ from accordant.inference.denial.acknowledgements import (
 from accordant.inference.denial.flow import RESULT, Column, related_columns
 from accordant.inference.denial.states import Compiler, Row, State
 from accordant.inference.records import cone, records
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.sorts import RoleSort, SetSort
 from accordant.model.system import Model
 from accordant.model.term import (

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 
 from accordant.inference.derived.literals import applications, simplified
 from accordant.inference.derived.paths import Path
-from accordant.model.forms import rebuild
+from accordant.model.formulas.forms import rebuild
 from accordant.model.term import (
     FALSE,
     Equal,

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from functools import lru_cache
 from typing import NamedTuple, TypeAlias
 
-from accordant.model.operations import length
+from accordant.model.formulas.operations import length
 from accordant.model.system import Model
 from accordant.model.term import (
     INT,

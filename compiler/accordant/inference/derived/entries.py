@@ -10,8 +10,8 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from accordant.inference.derived.literals import applications, canonical
-from accordant.model.forms import instantiate, rebuild
-from accordant.model.operations import contains, empty, entry
+from accordant.model.formulas.forms import instantiate, rebuild
+from accordant.model.formulas.operations import contains, empty, entry
 from accordant.model.term import (
     TRUE,
     Apply,

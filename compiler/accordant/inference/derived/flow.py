@@ -29,7 +29,7 @@ from accordant.inference.derived.stability import Stability
 from accordant.inference.derived.stages import Stages
 from accordant.inference.derived.transfer import Creation, Facts, Transfer, made
 from accordant.model.clocks import rounded
-from accordant.model.forms import instantiate, rebuild
+from accordant.model.formulas.forms import instantiate, rebuild
 from accordant.model.system import Model
 from accordant.model.term import (
     BOOL,

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.literals import matched, substituted
 from accordant.inference.derived.paths import Path, Write
-from accordant.model.forms import rebuild
+from accordant.model.formulas.forms import rebuild
 from accordant.model.term import Apply, Symbol, Term, Var
 
 

@@ -25,7 +25,7 @@ from accordant.inference.derived.literals import (
     substituted,
 )
 from accordant.inference.derived.paths import Path, with_singles
-from accordant.model.forms import transform
+from accordant.model.formulas.forms import transform
 from accordant.model.outlines import Outline
 from accordant.model.system import Model, Property
 from accordant.model.term import (

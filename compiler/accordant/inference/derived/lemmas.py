@@ -13,7 +13,7 @@ from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.holders import Holder, TaskState
 from accordant.inference.derived.literals import canonical, is_contradictory, matched, rank
 from accordant.inference.derived.transfer import Facts
-from accordant.model.forms import replace
+from accordant.model.formulas.forms import replace
 from accordant.model.term import (
     FALSE,
     TRUE,

@@ -7,7 +7,7 @@ from functools import lru_cache
 from itertools import chain, islice, product
 from operator import attrgetter
 
-from accordant.model.forms import instantiate, lift_conditionals, quantified, rebuild
+from accordant.model.formulas.forms import instantiate, lift_conditionals, quantified, rebuild
 from accordant.model.term import (
     FALSE,
     TRUE,

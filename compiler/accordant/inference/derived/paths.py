@@ -22,7 +22,7 @@ from accordant.inference.derived.literals import (
     substituted,
     table_of,
 )
-from accordant.model.forms import instantiate, rebuild, transform
+from accordant.model.formulas.forms import instantiate, rebuild, transform
 from accordant.model.system import Action, Content, Model, Update
 from accordant.model.term import (
     BOOL,

@@ -27,7 +27,7 @@ from accordant.inference.derived.literals import (
 )
 from accordant.inference.derived.paths import Path, with_singles
 from accordant.inference.derived.stability import threats
-from accordant.model.forms import lift_conditionals
+from accordant.model.formulas.forms import lift_conditionals
 from accordant.model.term import (
     INT,
     TRUE,

@@ -17,7 +17,7 @@ from accordant.inference.derived.candidate import Candidate, Kind, rule
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.holders import columns
 from accordant.inference.derived.literals import substituted
-from accordant.model.forms import replace
+from accordant.model.formulas.forms import replace
 from accordant.model.term import (
     BOOL,
     Apply,

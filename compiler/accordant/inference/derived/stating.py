@@ -9,15 +9,14 @@ from contextlib import suppress
 from dataclasses import replace
 from itertools import count
 
-from accordant.finite.integer_classes import guarding
-from accordant.finite.ranges import computed_sorts
-from accordant.inference.declaration import Declaration
+from accordant.finite.domains.collections import computed_sorts
+from accordant.finite.domains.integer_classes import guarding
 from accordant.inference.derived.candidate import Candidate
 from accordant.inference.derived.holders import Rows
 from accordant.inference.derived.literals import canonical, substituted
 from accordant.inference.printing.declare import folded
 from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
-from accordant.model.forms import lift_conditionals, members, quantified, rebuild
+from accordant.model.formulas.forms import lift_conditionals, members, quantified, rebuild
 from accordant.model.system import Crashed, Model, Recovered, Started
 from accordant.model.term import (
     BOOL,
@@ -42,6 +41,7 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.model.term_json import FormulaReader, to_json
+from accordant.prove.lemmas.declaration import Declaration
 
 _SIZE, _DEPTH = 1500, 40
 """A larger or deeper formula is not stated."""

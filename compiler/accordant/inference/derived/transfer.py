@@ -28,8 +28,8 @@ from accordant.inference.derived.literals import (
 )
 from accordant.inference.derived.paths import Path
 from accordant.inference.derived.stability import Move, Stability, threats
-from accordant.model.forms import rebuild, transform
-from accordant.model.operations import length, operation
+from accordant.model.formulas.forms import rebuild, transform
+from accordant.model.formulas.operations import length, operation
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.model.term import (

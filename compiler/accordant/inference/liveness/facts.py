@@ -15,7 +15,7 @@ from typing import NamedTuple
 from accordant.inference.liveness.atoms import cost
 from accordant.inference.liveness.instance import Instance, Values
 from accordant.inference.liveness.separation import Frame
-from accordant.model import forms
+from accordant.model.formulas import forms
 from accordant.model.term import (
     Not,
     Term,

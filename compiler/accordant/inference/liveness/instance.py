@@ -31,7 +31,7 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.bmc.ground import Grounder, PlaceRow
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Circuit, Literal, Solver
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 
 Values: TypeAlias = dict[Literal, int]
 """For each literal, the states in which it is true, as bits. Variable 1 has them all."""

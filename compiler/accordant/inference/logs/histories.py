@@ -13,13 +13,11 @@ from itertools import chain, count
 from msgspec.structs import replace
 
 from accordant.inference.atoms.quorums import some_quorum
-from accordant.inference.declaration import Declaration
 from accordant.inference.logs.log import Log, read
 from accordant.inference.logs.maps import Content, MapLog
 from accordant.inference.printing.formulas import FormulaPrinter, Inexpressible
 from accordant.inference.printing.histories import history_declaration
-from accordant.inference.printing.spec_names import spec_words
-from accordant.model.forms import numbered, rename, transform
+from accordant.model.formulas.forms import numbered, rename, transform
 from accordant.model.history import with_history
 from accordant.model.layout import Flat, Leaf
 from accordant.model.sorts import OrderedSort
@@ -44,6 +42,8 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
+from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.lemmas.spec_names import spec_words
 
 Bodies = Mapping[Symbol, tuple[tuple[Var, ...], Term]]
 

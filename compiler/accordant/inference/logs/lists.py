@@ -13,12 +13,12 @@ from typing import cast
 
 from accordant.finite.structure import Row, Structure, Value
 from accordant.inference.logs.log import Log, read, unfolded, variables_of
-from accordant.model.forms import branches, instantiate, rebuild, transform
+from accordant.model.formulas.forms import branches, instantiate, rebuild, transform
+from accordant.model.formulas.operations import at, is_empty
+from accordant.model.formulas.tags import in_range, padded
 from accordant.model.layout import Flat, Leaf, Product, Variant, leaves
-from accordant.model.operations import at, is_empty
 from accordant.model.sorts import ListSort
 from accordant.model.system import Action, Model, QuorumLayout
-from accordant.model.tags import in_range, padded
 from accordant.model.term import (
     BOOL,
     INT,

@@ -11,7 +11,7 @@ from accordant.inference.denial.acknowledgements import comparisons, tallies
 from accordant.inference.logs.log import OPEN, Log, read, some, variables_of
 from accordant.inference.printing.names import snake
 from accordant.inference.shapes import argument_shapes, cases_of
-from accordant.model.forms import branches, instantiate
+from accordant.model.formulas.forms import branches, instantiate
 from accordant.model.layout import Leaf
 from accordant.model.system import Action, Model, QuorumLayout, Update
 from accordant.model.term import (

@@ -14,7 +14,7 @@ from accordant.inference.logs.formulas import Family, Formulas
 from accordant.inference.logs.log import OPEN, some
 from accordant.inference.logs.maps import MapLog
 from accordant.inference.logs.subjects import Subject
-from accordant.model.forms import replace
+from accordant.model.formulas.forms import replace
 from accordant.model.term import (
     BOOL,
     FALSE,

@@ -11,9 +11,9 @@ from functools import cache, cached_property, partial
 from itertools import combinations
 
 from accordant.deadline import Deadline
-from accordant.finite.compiled import Program
-from accordant.finite.indexes import Indexes
-from accordant.finite.normal import Normalizer
+from accordant.finite.fast.compiled import Program
+from accordant.finite.fast.indexes import Indexes
+from accordant.finite.fast.normal_form import Normalizer
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import FORMALS, positive
 from accordant.inference.denial.clauses import clause

@@ -16,7 +16,7 @@ from accordant.inference.sampling.walks import Walks
 from accordant.model.sorts import OpaqueSort, OrderedSort
 from accordant.model.system import Action, Crashed, Model, Received
 from accordant.model.term import Symbol
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 from accordant.verdict import Step
 
 _STEPS = (40, 80, 120)

@@ -17,7 +17,7 @@ from typing import Any, TypeVar, assert_never
 
 from msgspec import Struct, structs
 
-from accordant.finite.integer_classes import Slot
+from accordant.finite.domains.integer_classes import Slot
 from accordant.inference.atoms.atom import Atom, formals_for, occurrences, witnessed
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.numeric.classes import (
@@ -32,7 +32,15 @@ from accordant.inference.numeric.guards import taken_from_state
 from accordant.inference.numeric.support import default_members
 from accordant.inference.printing.values import Inexpressible
 from accordant.inference.records import records
-from accordant.model.forms import Names, lift_conditionals, numbered, quantified, rebuild, rename
+from accordant.model.formulas.forms import (
+    Names,
+    lift_conditionals,
+    numbered,
+    quantified,
+    rebuild,
+    rename,
+)
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.layout import (
     Flat,
     Leaf,
@@ -59,7 +67,6 @@ from accordant.model.sorts import (
     OrderedSort,
     SetSort,
 )
-from accordant.model.substitute import bound_variables
 from accordant.model.system import (
     Action,
     Assertion,

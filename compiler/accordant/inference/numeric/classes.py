@@ -1,10 +1,10 @@
 """Classes of integers that can share a sort, by unification-based flow analysis (Steensgaard).
 
 A *slot* is a variable or a column of a symbol, and a *class* is a set of slots in a union-find
-structure. `finite.integer_classes` joins two slots if a value is copied between them. Here they are
-also joined if their values are compared, or if one is assigned the other's value plus a literal.
-Parameters and the contents of lists and maps belong to no class. The classes only guide inference,
-whose lemmas are verified.
+structure. `finite.domains.integer_classes` joins two slots if a value is copied between them. Here
+they are also joined if their values are compared, or if one is assigned the other's value plus a
+literal. Parameters and the contents of lists and maps belong to no class. The classes only guide
+inference, whose lemmas are verified.
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from itertools import pairwise
 
 from msgspec.structs import replace
 
-from accordant.finite.integer_classes import IntegerClasses, Place, Slot, result_of
-from accordant.finite.integers import inputs
+from accordant.finite.domains.integer_classes import IntegerClasses, Place, Slot, result_of
+from accordant.finite.domains.integers import inputs
 from accordant.inference.numeric.linear import coefficients, difference
 from accordant.model.layout import (
     Stored,

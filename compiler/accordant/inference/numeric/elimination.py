@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from accordant.inference.lemma import Lemma
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.term import (
     Apply,
     Not,

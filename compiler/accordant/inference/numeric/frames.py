@@ -17,11 +17,11 @@ from functools import cached_property, lru_cache
 from itertools import combinations_with_replacement, islice, product
 from typing import NamedTuple, cast
 
-from accordant.finite.compiled import Compiled
 from accordant.finite.evaluate import carrier, evaluate
+from accordant.finite.fast.compiled import Compiled
 from accordant.finite.operations import rank
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import machine
 from accordant.inference.numeric.table import Table
 from accordant.inference.numeric.templates import Template, Templates
 from accordant.inference.records import records

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.numeric.support import changed_key, default_members
-from accordant.model.forms import rebuild
+from accordant.model.formulas.forms import rebuild
 from accordant.model.sorts import OrderedSort
 from accordant.model.system import Model
 from accordant.model.term import (

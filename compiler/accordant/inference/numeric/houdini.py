@@ -14,15 +14,15 @@ from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.candidate import PLAIN, Candidate
 from accordant.inference.search.cti import Claim
 from accordant.inference.selection import Selection, lemmas_of
-from accordant.model.operations import length
+from accordant.model.formulas.operations import length
 from accordant.model.sorts import ListSort
 from accordant.model.system import Assertion, Model, Property
 from accordant.model.term import Equal, Operation, children, subterms
-from accordant.prove.attempts import Attempt
-from accordant.prove.collection_laws import Strength
+from accordant.prove.encoding.collection_laws import Strength
+from accordant.prove.encoding.sum_lemmas import Depth
 from accordant.prove.goals import Task
 from accordant.prove.obligations import has_sums
-from accordant.prove.sum_lemmas import Depth
+from accordant.prove.solvers.attempts import Attempt
 
 MATCHING = Attempt((), "all", "both ways", 300_000, total=True)
 FREE = MATCHING._replace(engine="z3")

@@ -16,11 +16,11 @@ from accordant.finite.structure import Row, Structure, Value
 from accordant.inference.numeric.frames import Dataset, Frame, Inner, row_rank, variable
 from accordant.inference.numeric.templates import Templates
 from accordant.inference.shapes import cases_of, stored_parts
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
+from accordant.model.formulas.operations import at, contains
+from accordant.model.formulas.tags import in_range
 from accordant.model.layout import Flat, StoredVariant, leaves
-from accordant.model.operations import at, contains
 from accordant.model.sorts import ListSort, MapSort
-from accordant.model.tags import in_range
 from accordant.model.term import (
     BOOL,
     INT,

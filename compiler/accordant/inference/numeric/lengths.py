@@ -11,11 +11,17 @@ from typing import Any, TypeVar, get_args
 
 from msgspec import Struct, structs
 
-from accordant.finite.ranges import collection_sorts
+from accordant.finite.domains.collections import collection_sorts
 from accordant.inference.atoms.atom import occurrences
 from accordant.inference.lemma import Lemma
-from accordant.model.forms import Names, lift_conditionals, negation_normal, quantified, rebuild
-from accordant.model.operations import empty, is_empty, length
+from accordant.model.formulas.forms import (
+    Names,
+    lift_conditionals,
+    negation_normal,
+    quantified,
+    rebuild,
+)
+from accordant.model.formulas.operations import empty, is_empty, length
 from accordant.model.sorts import ListSort
 from accordant.model.system import Action, Model
 from accordant.model.term import (

@@ -11,10 +11,11 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from accordant.finite.ranges import collection_sorts
+from accordant.finite.domains.collections import collection_sorts
 from accordant.inference.derived.literals import solved
 from accordant.inference.lemma import Lemma
-from accordant.model.forms import Names, instantiate, rebuild, replace
+from accordant.model.formulas.forms import Names, instantiate, rebuild, replace
+from accordant.model.formulas.operations import at, is_empty, length
 from accordant.model.layout import (
     Flat,
     Leaf,
@@ -26,7 +27,6 @@ from accordant.model.layout import (
     StoredProduct,
     leaves,
 )
-from accordant.model.operations import at, is_empty, length
 from accordant.model.sorts import ListSort
 from accordant.model.system import Action, Content, Model, Update
 from accordant.model.term import (

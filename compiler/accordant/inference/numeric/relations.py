@@ -19,11 +19,11 @@ from accordant.inference.numeric.candidate import GUARDED, PLAIN, Candidate
 from accordant.inference.numeric.frames import Dataset, Samples
 from accordant.inference.numeric.inner import element_at
 from accordant.inference.shapes import cases_of
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
+from accordant.model.formulas.operations import at, contains, length, prefix, sliced
+from accordant.model.formulas.tags import in_range
 from accordant.model.layout import Flat, leaves
-from accordant.model.operations import at, contains, length, prefix, sliced
 from accordant.model.sorts import ListSort, MapSort
-from accordant.model.tags import in_range
 from accordant.model.term import (
     BOOL,
     FALSE,

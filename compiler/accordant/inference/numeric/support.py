@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
-from accordant.model.forms import branches, lift_conditionals, negation_normal
+from accordant.model.formulas.forms import branches, lift_conditionals, negation_normal
 from accordant.model.slicing import ghosts
 from accordant.model.sorts import EnumSort, RoleSort, SetSort
 from accordant.model.system import Model

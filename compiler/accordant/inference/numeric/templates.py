@@ -12,7 +12,7 @@ from typing import Literal, TypeAlias
 
 from msgspec import Struct
 
-from accordant.finite.ranges import collection_sorts, computed_sorts
+from accordant.finite.domains.collections import collection_sorts, computed_sorts
 from accordant.inference.atoms.atom import byzantine_nodes, canonicalize
 from accordant.inference.lemma import Lemma
 from accordant.inference.numeric.linear import coefficients, difference
@@ -29,10 +29,10 @@ from accordant.inference.printing.formulas import (
 )
 from accordant.inference.printing.implications import as_implication
 from accordant.inference.shapes import tag_sorts
-from accordant.model.forms import instantiate, rebuild
+from accordant.model.formulas.forms import instantiate, rebuild
+from accordant.model.formulas.operations import get, length
+from accordant.model.formulas.pending import POSITIONS
 from accordant.model.layout import leaves
-from accordant.model.operations import get, length
-from accordant.model.pending import POSITIONS
 from accordant.model.sorts import MapSort
 from accordant.model.system import Action, Model, Ticked
 from accordant.model.term import (

@@ -1,4 +1,4 @@
-"""Clocks and deadlines as a spec writes them; the inverse of `lower.clock_terms`."""
+"""Clocks and deadlines as a spec writes them; the inverse of `lower.environment.clock_terms`."""
 
 from __future__ import annotations
 

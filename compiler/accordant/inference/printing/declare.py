@@ -15,7 +15,6 @@ from itertools import chain, count
 from typing import TypeAlias
 
 from accordant.inference.atoms.atom import byzantine_nodes, occurrences, witnessed
-from accordant.inference.declaration import Declaration
 from accordant.inference.lemma import Lemma
 from accordant.inference.printing.formulas import AND, ANY, FormulaPrinter, Names, name_variables
 from accordant.inference.printing.grouping import Meaning, meanings
@@ -34,6 +33,7 @@ from accordant.model.term import (
     free_variables,
     subterms,
 )
+from accordant.prove.lemmas.declaration import Declaration
 
 _WIDTH = 100
 

@@ -12,14 +12,13 @@ from functools import partial
 from itertools import count
 from typing import TypeAlias, assert_never
 
-from accordant.finite.ranges import collection_sorts
+from accordant.finite.domains.collections import collection_sorts
 from accordant.inference.atoms.atom import witnessed
 from accordant.inference.pending import Links, has_position
 from accordant.inference.printing.channels import has_other_receivers, meant
 from accordant.inference.printing.clocks import deadline_atoms, written_sides
 from accordant.inference.printing.membership import Binders, call
 from accordant.inference.printing.pending import PendingPrinter
-from accordant.inference.printing.spec_names import declared_names
 from accordant.inference.printing.stages import stage_atoms
 from accordant.inference.printing.tasks import TaskNames
 from accordant.inference.printing.values import ANY as ANY
@@ -36,6 +35,7 @@ from accordant.inference.printing.variables import Names as Names
 from accordant.inference.printing.variables import name_variables as name_variables
 from accordant.inference.shapes import tag_sorts, with_blanks
 from accordant.model.clocks import rounded
+from accordant.model.formulas.operations import length, sliced
 from accordant.model.layout import (
     Flat,
     History,
@@ -53,7 +53,6 @@ from accordant.model.layout import (
     leaves,
     symbols_in,
 )
-from accordant.model.operations import length, sliced
 from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
@@ -98,6 +97,7 @@ from accordant.model.term import (
     is_nonlinear,
     negation,
 )
+from accordant.prove.lemmas.spec_names import declared_names
 
 _Atom: TypeAlias = "Callable[[Sequence[str], bool], str]"
 """Prints an atom, or its negation, from the texts of its arguments."""

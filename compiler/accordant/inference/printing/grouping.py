@@ -13,7 +13,7 @@ from math import inf
 from accordant.inference.atoms.atom import needs_witness, occurrences, witnessed
 from accordant.inference.lemma import Lemma
 from accordant.inference.printing.implications import Implication, as_implication
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.term import (
     INT,
     Apply,

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from accordant.inference.declaration import Declaration
 from accordant.inference.printing.declare import folded
 from accordant.inference.printing.formulas import FormulaPrinter, name_variables
 from accordant.inference.printing.values import Projection, Values
 from accordant.model.layout import Flat, Leaf, leaves
 from accordant.model.term import Sort, Term, Var
+from accordant.prove.lemmas.declaration import Declaration
 
 
 def history_declaration(

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from accordant.inference.atoms.atom import NEVER, Atom, needs_witness, occurrences
 from accordant.inference.lemma import Lemma, Part
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.term import (
     Apply,
     AtMost,

@@ -8,8 +8,8 @@ from itertools import islice
 
 from accordant.inference.printing.values import Inexpressible
 from accordant.inference.printing.variables import Names, name_variables
+from accordant.model.formulas.membership import base_given
 from accordant.model.layout import Flat, Product, leaves
-from accordant.model.membership import base_given
 from accordant.model.system import Model
 from accordant.model.term import (
     TRUE,

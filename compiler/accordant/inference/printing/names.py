@@ -9,9 +9,9 @@ from accordant.inference.atoms.atom import needs_witness, occurrences
 from accordant.inference.printing.grouping import Meaning
 from accordant.inference.printing.implications import Implication
 from accordant.model.clocks import is_clock
-from accordant.model.forms import transform
-from accordant.model.operations import length
-from accordant.model.pending import POSITIONS
+from accordant.model.formulas.forms import transform
+from accordant.model.formulas.operations import length
+from accordant.model.formulas.pending import POSITIONS
 from accordant.model.term import (
     INT,
     ZERO,

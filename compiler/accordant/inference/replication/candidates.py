@@ -13,15 +13,15 @@ from functools import cache, cached_property
 from itertools import combinations, product
 
 from accordant.deadline import Deadline
-from accordant.finite.compiled import Compiled
 from accordant.finite.evaluate import evaluate
+from accordant.finite.fast.compiled import Compiled
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import machine
 from accordant.inference.logs.proof import steps
 from accordant.inference.numeric.frames import row_rank
 from accordant.inference.replication.conclusions import Conclusion, Conclusions, contents
 from accordant.inference.replication.records import Record, Records
-from accordant.model.forms import numbered, rename
+from accordant.model.formulas.forms import numbered, rename
 from accordant.model.term import (
     FALSE,
     TRUE,

@@ -17,11 +17,11 @@ from accordant.inference.logs.log import read, variables_of
 from accordant.inference.logs.proof import COMMITMENT, COMPLETENESS, ELECTION, MATCHING, Step
 from accordant.inference.replication.records import Record, Records, new_in
 from accordant.inference.shapes import cases_of
-from accordant.model import operations
-from accordant.model.forms import instantiate
+from accordant.model.formulas import operations
+from accordant.model.formulas.forms import instantiate
+from accordant.model.formulas.operations import length
+from accordant.model.formulas.tags import between, in_range
 from accordant.model.layout import Variant, leaves
-from accordant.model.operations import length
-from accordant.model.tags import between, in_range
 from accordant.model.term import (
     INT,
     ONE,

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from accordant.inference.declaration import Declaration
 from accordant.inference.printing.declare import folded
 from accordant.inference.printing.formulas import NOT, FormulaPrinter, Names, name_variables
 from accordant.inference.printing.values import Projection
@@ -22,6 +21,7 @@ from accordant.model.term import (
     Var,
     symbols_of,
 )
+from accordant.prove.lemmas.declaration import Declaration
 
 
 def _call(name: str, arguments: Sequence[str], yes: bool) -> str:

@@ -12,8 +12,8 @@ from itertools import count
 
 from msgspec.structs import replace
 
-from accordant.finite.integer_classes import result_of
-from accordant.finite.sweeps import ghosts
+from accordant.finite.domains.integer_classes import result_of
+from accordant.finite.runs.sweeps import ghosts
 from accordant.inference.logs.formulas import Formulas
 from accordant.inference.logs.histories import Histories, expanded
 from accordant.inference.logs.lists import ListLog, element
@@ -23,7 +23,7 @@ from accordant.inference.numeric.classes import Classes
 from accordant.inference.printing.names import snake
 from accordant.inference.records import Split, fields, records
 from accordant.inference.shapes import tag_sorts
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.sorts import ListSort
 from accordant.model.system import Action, Model, Received
 from accordant.model.term import (

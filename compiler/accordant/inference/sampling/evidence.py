@@ -15,7 +15,7 @@ from re import finditer
 from typing import TypeVar
 
 from accordant.deadline import in_threads, spend
-from accordant.finite.integers import has_computed_values
+from accordant.finite.domains.integers import has_computed_values
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma
@@ -32,7 +32,7 @@ from accordant.inference.sampling.table import CompiledTable, Table, Tables, lib
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import Sort, Term, symbols_of
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 
 _From = TypeVar("_From")
 _To = TypeVar("_To")

@@ -1,15 +1,15 @@
 """The rows of a state at which a formula holds.
 
-This is a relational query, which `finite.stepping` compiles to loops over indexed rows.
+This is a relational query, which `finite.steps.stepping` compiles to loops over indexed rows.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence, Set
 
-from accordant.finite.compiled import known_sizes
-from accordant.finite.indexes import Indexes
-from accordant.finite.stepping import Updates
+from accordant.finite.fast.compiled import known_sizes
+from accordant.finite.fast.indexes import Indexes
+from accordant.finite.steps.stepping import Updates
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.system import Model, Update
 from accordant.model.term import BOOL, Symbol, Term, Var

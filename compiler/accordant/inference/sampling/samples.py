@@ -20,15 +20,15 @@ from typing import TYPE_CHECKING, Self, TypeAlias, Union
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline
+from accordant.finite.domains.rigid import all_sets, constants, rigid_structure
 from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.rigid import all_sets, constants, rigid_structure
+from accordant.finite.steps.successors import initial_structure
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import initial_structure
 from accordant.inference.pending import has_position
 from accordant.inference.sampling.free_quorums import freed, of_nodes
 from accordant.inference.sampling.sets import set_constructors
 from accordant.inference.sampling.sizes import ON_LINKS
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.layout import Flat, leaves
 from accordant.model.sorts import RoleSort, SetSort
 from accordant.model.system import Action, Crashed, Model, Update
@@ -45,10 +45,10 @@ from accordant.model.term import (
     free_variables,
     negation,
 )
-from accordant.modelcheck.assumed import assumed_constants
-from accordant.modelcheck.constants import fitting
+from accordant.modelcheck.instances.assumed_constants import assumed_constants
+from accordant.modelcheck.instances.random_constants import fitting
+from accordant.modelcheck.instances.scope import Scope, carriers, is_sized, most_faulty
 from accordant.modelcheck.random_walks import Walker
-from accordant.modelcheck.scope import Scope, carriers, is_sized, most_faulty
 
 if TYPE_CHECKING:
     from accordant.native.roam import Roamer

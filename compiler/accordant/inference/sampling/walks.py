@@ -15,19 +15,19 @@ from typing import cast
 from msgspec import structs
 
 from accordant.deadline import Deadline, spend
+from accordant.finite.domains.collections import computed_sorts
+from accordant.finite.domains.quorums import evaluate_condition
+from accordant.finite.domains.rigid import constants
 from accordant.finite.evaluate import evaluate
 from accordant.finite.operations import rank
-from accordant.finite.quorums import evaluate_condition
-from accordant.finite.ranges import computed_sorts
-from accordant.finite.rigid import constants
+from accordant.finite.runs.sweeps import ghosts
+from accordant.finite.steps.successors import extend, initial_structure
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import extend, initial_structure
-from accordant.finite.sweeps import ghosts
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.query import Query
 from accordant.inference.sampling.sets import set_content
 from accordant.inference.shapes import cases_of, has_variant
-from accordant.model.forms import replace
+from accordant.model.formulas.forms import replace
 from accordant.model.sorts import IntegerSort, ListSort, OpaqueSort, SetSort
 from accordant.model.system import (
     Action,
@@ -57,10 +57,10 @@ from accordant.model.term import (
     free_variables,
     subterms,
 )
-from accordant.modelcheck.initial_states import starts
-from accordant.modelcheck.instance import small_sets
+from accordant.modelcheck.instances.initial_states import starts
+from accordant.modelcheck.instances.scenario_carriers import small_sets
+from accordant.modelcheck.instances.scope import Scope, carriers, quorum_sets
 from accordant.modelcheck.random_walks import Solutions, Walker
-from accordant.modelcheck.scope import Scope, carriers, quorum_sets
 from accordant.verdict import Step
 
 _STEPS = (12, 30, 60, 100)

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable
 from accordant.inference.lemma import Lemma
 from accordant.inference.search.cti import Claim
 from accordant.model.system import Model
-from accordant.prove.fixpoint import reached, self_supporting
+from accordant.prove.lemmas.fixpoint import reached, self_supporting
 
 
 class Argument:

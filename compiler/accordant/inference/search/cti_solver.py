@@ -14,7 +14,7 @@ from itertools import chain, combinations, product
 from typing import TypeAlias
 
 from accordant.deadline import Deadline
-from accordant.finite.rows import projection
+from accordant.finite.fast.rows import projection
 from accordant.finite.structure import Structure
 from accordant.inference.atoms.atom import Atom
 from accordant.inference.lemma import Lemma, Part
@@ -27,7 +27,7 @@ from accordant.model.term import BOOL, Sort, symbols_of
 from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Clause, Literal, Solver
 from accordant.modelcheck.bmc.transition import Transition, counted
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 
 Row: TypeAlias = tuple[int, ...]
 

@@ -21,10 +21,10 @@ from accordant.inference.selection import Selection
 from accordant.model.system import Action, Assertion, Model, Property
 from accordant.model.term import BOOL, Apply, Or, Quantified, Term, Var, children, symbols_of
 from accordant.modelcheck.bmc.transition import Core
-from accordant.prove.blocking import BlockingInstantiation, TightInstantiation
 from accordant.prove.goals import Task
-from accordant.prove.instantiation import HORIZON, WORK, Instantiation, Result
-from accordant.prove.session import TURN
+from accordant.prove.solvers.blocking import BlockingInstantiation, TightInstantiation
+from accordant.prove.solvers.instantiation import HORIZON, WORK, Instantiation, Result
+from accordant.prove.solvers.session import TURN
 from accordant.verdict import Step
 
 _NEAR, _ELEMENTS = 7, 64

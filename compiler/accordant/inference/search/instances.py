@@ -13,7 +13,7 @@ from accordant.inference.sampling import sizes
 from accordant.inference.search.cti import Claim
 from accordant.inference.search.cti_solver import StepSolver
 from accordant.model.system import Action
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 
 _GROUNDING = 5.0
 """The most work for grounding one instance."""

@@ -15,7 +15,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
 
-from accordant.finite.successors import machine
+from accordant.finite.steps.successors import machine
 from accordant.inference.lemma import Lemma
 from accordant.inference.sampling import sizes
 from accordant.inference.sampling.evidence import Evidence
@@ -27,7 +27,7 @@ from accordant.inference.search.cti_solver import StepSolver
 from accordant.inference.search.induction import Proofs
 from accordant.inference.search.instances import Instances
 from accordant.inference.search.provenance import origins
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 
 MINIMIZING = 8.0
 """The work budget for removing redundant lemmas."""

@@ -15,9 +15,9 @@ from accordant.inference.atoms.atom import NEVER, Atom, byzantine_nodes, growing
 from accordant.inference.atoms.entailment import entails
 from accordant.inference.lemma import Lemma, Part
 from accordant.inference.sampling.evidence import Evidence
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.layout import VariableLayout, symbols_in
 from accordant.model.sorts import OrderedSort
-from accordant.model.substitute import bound_variables
 from accordant.model.term import (
     Apply,
     Equal,

@@ -15,10 +15,10 @@ from msgspec.structs import replace
 from accordant.deadline import Deadline
 from accordant.finite.structure import Row, Structure
 from accordant.inference.atoms.atom import witnessed
-from accordant.model.forms import instantiate, numbered, rebuild, rename, transform
-from accordant.model.substitute import exists_conjunction
+from accordant.model.formulas.forms import instantiate, numbered, rebuild, rename, transform
+from accordant.model.formulas.substitute import exists_conjunction
+from accordant.model.formulas.tags import paddings
 from accordant.model.system import Model, Update
-from accordant.model.tags import paddings
 from accordant.model.term import (
     BOOL,
     Apply,
@@ -34,7 +34,7 @@ from accordant.model.term import (
 from accordant.modelcheck.bmc.ground import Formula, Grounder
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.transition import Core, Transition
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 
 _SLOTS = 3
 """The most messages of one kind in a state."""

@@ -17,11 +17,11 @@ from msgspec.structs import replace
 
 from accordant.model.added_steps import Addition
 from accordant.model.fairness import Fairness
-from accordant.model.forms import numbered, rename
+from accordant.model.formulas.forms import numbered, rename
+from accordant.model.formulas.substitute import exists_conjunction
 from accordant.model.liveness.proof import wrong_form
 from accordant.model.liveness.rules import alternatives
 from accordant.model.liveness.step import Step, contents_of
-from accordant.model.substitute import exists_conjunction
 from accordant.model.system import Eventuality, Model, ProofStep
 from accordant.model.term import (
     Term,

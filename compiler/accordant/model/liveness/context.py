@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from accordant.model import forms
 from accordant.model.answers import answers_in, may_decline
+from accordant.model.formulas import forms
 from accordant.model.liveness.fresh import always_met
 from accordant.model.liveness.symbols import Rows
 from accordant.model.system import Action, Crashed, Eventuality, Model, Received, Recovered, Started

@@ -14,8 +14,9 @@ from collections.abc import Collection, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from accordant.model import forms
 from accordant.model.answers import may_decline
+from accordant.model.formulas import forms
+from accordant.model.formulas.substitute import exists_conjunction
 from accordant.model.liveness.calls import Calls
 from accordant.model.liveness.context import Context
 from accordant.model.liveness.fresh import always_met
@@ -25,7 +26,6 @@ from accordant.model.liveness.messages import Messages
 from accordant.model.liveness.step import contents_of
 from accordant.model.liveness.symbols import row_of
 from accordant.model.liveness.timers import Deadlines, Timers
-from accordant.model.substitute import exists_conjunction
 from accordant.model.system import Action
 from accordant.model.term import (
     TRUE,

@@ -26,7 +26,8 @@ from collections.abc import Collection, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from accordant.model import forms
+from accordant.model.formulas import forms
+from accordant.model.formulas.pending import in_flight
 from accordant.model.liveness.context import Context
 from accordant.model.liveness.kind import EventKind, InFlight, Takers
 from accordant.model.liveness.step import Step, field_parameters, idle_action, value_at
@@ -37,7 +38,6 @@ from accordant.model.liveness.symbols import (
     recorded_row,
     row_of,
 )
-from accordant.model.pending import in_flight
 from accordant.model.system import Action, Received, Update
 from accordant.model.term import (
     BOOL,

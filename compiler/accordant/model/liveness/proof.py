@@ -16,7 +16,7 @@ from msgspec import structs
 
 from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.model.fairness import Fairness
-from accordant.model.forms import rename
+from accordant.model.formulas.forms import rename
 from accordant.model.liveness.finite_sets import FiniteSets
 from accordant.model.liveness.step import Step, contents_of
 from accordant.model.liveness.symbols import Rows

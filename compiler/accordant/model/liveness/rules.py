@@ -11,7 +11,7 @@ from dataclasses import replace
 from itertools import pairwise, product
 from typing import NamedTuple
 
-from accordant.model.forms import instantiate, rename, transform
+from accordant.model.formulas.forms import instantiate, rename, transform
 from accordant.model.liveness.proof import EVENT, HELD_UP, Proof, constants_for, wrong_form
 from accordant.model.liveness.step import Step
 from accordant.model.liveness.symbols import Rows

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.model import forms
+from accordant.model.formulas import forms
 from accordant.model.layout import Flat, leaves
 from accordant.model.liveness.symbols import row_of
 from accordant.model.system import (

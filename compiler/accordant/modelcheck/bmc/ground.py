@@ -8,8 +8,9 @@ from itertools import combinations, product
 from math import inf, prod
 from typing import Self, assert_never
 
-from accordant.finite.ranges import computed_sorts
+from accordant.finite.domains.collections import computed_sorts
 from accordant.finite.structure import Structure, Value
+from accordant.model.formulas.tags import paddings
 from accordant.model.sorts import (
     EnumSort,
     IntegerSort,
@@ -22,7 +23,6 @@ from accordant.model.sorts import (
     SetSort,
 )
 from accordant.model.system import Model
-from accordant.model.tags import paddings
 from accordant.model.term import (
     BOOL,
     Sort,
@@ -42,7 +42,7 @@ from accordant.modelcheck.bmc.expander import (
     equated,
 )
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Circuit, Literal
-from accordant.modelcheck.scope import (
+from accordant.modelcheck.instances.scope import (
     Scope,
     carriers,
     meets,

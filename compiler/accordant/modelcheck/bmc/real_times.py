@@ -10,8 +10,8 @@ from contextlib import suppress
 from itertools import pairwise
 
 from accordant.deadline import Deadline, OutOfTime, allowance
-from accordant.finite.priority import HandlerPriority, refused
-from accordant.finite.rigid import constants
+from accordant.finite.domains.rigid import constants
+from accordant.finite.steps.priority import HandlerPriority, refused
 from accordant.finite.structure import Row, Structure
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model
@@ -20,8 +20,8 @@ from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.symbolic import SymbolicGrounder, plain
 from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
 from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling, broken
+from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.replay import replay, violations
-from accordant.modelcheck.scope import Scope
 from accordant.verdict import Step, Trace
 
 _WORK, _ROUNDING_WORK = 10.0, 2.0

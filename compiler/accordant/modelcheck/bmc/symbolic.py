@@ -3,8 +3,8 @@
 Where the `Expander` has a place, an integer term has a node of an `IntegerCircuit`. A symbol with
 an integer argument has no finite table, so its cells are computed when they are first read. Only
 finitely many of them differ from the default, and `keys` lists terms for their integer arguments.
-A variable over the integers is guarded (see `finite.integers`), so it need only take these keys
-and the terms that it is equated with. Sums are therefore exact here, unlike in a proof.
+A variable over the integers is guarded (see `finite.domains.integers`), so it need only take these
+keys and the terms that it is equated with. Sums are therefore exact here, unlike in a proof.
 
 Lists and maps are treated alike: see `symbolic_collections`, and `symbolic_domains` for the values
 of variables. A model with none of these needs no Z3, and gets a `BooleanCircuit`.
@@ -18,15 +18,15 @@ from itertools import combinations, product
 from typing import Any, Self, TypeAlias
 
 from accordant.deadline import Deadline, spend
-from accordant.finite.bounds import contributes
-from accordant.finite.integers import OTHER, canonical
-from accordant.finite.ranges import with_ranges
+from accordant.finite.domains.collections import with_ranges
+from accordant.finite.domains.integers import OTHER, canonical
+from accordant.finite.fast.bounds import contributes
+from accordant.finite.steps.successors import initial_structure
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import initial_structure
-from accordant.model.forms import uniqueness
+from accordant.model.formulas.forms import uniqueness
+from accordant.model.formulas.tags import padding_invariants
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model, Update
-from accordant.model.tags import padding_invariants
 from accordant.model.term import (
     BOOL,
     FALSE,
@@ -60,7 +60,7 @@ from accordant.modelcheck.bmc.symbolic_collections import Cell as Cell
 from accordant.modelcheck.bmc.symbolic_collections import CellGrounder
 from accordant.modelcheck.bmc.symbolic_collections import plain as plain
 from accordant.modelcheck.bmc.symbolic_domains import Domains, changes
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 
 _Keys: TypeAlias = Callable[[int], Sequence[Node]]
 
@@ -151,7 +151,7 @@ class SymbolicGrounder(CellGrounder):
                     shapes.append(formula)
         if self.model.clocks is not None:
             shapes += (formula for _, formula in self.model.clocks.invariants())
-        # The layouts still name the tables that `prove.columns` has replaced.
+        # The layouts still name the tables that `prove.encoding.columns` has replaced.
         own = [formula for formula in shapes if {*self.model.symbols} >= {*symbols_of(formula)}]
         self.circuit.require([state.closed(formula)] for formula in own)
         return state

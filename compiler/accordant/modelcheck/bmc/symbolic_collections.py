@@ -14,13 +14,13 @@ from itertools import chain, combinations, product
 from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 
 from accordant.deadline import Deadline
-from accordant.finite.integers import has_computed_values
-from accordant.finite.ranges import collection_sorts, column_sorts
+from accordant.finite.domains.collections import collection_sorts, column_sorts
+from accordant.finite.domains.integers import has_computed_values
 from accordant.finite.structure import Row, Value
+from accordant.model.formulas.tags import padded
 from accordant.model.layout import Flat, leaves
 from accordant.model.sorts import ListSort, MapSort
 from accordant.model.system import Model
-from accordant.model.tags import padded
 from accordant.model.term import (
     BOOL,
     INT,
@@ -38,7 +38,7 @@ from accordant.modelcheck.bmc.expander import Choice, Place, PlaceRow, cases_of
 from accordant.modelcheck.bmc.ground import Grounder
 from accordant.modelcheck.bmc.sat import FALSE_LITERAL, TRUE_LITERAL, Literal
 from accordant.modelcheck.bmc.smt import BooleanCircuit, IntegerCircuit, Node
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 
 Cell: TypeAlias = "Place | Choice"
 """By its sort: the literal of a formula, the node of an integer, the number of a list or map, or a

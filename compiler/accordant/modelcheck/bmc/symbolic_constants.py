@@ -9,14 +9,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from random import Random
 
 from accordant.deadline import Deadline
-from accordant.finite.ranges import Lists, with_ranges
-from accordant.finite.rigid import constants
+from accordant.finite.domains.collections import Lists, with_ranges
+from accordant.finite.domains.rigid import constants
 from accordant.finite.structure import Structure, Value
 from accordant.model.system import Model
 from accordant.model.term import INT, Sort
 from accordant.modelcheck.bmc.sat import Literal
 from accordant.modelcheck.bmc.symbolic import Cell, SymbolicGrounder
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 
 
 def initial_states(

@@ -1,7 +1,8 @@
 """The values that a guarded variable has to take when it is grounded by `symbolic`.
 
-They come from its sources (see `finite.integers`) and from its bounds (see `finite.bounds`). More
-values do no harm. Where the distance between two bounds is not known, it is limited to `WIDTH`.
+They come from its sources (see `finite.domains.integers`) and from its bounds (see
+`finite.fast.bounds`). More values do no harm. Where the distance between two bounds is not known,
+it is limited to `WIDTH`.
 """
 
 from __future__ import annotations
@@ -13,10 +14,10 @@ from math import inf
 from typing import Final
 
 from accordant.deadline import OutOfTime
-from accordant.finite.bounds import Span, contributes, spans
-from accordant.finite.integers import sources
-from accordant.finite.probes import is_key_probe
-from accordant.model.substitute import bound_variables
+from accordant.finite.domains.integers import sources
+from accordant.finite.fast.bounds import Span, contributes, spans
+from accordant.finite.fast.probes import is_key_probe
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Action, Update
 from accordant.model.term import (
     BOOL,

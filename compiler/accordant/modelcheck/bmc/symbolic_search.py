@@ -22,7 +22,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime, allowance, time_left
-from accordant.finite.integers import has_computed_values
+from accordant.finite.domains.integers import has_computed_values
 from accordant.model.sorts import IntegerSort
 from accordant.model.system import Model, Ticked
 from accordant.modelcheck.bmc.sat import Literal
@@ -33,8 +33,8 @@ from accordant.modelcheck.bmc.symbolic_unrolling import (
     broken,
     with_free_parameters,
 )
+from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.replay import ReplayError, replay, violations
-from accordant.modelcheck.scope import Scope
 from accordant.verdict import Reachable, Trace
 
 _STEPS_AHEAD, _ROUNDS_AHEAD = 3, 1

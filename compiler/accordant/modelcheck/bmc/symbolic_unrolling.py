@@ -19,8 +19,8 @@ from itertools import combinations
 from msgspec import structs
 
 from accordant.deadline import Deadline
+from accordant.model.formulas.substitute import substitute
 from accordant.model.sorts import IntegerSort
-from accordant.model.substitute import substitute
 from accordant.model.system import Action, Model, Quantity, Ticked, Update, quantities
 from accordant.model.term import Apply, Sort, Symbol, Term, Var, exists
 from accordant.modelcheck.bmc.sat import TRUE_LITERAL, Literal
@@ -28,7 +28,7 @@ from accordant.modelcheck.bmc.smt import Node
 from accordant.modelcheck.bmc.symbolic import Cell, SymbolicGrounder, plain
 from accordant.modelcheck.bmc.symbolic_domains import has_spans
 from accordant.modelcheck.bmc.transition import absent_fields
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 from accordant.verdict import Step
 
 

@@ -15,9 +15,9 @@ from typing import Final, TypeAlias, TypeVar
 
 from accordant.deadline import Deadline, OutOfTime, spend
 from accordant.finite.structure import Row, Structure, Value
-from accordant.model.forms import numbered, rename
+from accordant.model.formulas.forms import numbered, rename
+from accordant.model.formulas.tags import padding_invariants
 from accordant.model.system import Action, Forged, Model, Received, Requested, TimedOut
-from accordant.model.tags import padding_invariants
 from accordant.model.term import (
     BOOL,
     Apply,
@@ -35,7 +35,7 @@ from accordant.model.term import (
 )
 from accordant.modelcheck.bmc.ground import Choice, Formula, Grounder, Place, PlaceRow
 from accordant.modelcheck.bmc.sat import Clause, Literal, SolvedCircuit
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.scope import Scope
 from accordant.verdict import Step
 
 Core: TypeAlias = dict[tuple[Symbol, Row], Sequence[Value]]

@@ -17,13 +17,13 @@ from typing import IO, TypeAlias
 from accordant.cache.keys import platform_name
 from accordant.cache.store import Store
 from accordant.deadline import Deadline, OutOfTime, spend
-from accordant.finite.priority import HandlerPriority
+from accordant.finite.steps.priority import HandlerPriority
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import machine
 from accordant.model.system import Action, Model, Ticked
 from accordant.model.term import INT, Equal, Or, Symbol, Var, conjuncts, free_variables
-from accordant.modelcheck.cutoff import NOTHING, Used
 from accordant.modelcheck.handlers import handler_name
+from accordant.modelcheck.instances.cutoff import NOTHING, Used
 from accordant.modelcheck.replay import (
     ReplayError,
     broken_assertions,

@@ -20,16 +20,16 @@ from typing import TypeAlias
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, allowance, meter, spend
-from accordant.finite.priority import HandlerPriority
+from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.structure import Structure
-from accordant.finite.timed import has_ticks
 from accordant.model.system import Model, Ticked
-from accordant.modelcheck.enumeration import deep_scopes
 from accordant.modelcheck.explicit.breadth_first import failing_step, step_to
 from accordant.modelcheck.explicit.searched import Searched, searched
-from accordant.modelcheck.needs import Needs
+from accordant.modelcheck.instances.enumeration import deep_scopes
+from accordant.modelcheck.instances.needs import Needs
+from accordant.modelcheck.instances.scope import TICKS, Scope
 from accordant.modelcheck.replay import ReplayError, is_broken, replay, violations
-from accordant.modelcheck.scope import TICKS, Scope
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.novelty import Novelty, Violation
 from accordant.turns import Share, Turns, interleave

@@ -23,12 +23,11 @@ from typing import Literal, TypeAlias, assert_never
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, OutOfTime, limited, meter
-from accordant.finite.settings import KINDS_WORK, untried_settings, with_all_kinds
+from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.domains.settings import KINDS_WORK, untried_settings, with_all_kinds
 from accordant.finite.structure import Structure
-from accordant.finite.timed import has_ticks
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda, Entry
-from accordant.modelcheck.enumeration import growing_scopes
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Visit
 from accordant.modelcheck.explicit.deep import DeepSearch, joined
 from accordant.modelcheck.explicit.few_values import few_values
@@ -37,10 +36,17 @@ from accordant.modelcheck.explicit.searched import Searched, searched
 from accordant.modelcheck.explicit.starts import FAR_CLOCKS, SELECTED_TICKS, lacking
 from accordant.modelcheck.explicit.starts import begin as begin
 from accordant.modelcheck.explicit.starts import shortest_bound as shortest_bound
-from accordant.modelcheck.needs import Needs, claim_needs, is_inductive, meets, minimum_sizes
+from accordant.modelcheck.instances.enumeration import growing_scopes
+from accordant.modelcheck.instances.needs import (
+    Needs,
+    claim_needs,
+    is_inductive,
+    meets,
+    minimum_sizes,
+)
+from accordant.modelcheck.instances.scope import TICKS, Scope
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import respects_priority
-from accordant.modelcheck.scope import TICKS, Scope
 from accordant.modelcheck.shallow import deep_work
 from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
 from accordant.native.build import NoCompiler

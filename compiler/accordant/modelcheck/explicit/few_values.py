@@ -21,18 +21,18 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from accordant.finite.integer_classes import (
+from accordant.finite.domains.integer_classes import (
     IntegerClasses,
     Slot,
     alternatives,
     leaves,
     result_of,
 )
-from accordant.finite.integers import RADIUS, inputs, intervals, needs_range
-from accordant.finite.priority import event_inputs, event_key
-from accordant.finite.rigid import constants
-from accordant.finite.settings import settled_inputs
-from accordant.finite.ticks import durations
+from accordant.finite.domains.integers import RADIUS, inputs, intervals, needs_range
+from accordant.finite.domains.rigid import constants
+from accordant.finite.domains.settings import settled_inputs
+from accordant.finite.domains.ticks import durations
+from accordant.finite.steps.priority import event_inputs, event_key
 from accordant.model.system import Action, Axiom, Model, TimedOut
 from accordant.model.term import (
     FALSE,
@@ -49,8 +49,8 @@ from accordant.model.term import (
     equal,
     forall,
 )
-from accordant.modelcheck.initial_states import assuming
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.initial_states import assuming
+from accordant.modelcheck.instances.scope import Scope
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Set
 
 from accordant.model.system import Model
-from accordant.modelcheck.handler_sizes import HandlerSizes
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.handler_sizes import HandlerSizes
+from accordant.modelcheck.instances.scope import Scope
 
 
 class Growth:

@@ -23,8 +23,8 @@ from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVi
 from accordant.modelcheck.explicit.searched import Searched, searched
 from accordant.modelcheck.explicit.starts import FAR_CLOCKS
 from accordant.modelcheck.explicit.trial import TrialVisit
-from accordant.modelcheck.needs import claim_needs, is_inductive, meets
-from accordant.modelcheck.scope import Scope
+from accordant.modelcheck.instances.needs import claim_needs, is_inductive, meets
+from accordant.modelcheck.instances.scope import Scope
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.engine import BY_OFFSETS, BY_RANGE, Limits, Stop
 from accordant.turns import Turns, interleave

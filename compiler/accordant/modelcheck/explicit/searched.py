@@ -11,14 +11,14 @@ from dataclasses import dataclass, replace
 from itertools import groupby, islice
 
 from accordant.deadline import Deadline
+from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.structure import Structure
-from accordant.finite.timed import has_ticks
 from accordant.model.system import Model
 from accordant.modelcheck.explicit.breadth_first import NativeVisit
 from accordant.modelcheck.explicit.few_values import FewValues, few_values
 from accordant.modelcheck.explicit.starts import begin, lacking
-from accordant.modelcheck.liveness.timed_calls import with_named_fields
-from accordant.modelcheck.scope import TICKS, Scope, with_range
+from accordant.modelcheck.instances.scope import TICKS, Scope, with_range
+from accordant.modelcheck.liveness.clocks.timed_calls import with_named_fields
 from accordant.native.build import TooLarge, compiler
 from accordant.native.engine import Limits
 from accordant.native.layout import Layout

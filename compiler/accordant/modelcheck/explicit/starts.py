@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from accordant.deadline import Deadline
-from accordant.finite.ranges import renewed
-from accordant.finite.rigid import all_sets
-from accordant.finite.settings import untried_settings
+from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.domains.collections import renewed
+from accordant.finite.domains.rigid import all_sets
+from accordant.finite.domains.settings import untried_settings
 from accordant.finite.structure import Structure, Value
-from accordant.finite.timed import has_ticks
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import INT, Sort
 from accordant.modelcheck.explicit.few_values import FewValues
-from accordant.modelcheck.initial_states import are_all, starts
-from accordant.modelcheck.instance import owners, small_sets
-from accordant.modelcheck.scope import Scope, carriers, with_range
+from accordant.modelcheck.instances.initial_states import are_all, starts
+from accordant.modelcheck.instances.scenario_carriers import owners, small_sets
+from accordant.modelcheck.instances.scope import Scope, carriers, with_range
 
 SELECTED_TICKS, FAR_CLOCKS = "other amounts of time or clock offsets", "clocks that nearly agree"
 """What a search of a timed instance may lack: without zones, and with them."""

@@ -22,18 +22,19 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, OutOfTime, allowance, limited, working_on
-from accordant.finite.histories import History
+from accordant.finite.runs.histories import History
+from accordant.finite.steps.successors import initial_structure, machine
 from accordant.finite.structure import Structure
-from accordant.finite.successors import initial_structure, machine
 from accordant.model.slicing import relevant
 from accordant.model.sorts import ListSort, RoleSort
 from accordant.model.system import GivenStep, Linearizability, Model, Property, Scenario
 from accordant.model.term import symbols_of
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.enumeration import operation_scopes
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
 from accordant.modelcheck.explicit.exhaustive import begin, shortest_bound
+from accordant.modelcheck.instances.enumeration import operation_scopes
+from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.linearizability.slots import (
     MOST_OPERATIONS,
     OPERATIONS,
@@ -42,11 +43,10 @@ from accordant.modelcheck.linearizability.slots import (
     with_losses,
     with_slots,
 )
+from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import is_broken, replay
-from accordant.modelcheck.scenarios import search as scenarios
-from accordant.modelcheck.scope import Scope
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.scenarios import check as scenarios
 from accordant.modelcheck.untimed import claims, retimed, untimed
 from accordant.native.build import NoCompiler, TooLarge, compiler
 from accordant.native.engine import Limits, Stop

@@ -22,10 +22,11 @@ from typing import TypeAlias
 
 from msgspec.structs import replace
 
-from accordant.model.forms import Names, rename, transform
+from accordant.model.formulas.forms import Names, rename, transform
+from accordant.model.formulas.substitute import exists_conjunction
+from accordant.model.formulas.tags import blank_of
 from accordant.model.layout import SignatureLayout, leaves
 from accordant.model.sorts import OpaqueSort, RoleSort, SetSort
-from accordant.model.substitute import exists_conjunction
 from accordant.model.system import (
     Action,
     Effect,
@@ -37,7 +38,6 @@ from accordant.model.system import (
     Requested,
     Update,
 )
-from accordant.model.tags import blank_of
 from accordant.model.term import (
     BOOL,
     FALSE,

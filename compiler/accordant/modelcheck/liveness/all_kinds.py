@@ -1,11 +1,11 @@
-"""The second check of a claim, with a value of each kind of its settings; see `finite.settings`."""
+"""A claim's second check, with each kind of value of a setting; see `finite.domains.settings`."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from accordant.finite.integers import integer_range
-from accordant.finite.settings import KINDS_WORK, most_combinations, with_all_kinds
+from accordant.finite.domains.integers import integer_range
+from accordant.finite.domains.settings import KINDS_WORK, most_combinations, with_all_kinds
 from accordant.model.system import Model
 from accordant.modelcheck.liveness.left_out import names_setting
 from accordant.modelcheck.liveness.reductions import keeps_all_executions

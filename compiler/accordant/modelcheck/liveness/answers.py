@@ -14,9 +14,9 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from accordant.finite.priority import event_inputs, refused, same_event
+from accordant.finite.steps.priority import event_inputs, refused, same_event
 from accordant.model.answers import may_decline
-from accordant.model.forms import instantiate, numbered, rename
+from accordant.model.formulas.forms import instantiate, numbered, rename
 from accordant.model.system import Action, Effect, Elements, Model, Requested
 from accordant.model.term import (
     Apply,

@@ -24,11 +24,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.finite.integers import inputs
-from accordant.finite.links import new_positions
-from accordant.finite.ranges import computed_sorts
+from accordant.finite.domains.collections import computed_sorts
+from accordant.finite.domains.integers import inputs
+from accordant.finite.domains.links import new_positions
 from accordant.finite.structure import Row, Structure
-from accordant.model.pending import POSITIONS, earlier_position
+from accordant.model.formulas.pending import POSITIONS, earlier_position
 from accordant.model.system import Action, Crashed, Eventuality, Model, Requested, TimedOut, Update
 from accordant.model.term import (
     BOOL,
@@ -44,9 +44,9 @@ from accordant.model.term import (
     implication,
     ite,
 )
+from accordant.modelcheck.instances.scope import BUDGETS, CRASHES, DUPLICATES, REQUESTS, Scope
 from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.reductions import leaves_out_executions
-from accordant.modelcheck.scope import BUDGETS, CRASHES, DUPLICATES, REQUESTS, Scope
 from accordant.modelcheck.untimed import formals
 
 _CHOICES: Final = ((2, 3, 1), (1, 2, 0))

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from accordant.finite.priority import event_inputs
+from accordant.finite.steps.priority import event_inputs
 from accordant.model.system import Action, CallSite, Model, Requested
 from accordant.model.term import (
     Apply,

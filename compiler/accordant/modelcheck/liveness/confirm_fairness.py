@@ -20,11 +20,11 @@ from functools import partial
 from itertools import product
 from typing import Final, TypeAlias
 
+from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.domains.collections import Lists
 from accordant.finite.evaluate import carrier, environments, evaluate
-from accordant.finite.priority import event_fields, event_inputs, event_key
-from accordant.finite.ranges import Lists
+from accordant.finite.steps.priority import event_fields, event_inputs, event_key
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.timed import has_ticks
 from accordant.finite.unbounded import with_more_values
 from accordant.model.answers import answers_in, may_decline
 from accordant.model.system import (
@@ -58,10 +58,10 @@ from accordant.model.term import (
     free_variables,
     implication,
 )
+from accordant.modelcheck.instances.scope import drawn_sorts
 from accordant.modelcheck.liveness.links import deliveries, link_of, phase_is, stays_up
 from accordant.modelcheck.liveness.livelock import neighbour_count
 from accordant.modelcheck.liveness.new_values.families import sorts_in
-from accordant.modelcheck.scope import drawn_sorts
 from accordant.verdict import Reachable
 
 _FAR: Final = 10**30

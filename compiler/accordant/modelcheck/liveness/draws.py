@@ -17,12 +17,12 @@ from itertools import combinations
 
 from msgspec.structs import replace
 
-from accordant.finite.naming import element_names
-from accordant.finite.ranges import collection_sorts, sorts_inside
-from accordant.finite.rigid import constants
+from accordant.finite.domains.collections import collection_sorts, sorts_inside
+from accordant.finite.domains.naming import element_names
+from accordant.finite.domains.rigid import constants
+from accordant.finite.steps.successors import extend
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import extend
-from accordant.model.forms import numbered, rename, transform
+from accordant.model.formulas.forms import numbered, rename, transform
 from accordant.model.layout import leaves
 from accordant.model.slicing import relevant
 from accordant.model.sorts import SetSort
@@ -44,9 +44,9 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
+from accordant.modelcheck.instances.scope import drawn_sorts
 from accordant.modelcheck.liveness.reductions import keeps_all_executions, leaves_out_executions
 from accordant.modelcheck.replay import take
-from accordant.modelcheck.scope import drawn_sorts
 from accordant.verdict import Step
 
 

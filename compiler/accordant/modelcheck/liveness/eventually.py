@@ -32,15 +32,17 @@ from msgspec import structs
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline, allowance
-from accordant.finite.links import compacted
+from accordant.finite.domains.links import compacted
 from accordant.finite.structure import Row
 from accordant.model.system import Eventuality, Model
 from accordant.model.term import Sort
 from accordant.modelcheck import LIVENESS_STATES
-from accordant.modelcheck.initial_states import starts
-from accordant.modelcheck.liveness import timed
+from accordant.modelcheck.instances.initial_states import starts
+from accordant.modelcheck.instances.scope import BUDGETS, Scope, size_option
 from accordant.modelcheck.liveness.all_kinds import says_more, second_model, second_work
 from accordant.modelcheck.liveness.bounds import is_cut_short
+from accordant.modelcheck.liveness.clocks import timed
+from accordant.modelcheck.liveness.clocks.zone_graphs import with_zones
 from accordant.modelcheck.liveness.confirm_fairness import unfairness
 from accordant.modelcheck.liveness.draws import with_draws
 from accordant.modelcheck.liveness.fair_cycles import fair_part, loop
@@ -55,9 +57,7 @@ from accordant.modelcheck.liveness.probe import Probe
 from accordant.modelcheck.liveness.reductions import Omission, concluded
 from accordant.modelcheck.liveness.stable.check import StableNetwork
 from accordant.modelcheck.liveness.state_graph import VISIT
-from accordant.modelcheck.liveness.zone_graphs import with_zones
 from accordant.modelcheck.replay import ReplayError
-from accordant.modelcheck.scope import BUDGETS, Scope, size_option
 from accordant.modelcheck.untimed import retimed, untimed
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.zones import Unsupported
@@ -326,7 +326,7 @@ class _LeadsTo(Survey):
         again = loop(graph, part, first, graph.can)
         path, due = instance.stem(pending, first)
         if self.exact is not None:
-            from accordant.modelcheck.liveness.lasso_times import with_times  # loads Z3
+            from accordant.modelcheck.liveness.clocks.lasso_times import with_times  # loads Z3
 
             def edges(turns: int) -> Path:
                 return instance.start, [(edge, {}) for edge in (*path, *again * turns)]

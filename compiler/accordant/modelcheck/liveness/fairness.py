@@ -36,10 +36,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.finite.integers import has_integers
-from accordant.finite.links import blocked, new_positions, unblocked
-from accordant.finite.normal import assume
-from accordant.finite.priority import (
+from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.domains.collections import collection_sorts, computed_sorts
+from accordant.finite.domains.integers import has_integers
+from accordant.finite.domains.links import blocked, new_positions, unblocked
+from accordant.finite.fast.normal_form import assume
+from accordant.finite.steps.priority import (
     after_questions,
     asks,
     enabling,
@@ -47,11 +49,9 @@ from accordant.finite.priority import (
     refused,
     same_event,
 )
-from accordant.finite.ranges import collection_sorts, computed_sorts
-from accordant.finite.timed import has_ticks
 from accordant.finite.unbounded import needed_sorts
 from accordant.model.answers import answers_in
-from accordant.model.forms import numbered, rename
+from accordant.model.formulas.forms import numbered, rename
 from accordant.model.layout import leaves
 from accordant.model.slicing import relevant
 from accordant.model.sorts import SetSort

@@ -20,9 +20,9 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
 from accordant.deadline import Deadline, OutOfTime, allowance, limited, working_on
-from accordant.finite.integers import inputs
-from accordant.finite.links import burst
-from accordant.finite.rigid import all_sets, constants
+from accordant.finite.domains.integers import inputs
+from accordant.finite.domains.links import burst
+from accordant.finite.domains.rigid import all_sets, constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.unbounded import SETS
 from accordant.model.layout import leaves
@@ -30,28 +30,9 @@ from accordant.model.sorts import ListSort, OpaqueSort, OrderedSort, RoleSort, S
 from accordant.model.system import Eventuality, Model
 from accordant.model.term import INT, Sort, Symbol
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
-from accordant.modelcheck.enumeration import LIVENESS_CAPACITY, small_instances
-from accordant.modelcheck.initial_states import are_all, starts
-from accordant.modelcheck.liveness import left_out
-from accordant.modelcheck.liveness.budget import Budget
-from accordant.modelcheck.liveness.fair_cycles import fair_part, loop
-from accordant.modelcheck.liveness.fairness import Labelled, labelled
-from accordant.modelcheck.liveness.labelled import STAGE, Instance
-from accordant.modelcheck.liveness.lasso import refutation
-from accordant.modelcheck.liveness.left_out import FULL_LINK
-from accordant.modelcheck.liveness.new_values import search as new_values
-from accordant.modelcheck.liveness.new_values.renewals import Retirement
-from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution
-from accordant.modelcheck.liveness.reductions import Reduction, concluded, leaves_out_executions
-from accordant.modelcheck.liveness.state_graph import VISIT
-from accordant.modelcheck.liveness.timed import (
-    ONCE,
-    SPURIOUS,
-    UNSUPPORTED,
-    Precision,
-    delayed_calls,
-)
-from accordant.modelcheck.scope import (
+from accordant.modelcheck.instances.enumeration import LIVENESS_CAPACITY, small_instances
+from accordant.modelcheck.instances.initial_states import are_all, starts
+from accordant.modelcheck.instances.scope import (
     BUDGETS,
     REQUESTS,
     Scope,
@@ -60,6 +41,25 @@ from accordant.modelcheck.scope import (
     has_several_nodes,
     size_option,
 )
+from accordant.modelcheck.liveness import left_out
+from accordant.modelcheck.liveness.budget import Budget
+from accordant.modelcheck.liveness.clocks.timed import (
+    ONCE,
+    SPURIOUS,
+    UNSUPPORTED,
+    Precision,
+    delayed_calls,
+)
+from accordant.modelcheck.liveness.fair_cycles import fair_part, loop
+from accordant.modelcheck.liveness.fairness import Labelled, labelled
+from accordant.modelcheck.liveness.labelled import STAGE, Instance
+from accordant.modelcheck.liveness.lasso import refutation
+from accordant.modelcheck.liveness.left_out import FULL_LINK
+from accordant.modelcheck.liveness.new_values import lasso_search as new_values
+from accordant.modelcheck.liveness.new_values.renewals import Retirement
+from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution
+from accordant.modelcheck.liveness.reductions import Reduction, concluded, leaves_out_executions
+from accordant.modelcheck.liveness.state_graph import VISIT
 from accordant.modelcheck.untimed import retimed
 from accordant.native.build import TooLarge, compiler
 from accordant.native.renewal import Renewal

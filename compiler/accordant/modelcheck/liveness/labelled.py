@@ -12,19 +12,19 @@ from itertools import compress, product
 from msgspec import structs
 
 from accordant.deadline import Deadline
-from accordant.finite.priority import HandlerPriority
-from accordant.finite.ranges import computed_sorts
+from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.domains.collections import computed_sorts
+from accordant.finite.steps.priority import HandlerPriority
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import machine
-from accordant.finite.timed import has_ticks
 from accordant.model.system import Model, Ticked
 from accordant.model.term import TRUE, Sort, Symbol
 from accordant.modelcheck.handlers import handler_name
+from accordant.modelcheck.liveness.clocks.timed import Precision, zoned
 from accordant.modelcheck.liveness.draws import renewed
 from accordant.modelcheck.liveness.fair_cycles import Kind, Step
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, has_ranges, in_range
 from accordant.modelcheck.liveness.state_graph import CompiledGraph, StateGraph
-from accordant.modelcheck.liveness.timed import Precision, zoned
 from accordant.modelcheck.replay import ReplayError, replay, with_positions
 from accordant.native.build import NoCompiler
 from accordant.native.layout import Layout

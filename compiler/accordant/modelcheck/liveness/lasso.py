@@ -7,14 +7,14 @@ from itertools import compress, islice
 
 from msgspec.structs import replace
 
-from accordant.finite.naming import Naming
+from accordant.finite.domains.naming import Naming
 from accordant.finite.structure import Row, Structure
 from accordant.finite.unbounded import Unbounded
 from accordant.model.system import Eventuality, Model
+from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.liveness.draws import used_symbols
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import DEAFENING
-from accordant.modelcheck.scope import Scope
 from accordant.verdict import Endless, Reachable, Step, Unknown
 
 

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final
 
-from accordant.finite.integers import RADIUS, inputs, setting_inputs
-from accordant.finite.ranges import computed_sorts, sorts_inside
-from accordant.finite.rigid import constants
-from accordant.finite.settings import untried_settings
-from accordant.finite.timed import timed_parameters, timed_symbols
+from accordant.finite.domains.clock_taint import timed_parameters, timed_symbols
+from accordant.finite.domains.collections import computed_sorts, sorts_inside
+from accordant.finite.domains.integers import RADIUS, inputs, setting_inputs
+from accordant.finite.domains.rigid import constants
+from accordant.finite.domains.settings import untried_settings
 from accordant.model.sorts import ListSort
 from accordant.model.system import Action, Model, TimedOut
 from accordant.model.term import INT, Sort, Var, free_variables
+from accordant.modelcheck.instances.scope import BUDGETS, DUPLICATES, Scope, budget_words
 from accordant.modelcheck.liveness.budget import timers_wait
 from accordant.modelcheck.liveness.calls import call_step, is_late
 from accordant.modelcheck.liveness.fairness import Labelled
 from accordant.modelcheck.liveness.reductions import Bound, Omission, Reduction
-from accordant.modelcheck.scope import BUDGETS, DUPLICATES, Scope, budget_words
 from accordant.verdict import Possible
 
 FULL_LINK: Final = "place on a full link"

@@ -22,14 +22,20 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.finite.links import new_positions, observed, pending_symbols, placement, unblocked
-from accordant.finite.normal import assume
-from accordant.finite.priority import event_inputs, refused
-from accordant.model.forms import lift_conditionals, negation_normal, transform
+from accordant.finite.domains.links import (
+    new_positions,
+    observed,
+    pending_symbols,
+    placement,
+    unblocked,
+)
+from accordant.finite.fast.normal_form import assume
+from accordant.finite.steps.priority import event_inputs, refused
+from accordant.model.formulas.forms import lift_conditionals, negation_normal, transform
+from accordant.model.formulas.pending import earlier_position, same_row
+from accordant.model.formulas.substitute import exists_conjunction
 from accordant.model.links import Pending
-from accordant.model.pending import earlier_position, same_row
 from accordant.model.sorts import OrderedSort
-from accordant.model.substitute import exists_conjunction
 from accordant.model.system import (
     Action,
     Crashed,

@@ -33,14 +33,14 @@ from itertools import chain, islice, pairwise, product
 
 from accordant.deadline import Deadline
 from accordant.finite.active_domain import ActiveDomain, empty_before_use
-from accordant.finite.naming import element_names
-from accordant.finite.ranges import collection_sorts, sorts_inside
-from accordant.finite.rigid import constants
+from accordant.finite.domains.collections import collection_sorts, sorts_inside
+from accordant.finite.domains.naming import element_names
+from accordant.finite.domains.rigid import constants
+from accordant.finite.runs.sweeps import swept_above
+from accordant.finite.steps.successors import extend, machine
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import extend, machine
-from accordant.finite.sweeps import swept_above
 from accordant.finite.unbounded import needed_sorts
-from accordant.model.forms import instantiate, lift_conditionals, negation_normal
+from accordant.model.formulas.forms import instantiate, lift_conditionals, negation_normal
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model

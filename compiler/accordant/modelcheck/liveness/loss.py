@@ -12,9 +12,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.finite.links import observed
-from accordant.finite.normal import assume
-from accordant.model.forms import transform
+from accordant.finite.domains.links import observed
+from accordant.finite.fast.normal_form import assume
+from accordant.model.formulas.forms import transform
 from accordant.model.system import Action, Forged, Model, Received, Update
 from accordant.model.term import (
     BOOL,

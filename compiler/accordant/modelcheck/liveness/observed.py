@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from accordant.finite.priority import event_inputs
+from accordant.finite.steps.priority import event_inputs
 from accordant.model.system import Action, Elements, Eventuality, Model
 from accordant.model.term import Symbol, Term, symbols_of
 from accordant.modelcheck.liveness.calls import call_step

@@ -11,12 +11,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations
 
-from accordant.finite.bounds import interval, is_determined
 from accordant.finite.evaluate import carrier
-from accordant.finite.priority import event_inputs
+from accordant.finite.fast.bounds import interval, is_determined
+from accordant.finite.steps.priority import event_inputs
 from accordant.finite.structure import Structure
-from accordant.model.forms import instantiate, transform
-from accordant.model.operations import contains, length, sliced
+from accordant.model.formulas.forms import instantiate, transform
+from accordant.model.formulas.operations import contains, length, sliced
 from accordant.model.sorts import EnumSort
 from accordant.model.system import Action, Choice, Model
 from accordant.model.term import (

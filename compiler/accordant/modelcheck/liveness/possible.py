@@ -33,26 +33,27 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline, allowance
+from accordant.finite.domains.collections import collection_sorts, computed_sorts, sorts_inside
+from accordant.finite.domains.integers import inputs, setting_values
+from accordant.finite.domains.links import compacted, observed
+from accordant.finite.domains.settings import settled_inputs
 from accordant.finite.evaluate import evaluate
-from accordant.finite.integers import inputs, setting_values
-from accordant.finite.links import compacted, observed
-from accordant.finite.priority import HandlerPriority, after_questions, event_inputs
-from accordant.finite.ranges import collection_sorts, computed_sorts, sorts_inside
-from accordant.finite.settings import settled_inputs
-from accordant.finite.structure import Structure
-from accordant.finite.successors import (
+from accordant.finite.runs.sweeps import swept_above
+from accordant.finite.steps.priority import HandlerPriority, after_questions, event_inputs
+from accordant.finite.steps.successors import (
     machine,
 )
-from accordant.finite.sweeps import swept_above
+from accordant.finite.structure import Structure
 from accordant.finite.unbounded import Unbounded, with_more_sets, with_more_values
+from accordant.model.formulas.substitute import bound_variables
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
-from accordant.model.substitute import bound_variables
 from accordant.model.system import Action, Crashed, Forged, Model, Possibility
 from accordant.model.term import INT, Sort, Symbol, Term, Var, symbols_of
 from accordant.modelcheck import LIVENESS_STATES
-from accordant.modelcheck.cutoff import NOTHING, SpareValues
-from accordant.modelcheck.initial_states import Keys
+from accordant.modelcheck.instances.cutoff import NOTHING, SpareValues
+from accordant.modelcheck.instances.initial_states import Keys
+from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.liveness.all_kinds import says_more, second_model, second_work
 from accordant.modelcheck.liveness.calls import delays, named
 from accordant.modelcheck.liveness.draws import (
@@ -71,7 +72,6 @@ from accordant.modelcheck.liveness.links import with_endless_copies
 from accordant.modelcheck.liveness.loss import LOSS, with_loss
 from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
 from accordant.modelcheck.liveness.state_graph import EXPANSION
-from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.untimed import untimed
 from accordant.verdict import (
     PossibilityResult,

@@ -22,7 +22,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline, allowance, spend, working_on
-from accordant.finite.priority import HandlerPriority
+from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.structure import Row, Structure
 from accordant.model.sorts import ListSort
 from accordant.model.system import Action, Eventuality, Model, Recovered, Started, Update
@@ -36,16 +36,16 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.modelcheck.enumeration import probe_scopes
 from accordant.modelcheck.explicit.breadth_first import step_to
 from accordant.modelcheck.explicit.deep import joined
-from accordant.modelcheck.initial_states import starts
+from accordant.modelcheck.instances.enumeration import probe_scopes
+from accordant.modelcheck.instances.initial_states import starts
+from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.liveness.fairness import COPY, Labelled
 from accordant.modelcheck.liveness.instances import Survey, with_sets
 from accordant.modelcheck.liveness.reductions import leaves_out_executions
 from accordant.modelcheck.liveness.stable.phases import SUFFIX
 from accordant.modelcheck.replay import take
-from accordant.modelcheck.scope import Scope
 from accordant.modelcheck.shrinking import shrunk
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.recoding import Recoding

@@ -13,8 +13,8 @@ from math import inf
 from typing import Any, NamedTuple, TypeVar
 
 from accordant.deadline import Deadline
-from accordant.finite.priority import HandlerPriority
-from accordant.finite.successors import machine
+from accordant.finite.steps.priority import HandlerPriority
+from accordant.finite.steps.successors import machine
 from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, Step, fair_part
 from accordant.modelcheck.liveness.fairness import GROUPS
 from accordant.native.graph import NativeGraph

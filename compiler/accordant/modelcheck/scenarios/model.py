@@ -20,14 +20,14 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from accordant.finite.domains.collections import computed_sorts
+from accordant.finite.domains.integers import inputs
+from accordant.finite.domains.settings import settled_inputs
 from accordant.finite.evaluate import carrier, evaluate
-from accordant.finite.integers import inputs
-from accordant.finite.priority import HandlerPriority, event_fields
-from accordant.finite.ranges import computed_sorts
-from accordant.finite.settings import settled_inputs
+from accordant.finite.steps.priority import HandlerPriority, event_fields
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.unbounded import Unbounded
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.slicing import relevant
 from accordant.model.sorts import EnumSort
 from accordant.model.system import (
@@ -59,8 +59,8 @@ from accordant.model.term import (
     negation,
     symbols_of,
 )
-from accordant.modelcheck.initial_states import Keys
-from accordant.modelcheck.instance import known_from_the_start, starting
+from accordant.modelcheck.instances.initial_states import Keys
+from accordant.modelcheck.instances.scenario_carriers import known_from_the_start, starting
 from accordant.verdict import Step, Trace
 
 END: Final = "end"

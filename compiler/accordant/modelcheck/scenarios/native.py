@@ -13,10 +13,10 @@ from contextlib import closing
 from dataclasses import dataclass, replace
 
 from accordant.deadline import Deadline
-from accordant.finite.integers import with_own_integers
+from accordant.finite.domains.integers import with_own_integers
 from accordant.finite.structure import Structure
-from accordant.modelcheck.cutoff import SpareValues
 from accordant.modelcheck.explicit.breadth_first import NativeVisit, Node
+from accordant.modelcheck.instances.cutoff import SpareValues
 from accordant.modelcheck.scenarios.model import END, ScenarioModel
 from accordant.modelcheck.scenarios.usage import used_sets, with_usage
 from accordant.native.engine import Limits, Stop

@@ -1,7 +1,7 @@
 """The evaluator's search of a scenario's derived model.
 
 Given steps are free, so executions are found by their number of open steps. Values are not limited
-to the instance's ranges. Of the selected ticks (see `finite.ticks`), a given step takes the
+to the instance's ranges. Of the selected ticks (see `finite.domains.ticks`), a given step takes the
 shortest that it needs for free; any other is an open step, and never follows another tick.
 """
 
@@ -11,12 +11,12 @@ from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain, takewhile
 
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import machine
 from accordant.model.system import Action, OpenSteps, Ticked
 from accordant.model.term import Var
-from accordant.modelcheck.cutoff import SpareValues
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Node
+from accordant.modelcheck.instances.cutoff import SpareValues
 from accordant.modelcheck.scenarios.model import END, ScenarioModel
 
 _WAITS = 2

@@ -12,10 +12,10 @@ from collections.abc import Collection, Iterator, Mapping
 from msgspec.structs import replace
 
 from accordant.finite.evaluate import carrier
-from accordant.finite.normal import assume
-from accordant.finite.priority import event_fields
+from accordant.finite.fast.normal_form import assume
+from accordant.finite.steps.priority import event_fields
 from accordant.finite.structure import Value
-from accordant.model.forms import instantiate
+from accordant.model.formulas.forms import instantiate
 from accordant.model.system import Action, Model, Update
 from accordant.model.term import (
     BOOL,
@@ -31,7 +31,7 @@ from accordant.model.term import (
     exists,
     negation,
 )
-from accordant.modelcheck.cutoff import Used
+from accordant.modelcheck.instances.cutoff import Used
 from accordant.native.engine import Engine
 
 

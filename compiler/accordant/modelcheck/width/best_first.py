@@ -20,13 +20,13 @@ from random import Random
 from typing import TypeAlias, cast
 
 from accordant.deadline import spend
+from accordant.finite.domains.collections import size_of
+from accordant.finite.domains.integers import inputs, integer_range
 from accordant.finite.evaluate import evaluate
-from accordant.finite.integers import inputs, integer_range
-from accordant.finite.priority import HandlerPriority
-from accordant.finite.ranges import size_of
-from accordant.finite.stepping import Change, changed
+from accordant.finite.steps.priority import HandlerPriority
+from accordant.finite.steps.stepping import Change, changed
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure, Value
-from accordant.finite.successors import machine
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Action, Model, Started, Ticked
 from accordant.model.term import (

@@ -12,12 +12,12 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence, Set
 from enum import IntEnum
 from typing import cast
 
-from accordant.finite.integer_classes import IntegerClasses
-from accordant.finite.integers import integer_range, is_keyed, lookup
-from accordant.finite.stepping import Change
+from accordant.finite.domains.clock_taint import has_ticks, timed_symbols
+from accordant.finite.domains.integer_classes import IntegerClasses
+from accordant.finite.domains.integers import integer_range, is_keyed, lookup
+from accordant.finite.domains.ticks import durations
+from accordant.finite.steps.stepping import Change
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.ticks import durations
-from accordant.finite.timed import has_ticks, timed_symbols
 from accordant.model.system import Model
 from accordant.model.term import BOOL, Symbol
 

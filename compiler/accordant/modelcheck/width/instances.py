@@ -16,17 +16,17 @@ from random import Random
 from typing import NamedTuple
 
 from accordant.deadline import Deadline, OutOfTime, allowance, spend
-from accordant.finite.integers import needs_range
-from accordant.finite.ranges import renewed
+from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.domains.collections import renewed
+from accordant.finite.domains.integers import needs_range
 from accordant.finite.structure import Structure, Value
-from accordant.finite.timed import has_ticks
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
 from accordant.model.term import INT, Sort
-from accordant.modelcheck.initial_states import starts
-from accordant.modelcheck.instance import small_sets
-from accordant.modelcheck.needs import claim_needs, meets
-from accordant.modelcheck.scope import Scope, carriers
+from accordant.modelcheck.instances.initial_states import starts
+from accordant.modelcheck.instances.needs import claim_needs, meets
+from accordant.modelcheck.instances.scenario_carriers import small_sets
+from accordant.modelcheck.instances.scope import Scope, carriers
 from accordant.modelcheck.watch import Watch
 from accordant.modelcheck.width.best_first import BestFirst, Stepper, Violation
 from accordant.modelcheck.width.facts import Facts, Novelty

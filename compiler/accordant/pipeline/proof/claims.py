@@ -29,13 +29,13 @@ from accordant.pipeline.proof.linearizable import with_objects
 from accordant.pipeline.proof.liveness_claims import FIRST_CHECK as FIRST_CHECK
 from accordant.pipeline.proof.liveness_claims import Liveness
 from accordant.pipeline.proof.time_limit import TimeLimit
-from accordant.prove.assumed import assumptions
 from accordant.prove.claim_checks import ClaimChecks
-from accordant.prove.facts import contradictory
+from accordant.prove.effort.policy import Until
 from accordant.prove.findings import DerivedLemmas, Findings
+from accordant.prove.hypotheses.used_assumptions import assumptions
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions as VerifyOptions
-from accordant.prove.policy import Until
+from accordant.prove.quorums.facts import contradictory
 from accordant.prove.solve import Answer, closure
 from accordant.prove.vacuity import remember, remembered, vacuity_of_part, vacuity_of_whole
 from accordant.stopwatch import timed
@@ -138,7 +138,7 @@ class _Verification:
     @cached_property
     def scenarios(self) -> tuple[ScenarioResult, ...]:
         """The verdicts on the scenarios, and on those that lead to what breaks a property."""
-        from accordant.modelcheck.scenarios.search import decide
+        from accordant.modelcheck.scenarios.check import decide
 
         found, only = [], self.options.only
         unproved = self.options.search and unproved_in(self.induction.answered.values())
@@ -163,7 +163,7 @@ class _Verification:
 
     def _shown(self) -> frozenset[str]:
         """Return the actions that scenarios have shown to be possible."""
-        from accordant.modelcheck.scenarios.search import shown
+        from accordant.modelcheck.scenarios.check import shown
 
         return shown(self.model, self.scenarios)
 

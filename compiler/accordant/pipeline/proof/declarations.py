@@ -14,11 +14,11 @@ from msgspec import structs
 from accordant.cache import Cache, key_of
 from accordant.diagnostics import Severity, Source, SpecError
 from accordant.frontend import Compiled, compile_source
-from accordant.inference.declaration import Declaration, text_of
-from accordant.inference.printing.spec_names import spec_words
 from accordant.model.history import invariant_name
 from accordant.model.system import Model, Property
 from accordant.model.term_json import FormulaReader
+from accordant.prove.lemmas.declaration import Declaration, text_of
+from accordant.prove.lemmas.spec_names import spec_words
 from accordant.verdict import Inferred
 
 _ONE = re.compile(

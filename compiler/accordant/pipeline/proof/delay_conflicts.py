@@ -20,9 +20,9 @@ from accordant.conformance.requests import PossibleRequests
 from accordant.frontend import Compiled
 from accordant.model.sorts import RoleSort
 from accordant.model.system import Action, Model, TimedOut
-from accordant.modelcheck.enumeration import search_scopes
-from accordant.modelcheck.scope import Scope
-from accordant.pipeline.modules import module_of
+from accordant.modelcheck.instances.enumeration import search_scopes
+from accordant.modelcheck.instances.scope import Scope
+from accordant.pipeline.files.modules import module_of
 from accordant.verdict import Finding
 
 _SEEDS, _STEPS = 8, 150

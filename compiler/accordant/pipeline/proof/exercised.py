@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from accordant.describe.handlers import handler_list
 from accordant.model.system import Model
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
-from accordant.modelcheck.handler_sizes import HandlerSizes, covering
-from accordant.modelcheck.scope import Scope, size_option
+from accordant.modelcheck.instances.handler_sizes import HandlerSizes, covering
+from accordant.modelcheck.instances.scope import Scope, size_option
 from accordant.verdict import Possible, PropertyResult, Reachable, Unknown
 
 _Verdict: TypeAlias = Possible | Reachable | Unknown

@@ -8,18 +8,18 @@ from dataclasses import replace
 from msgspec import structs
 
 from accordant.deadline import enter_phase, time_left
-from accordant.describe.failure import lacks_fact
+from accordant.describe.proofs.failure import lacks_fact
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled, abstracted
-from accordant.inference.declaration import Declaration, claims, text_of
 from accordant.pipeline.proof.claims import decide_claims, try_claims
 from accordant.pipeline.proof.declarations import claim_names, extended, terms_of
 from accordant.pipeline.proof.induction import Obstacle
 from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
+from accordant.prove.effort.policy import Until
 from accordant.prove.findings import DerivedLemmas, Findings
+from accordant.prove.lemmas.declaration import Declaration, claims, text_of
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
-from accordant.prove.policy import Until
 from accordant.verdict import (
     Inferred,
     PropertyResult,

@@ -13,10 +13,10 @@ from contextlib import suppress
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, allowance, limited, time_left
-from accordant.describe.failure import failure_of
-from accordant.finite.integers import has_integers
+from accordant.describe.proofs.failure import failure_of
+from accordant.finite.domains.integers import has_integers
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure
-from accordant.finite.successors import machine
 from accordant.model.system import Model, Property
 from accordant.model.term import symbols_of
 from accordant.prove.counterexample import Context, CounterexampleFinder

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache, default_directory
 from accordant.deadline import OutOfTime, limited, time_left
-from accordant.describe.graph import results_of
+from accordant.describe.proofs.graph import results_of
 from accordant.frontend import Compiled
 from accordant.model.claims import selects_all
 from accordant.options.settings import VerifySettings
@@ -19,9 +19,9 @@ from accordant.pipeline.calls import processes
 from accordant.pipeline.proof.delays import with_delays
 from accordant.pipeline.proof.stages.of_spec import advice
 from accordant.pipeline.proof.time_limit import out_of_time
+from accordant.prove.effort.policy import FULL, QUICK
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
-from accordant.prove.policy import FULL, QUICK
 from accordant.stopwatch import proof_seconds, timed
 from accordant.verdict import Possible, Report, Unknown
 

@@ -15,7 +15,7 @@ from typing import Final
 
 from accordant.cache import Cache
 from accordant.deadline import allowance
-from accordant.finite.integers import has_computed_values
+from accordant.finite.domains.integers import has_computed_values
 from accordant.model.claims import assertions_of
 from accordant.model.system import Axiom, Model
 from accordant.prove.counterexample import Context, CounterexampleFinder

@@ -23,20 +23,20 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from msgspec import structs
 
 from accordant.deadline import Deadline, meter
-from accordant.finite.integers import has_computed_values, has_integers
+from accordant.finite.domains.integers import has_computed_values, has_integers
 from accordant.model.claims import selects_all
 from accordant.model.system import Model, Property
 from accordant.model.term import size_of
-from accordant.prove.advice import advised, lacks_hints
-from accordant.prove.assumed import work_of
-from accordant.prove.corollaries import Corollaries
-from accordant.prove.facts import prove_facts, usable
+from accordant.prove.effort.policy import AFTER_VIOLATION, FULL, Until
 from accordant.prove.findings import DerivedLemmas, Findings
 from accordant.prove.goals import Goal
+from accordant.prove.hypotheses.advice import advised, lacks_hints
+from accordant.prove.hypotheses.corollaries import Corollaries
+from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.obligations import Obligations, uses_sums
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
-from accordant.prove.policy import AFTER_VIOLATION, FULL, Until
+from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.prove.solve import (
     NOT_ASKED,
     POSTPONED,
@@ -61,7 +61,7 @@ from accordant.verdict import (
 )
 
 if TYPE_CHECKING:
-    from accordant.modelcheck.search import Search
+    from accordant.modelcheck.portfolio import Search
     from accordant.prove.counterexample import CounterexampleFinder
 
 _Found = dict[int, Verdict]
@@ -181,8 +181,8 @@ class Induction:
     @cached_property
     def search(self) -> Search:
         """What looks for executions. The sizes of the failing steps are a hint."""
-        from accordant.modelcheck.needs import counterexample_sizes
-        from accordant.modelcheck.search import Search, SearchOptions
+        from accordant.modelcheck.instances.needs import counterexample_sizes
+        from accordant.modelcheck.portfolio import Search, SearchOptions
 
         hints = counterexample_sizes(self.model, self.answered.values())
         # With integers or lists, compiling one instance can take longer than all of a quick run.

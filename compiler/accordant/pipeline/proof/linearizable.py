@@ -141,7 +141,7 @@ def _result(
         return LinearizabilityResult(claim, None, marks)
     if found is not None:
         return LinearizabilityResult(claim, replace(found, name=claim.name), marks)
-    from accordant.modelcheck.handler_sizes import HandlerSizes
+    from accordant.modelcheck.instances.handler_sizes import HandlerSizes
     from accordant.modelcheck.linearizability.check import decide
     from accordant.pipeline.proof.exercised import exercised, failures, unexercised
 
@@ -164,7 +164,7 @@ def _result(
 
 def _searched(model: Model, marks: PropertyResult, work: float) -> PropertyResult:
     """Return the result with an execution that violates the marks, if one is found."""
-    from accordant.modelcheck.search import Search
+    from accordant.modelcheck.portfolio import Search
 
     with suppress(OutOfTime):
         search = Search(model.with_marks)

@@ -26,7 +26,7 @@ from accordant.model.liveness.additions import Extended, contradictions, extende
 from accordant.model.liveness_rule import EVENT, reduced, step_name
 from accordant.model.system import Action, Axiom, CallSite, Eventuality, Model, Requested
 from accordant.model.term import FALSE, TRUE, Sum, Term, subterms
-from accordant.prove.on_demand import OnDemand
+from accordant.prove.lemmas.on_demand import OnDemand
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import Obligation
 

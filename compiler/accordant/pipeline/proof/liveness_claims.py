@@ -14,18 +14,18 @@ from accordant.deadline import Deadline, allowance, budget
 from accordant.errors import UsageError
 from accordant.model.system import Eventuality
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.handler_sizes import HandlerSizes
+from accordant.modelcheck.instances.handler_sizes import HandlerSizes
 from accordant.modelcheck.replay import ReplayError
 from accordant.pipeline.proof.exercised import exercised, failures, unexercised
 from accordant.pipeline.proof.induction import Induction, unproved_in
 from accordant.pipeline.proof.time_limit import name_of
-from accordant.prove.obligations import Obligations
-from accordant.prove.solve import Answer
-from accordant.prove.stopped_checks import (
+from accordant.prove.effort.stopped_checks import (
     AFTER_FIRST_LOOK,
     cut_short,
     with_usual_limits,
 )
+from accordant.prove.obligations import Obligations
+from accordant.prove.solve import Answer
 from accordant.prove.theory import Effort
 from accordant.verdict import (
     EventualityResult,

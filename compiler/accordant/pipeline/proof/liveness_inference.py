@@ -15,14 +15,14 @@ from msgspec import structs
 from accordant.deadline import Deadline, OutOfTime, budget, limited, time_left
 from accordant.diagnostics import Source, SpecError
 from accordant.document.proofs import InferredProof
-from accordant.finite.integers import has_computed_values
+from accordant.finite.domains.integers import has_computed_values
 from accordant.frontend import Compiled, compile_source
-from accordant.inference.declaration import Declaration, text_of
 from accordant.model.system import Axiom, Eventuality, Model, Property
 from accordant.model.term import symbols_of
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
-from accordant.prove.facts import prove_facts, usable
+from accordant.prove.lemmas.declaration import Declaration, text_of
+from accordant.prove.quorums.facts import prove_facts, usable
 
 _CHECK_WORK = 5.0
 """Seconds of model checking before the search, since a false claim has no proof."""
@@ -80,7 +80,7 @@ class _Attempt:
         return replace(whole, model=structs.replace(whole.model, scenarios=(), possibilities=()))
 
     def result(self) -> InferredProof:
-        from accordant.inference.liveness.search import BOUNDS, Search
+        from accordant.inference.liveness.proof_search import BOUNDS, Search
         from accordant.modelcheck.liveness.eventually import decide
 
         model, claim, options = self._spec(self._one).model, self._claim, self._options

@@ -11,14 +11,14 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache, RunCache
 from accordant.deadline import Deadline, time_left
-from accordant.finite.integers import has_computed_values
+from accordant.finite.domains.integers import has_computed_values
 from accordant.model.added_steps import Addition, Additions
 from accordant.model.fairness import row_of
 from accordant.model.liveness.additions import Extended, extended
 from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Axiom, Eventuality, Model, Property, Update
 from accordant.model.term import FALSE, Term, conjunction, forall, negation
-from accordant.prove.assumed import assumptions, work_of
+from accordant.prove.hypotheses.used_assumptions import assumptions, work_of
 from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer
 from accordant.prove.theory import Effort
@@ -222,7 +222,7 @@ def _cases(claim: Eventuality) -> tuple[Term, ...]:
 
 def _occurs(model: Model, claim: Eventuality, formula: Term, deadline: Deadline) -> bool:
     """Whether a formula holds in some execution, in which only armed timers fire."""
-    from accordant.modelcheck.search import Search
+    from accordant.modelcheck.portfolio import Search
     from accordant.modelcheck.untimed import with_arming
 
     armed = [timer.armed for timer in model.timers]

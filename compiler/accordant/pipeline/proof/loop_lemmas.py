@@ -13,8 +13,8 @@ from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.carried import parts
 from accordant.inference.derived.paths import with_singles
 from accordant.lower.protocol import lower
-from accordant.typecheck import checked
 from accordant.typecheck.protocol import loop_guesses
+from accordant.typecheck.tree import checked
 
 
 def of_loops(one: Compiled) -> list[Candidate]:

@@ -29,7 +29,6 @@ from accordant.deadline import allowance, meter
 from accordant.diagnostics import Source, SpecError
 from accordant.emit.identity import spec_hash
 from accordant.frontend import Compiled, abstracted, compile_source
-from accordant.inference.declaration import Declaration
 from accordant.model.added_steps import Additions
 from accordant.model.claims import assertions_of
 from accordant.model.liveness.additions import extended
@@ -39,7 +38,7 @@ from accordant.model.term import symbols_of
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.linearizability import check as linearizability
-from accordant.modelcheck.scenarios.search import decide
+from accordant.modelcheck.scenarios.check import decide
 from accordant.mutation.edits import Edit
 from accordant.pipeline.proof.declarations import claim_names, with_those_that_compile
 from accordant.pipeline.proof.first_failure import Attempts, Goals
@@ -49,10 +48,11 @@ from accordant.pipeline.proof.liveness_proof import is_ever_due
 from accordant.pipeline.proof.stages.last_run import continuing
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.pipeline.proof.time_limit import name_of
-from accordant.prove.assumed import work_of
-from accordant.prove.facts import prove_facts, usable
+from accordant.prove.effort.policy import QUICK
+from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.options import VerifyOptions
-from accordant.prove.policy import QUICK
+from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.verdict import (
     EditResult,
     EventualityResult,

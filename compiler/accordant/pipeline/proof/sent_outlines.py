@@ -19,9 +19,9 @@ from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.carried import parts
 from accordant.inference.derived.paths import with_singles
 from accordant.lower.protocol import lower
-from accordant.typecheck import checked, terms, walk
-from accordant.typecheck.checked import Binding, Expression
-from accordant.typecheck.types import RoleType, Type
+from accordant.typecheck.tree import checked, terms, walk
+from accordant.typecheck.tree.checked import Binding, Expression
+from accordant.typecheck.tree.types import RoleType, Type
 
 _Send = checked.Send | checked.Broadcast
 

@@ -11,14 +11,13 @@ from typing import TYPE_CHECKING
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, limited, time_left
-from accordant.describe.failure import is_bookkeeping
-from accordant.describe.infer import unfinished_notes
+from accordant.describe.proofs.failure import is_bookkeeping
+from accordant.describe.proofs.infer import unfinished_notes
 from accordant.describe.spellings.advice import spelling_advice
 from accordant.diagnostics import SpecError
+from accordant.finite.steps.successors import apply
 from accordant.finite.structure import Structure
-from accordant.finite.successors import apply
 from accordant.frontend import Compiled
-from accordant.inference.declaration import Declaration, claims, text_of
 from accordant.model.system import Model, Property
 from accordant.model.term import symbols_of
 from accordant.modelcheck.confirm import confirm_step
@@ -32,7 +31,8 @@ from accordant.pipeline.proof.extended_proof import (
 from accordant.pipeline.proof.failing_step import satisfies
 from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
 from accordant.prove.counterexample import Context, CounterexampleFinder
-from accordant.prove.houdini import Houdini
+from accordant.prove.lemmas.declaration import Declaration, claims, text_of
+from accordant.prove.lemmas.houdini import Houdini
 from accordant.prove.observer import Observer, Progress
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import (
@@ -168,7 +168,7 @@ def worth_stating(one: Compiled, found: Found, seed: int, progress: Progress) ->
     Each says more than the claims, and a search does not refute it. Without the time to see that, a
     lemma is not offered.
     """
-    from accordant.modelcheck.search import Search, SearchOptions
+    from accordant.modelcheck.portfolio import Search, SearchOptions
 
     found = replace(found, nearly=_for_users(one, found))
     if not found.nearly:

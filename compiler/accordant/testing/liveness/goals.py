@@ -11,12 +11,12 @@ from itertools import islice
 from accordant_runtime.integers import show
 
 from accordant.conformance.abstraction import Unnamed
-from accordant.finite.compiled import Compiled, Program, known_sizes
-from accordant.finite.effects import Query
-from accordant.finite.growth import member_rows
-from accordant.finite.indexes import Indexes
+from accordant.finite.domains.growth import member_rows
+from accordant.finite.fast.compiled import Compiled, Program, known_sizes
+from accordant.finite.fast.indexes import Indexes
+from accordant.finite.steps.effects import Query
+from accordant.finite.steps.successors import Machine
 from accordant.finite.structure import Row, Structure
-from accordant.finite.successors import Machine
 from accordant.model.sorts import SetSort
 from accordant.model.system import Eventuality
 from accordant.model.term import (

@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, types
-from accordant.typecheck.checked import Expression, Statement
-from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.names.symbols import Symbols
 from accordant.typecheck.tasks.names import numbered
-from accordant.typecheck.types import Type
+from accordant.typecheck.tree import checked, types
+from accordant.typecheck.tree.checked import Expression, Statement
+from accordant.typecheck.tree.types import Type
 
 
 def holder(type_: Type) -> Type:

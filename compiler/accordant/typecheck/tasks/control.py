@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
-from accordant.typecheck import checked, walk
-from accordant.typecheck.types import OpaqueType, RoleType, Type
+from accordant.typecheck.tree import checked, walk
+from accordant.typecheck.tree.types import OpaqueType, RoleType, Type
 
 
 class Operation(Placed, frozen=True):
@@ -74,7 +74,7 @@ class Rebind(checked.Control, frozen=True, kw_only=True):
 class Try(checked.Control, frozen=True, kw_only=True):
     """`try:` with its `body`, and `except Unknown:`. The `kept` names stay in scope after it.
 
-    The `offered` ones are added to those if later code uses them: see `unused_names`.
+    The `offered` ones are added to those if later code uses them: see `implicit_names`.
     """
 
     kept: frozenset[int]
@@ -98,7 +98,7 @@ class Traversal:
 class While(checked.Control, frozen=True, kw_only=True):
     """A sequential loop; its one argument is the condition.
 
-    If it `skips`, its body begins by running all passes that `skips.skip_of` finds.
+    If it `skips`, its body begins by running all passes that `skipped_passes.skip_of` finds.
     """
 
     skips: bool = False

@@ -9,15 +9,17 @@ from dataclasses import replace
 
 from accordant.diagnostics import Code, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, events, groups, terms
+from accordant.typecheck.claims import events
 from accordant.typecheck.context import Context
-from accordant.typecheck.declarations import is_service
-from accordant.typecheck.error_type import ERROR, broken, failure
+from accordant.typecheck.environment import groups
 from accordant.typecheck.mode import Mode
-from accordant.typecheck.suggestions import listing
+from accordant.typecheck.names.declarations import is_service
+from accordant.typecheck.names.suggestions import listing
 from accordant.typecheck.tasks import build
 from accordant.typecheck.tasks.names import AWAITS, IDLE, task_names
-from accordant.typecheck.types import EnumType, RoleType, SetType, TupleType, Type
+from accordant.typecheck.tree import checked, terms
+from accordant.typecheck.tree.error_type import ERROR, broken, failure
+from accordant.typecheck.tree.types import EnumType, RoleType, SetType, TupleType, Type
 
 
 def is_label(place: Context, node: tree.Expression) -> bool:

@@ -9,14 +9,15 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, loop_sums, terms, walk
-from accordant.typecheck.bindings import Scope
-from accordant.typecheck.checked import Expression, Statement
-from accordant.typecheck.in_range import indexes_in_range
-from accordant.typecheck.loop_sums import Block
-from accordant.typecheck.skips import Skip
+from accordant.typecheck.code import loop_sums
+from accordant.typecheck.code.loop_sums import Block
+from accordant.typecheck.code.skipped_passes import Skip
+from accordant.typecheck.names.bindings import Scope
+from accordant.typecheck.rules.in_range import indexes_in_range
 from accordant.typecheck.tasks import control
-from accordant.typecheck.types import INT, ListType, OrderedType, SetType, Type
+from accordant.typecheck.tree import checked, terms, walk
+from accordant.typecheck.tree.checked import Expression, Statement
+from accordant.typecheck.tree.types import INT, ListType, OrderedType, SetType, Type
 
 
 @dataclass(slots=True)

@@ -16,10 +16,11 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import count, product
 from typing import Any
 
-from accordant.typecheck import checked, settings, terms, walk
-from accordant.typecheck.checked import Binding, Expression
+from accordant.typecheck.environment import settings
 from accordant.typecheck.tasks.control import Traversal
-from accordant.typecheck.types import ListType, SetType, TupleType, Type
+from accordant.typecheck.tree import checked, terms, walk
+from accordant.typecheck.tree.checked import Binding, Expression
+from accordant.typecheck.tree.types import ListType, SetType, TupleType, Type
 
 
 class Loop:

@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.syntax import tree
-from accordant.typecheck.channels import handlers
+from accordant.typecheck.environment.channels import handlers
 
 AWAITS: Final = "awaits"
 ANSWERED: Final = "answered"

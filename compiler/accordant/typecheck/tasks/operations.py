@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from accordant.syntax import tree
-from accordant.typecheck import checked
-from accordant.typecheck.error_type import ERROR
 from accordant.typecheck.protocol import vocabulary
 from accordant.typecheck.tasks import build
 from accordant.typecheck.tasks.services import Services, body_of
+from accordant.typecheck.tree import checked
+from accordant.typecheck.tree.error_type import ERROR
 
 
 def operations(

@@ -17,11 +17,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeAlias
 
-from accordant.typecheck import checked, terms, walk
-from accordant.typecheck.checked import Expression, Statement
-from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.names.symbols import Symbols
 from accordant.typecheck.tasks import build, control
 from accordant.typecheck.tasks.segments import Place
+from accordant.typecheck.tree import checked, terms, walk
+from accordant.typecheck.tree.checked import Expression, Statement
 
 _Outlines: TypeAlias = tuple[checked.Assert, ...]
 

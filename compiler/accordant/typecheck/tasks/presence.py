@@ -7,10 +7,10 @@ option all the same, so a claim that says `some x` does not depend on the type o
 from __future__ import annotations
 
 from accordant.syntax import tree
-from accordant.typecheck import checked, terms, walk
 from accordant.typecheck.context import Context
 from accordant.typecheck.tasks.names import ANSWERED, AWAITS
-from accordant.typecheck.types import EnumType, OptionType
+from accordant.typecheck.tree import checked, terms, walk
+from accordant.typecheck.tree.types import EnumType, OptionType
 
 
 def in_scope(place: Context, node: tree.Expression) -> checked.Expression | None:

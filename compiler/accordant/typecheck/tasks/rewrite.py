@@ -30,17 +30,18 @@ from typing import Literal, TypeAlias
 from msgspec.structs import replace
 
 from accordant.diagnostics import Span
-from accordant.typecheck import checked, outlines, terms, walk
-from accordant.typecheck.checked import Expression, Statement
+from accordant.typecheck.code import outlines
+from accordant.typecheck.code.handlers import finished
 from accordant.typecheck.context import all_of
-from accordant.typecheck.handlers import finished
-from accordant.typecheck.suggestions import snake_case
+from accordant.typecheck.names.suggestions import snake_case
 from accordant.typecheck.tasks import build, control, loop_guesses
 from accordant.typecheck.tasks.names import ANSWERED, AWAITS, DELAYED, IDLE, numbered
 from accordant.typecheck.tasks.outlines import covering, locals_of
 from accordant.typecheck.tasks.segments import Locals, Place, Segments, Site, Stop, matched
 from accordant.typecheck.tasks.services import Body, Services
-from accordant.typecheck.types import BOOL, EnumType, MapType, RoleType, Type
+from accordant.typecheck.tree import checked, terms, walk
+from accordant.typecheck.tree.checked import Expression, Statement
+from accordant.typecheck.tree.types import BOOL, EnumType, MapType, RoleType, Type
 
 _Kind: TypeAlias = Literal["volatile", "ghost"]
 

@@ -7,10 +7,10 @@ from typing import Final, TypeAlias, TypeGuard
 
 from accordant.diagnostics import Code, Diagnostics, Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, types
-from accordant.typecheck.channels import handlers
-from accordant.typecheck.declarations import Declarations
-from accordant.typecheck.mentions import nodes
+from accordant.typecheck.environment.channels import handlers
+from accordant.typecheck.names.declarations import Declarations
+from accordant.typecheck.names.mentions import nodes
+from accordant.typecheck.tree import checked, types
 
 _Problem: TypeAlias = tuple[str, Span, str]
 

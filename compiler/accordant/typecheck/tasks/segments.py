@@ -15,14 +15,15 @@ from typing import Any, Final, TypeAlias, TypeVar
 from msgspec import structs
 
 from accordant.diagnostics import Code, Span
-from accordant.typecheck import checked, terms, undefined, walk
-from accordant.typecheck.extremes import chooses
-from accordant.typecheck.outlines import is_outline
-from accordant.typecheck.suggestions import snake_case
-from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.code.outlines import is_outline
+from accordant.typecheck.names.suggestions import snake_case
+from accordant.typecheck.names.symbols import Symbols
+from accordant.typecheck.rules import undefined
 from accordant.typecheck.tasks import control
 from accordant.typecheck.tasks.names import numbered
-from accordant.typecheck.types import OpaqueType, SetType
+from accordant.typecheck.tree import checked, terms, walk
+from accordant.typecheck.tree.types import OpaqueType, SetType
+from accordant.typecheck.values.extremes import chooses
 
 _T = TypeVar("_T")
 _Block: TypeAlias = tuple[checked.Statement, ...]
@@ -65,7 +66,7 @@ class Path:
 
     `bound`: the step must be taken, whatever follows. `acted`: it has had an effect. `loops` are
     those whose test it has passed, and `drawn` the types of its fresh values. `skipping` is the
-    loop in whose pass it has met only what `skips.skip_of` follows.
+    loop in whose pass it has met only what `skipped_passes.skip_of` follows.
     """
 
     locals: Locals

@@ -17,19 +17,20 @@ from dataclasses import dataclass, field
 
 from accordant.diagnostics import Span
 from accordant.syntax import tree
-from accordant.typecheck import checked, groups, walk
-from accordant.typecheck.checked import Expression, Statement
-from accordant.typecheck.error_type import ERROR
-from accordant.typecheck.expressions import Expressions
-from accordant.typecheck.handlers import finished
+from accordant.typecheck.code.handlers import finished
+from accordant.typecheck.environment import groups
 from accordant.typecheck.mode import Mode
-from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.names.symbols import Symbols
 from accordant.typecheck.tasks import build, control
 from accordant.typecheck.tasks.names import numbered
 from accordant.typecheck.tasks.rules import is_allowed
 from accordant.typecheck.tasks.segments import Segments, Stop, report_no_return
 from accordant.typecheck.tasks.statements import Sequential, operation
-from accordant.typecheck.types import SetType, Type
+from accordant.typecheck.tree import checked, walk
+from accordant.typecheck.tree.checked import Expression, Statement
+from accordant.typecheck.tree.error_type import ERROR
+from accordant.typecheck.tree.types import SetType, Type
+from accordant.typecheck.values.expressions import Expressions
 
 _EFFECTS = (
     checked.Assign

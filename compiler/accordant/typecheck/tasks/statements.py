@@ -10,31 +10,25 @@ from msgspec import structs
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.syntax import tree
-from accordant.typecheck import (
-    assignments,
-    checked,
-    formulas,
-    groups,
-    integers,
-    lists,
-    settings,
-    terms,
-    undefined,
-    walk,
-)
-from accordant.typecheck.declarations import is_service, kind_of
-from accordant.typecheck.error_type import ERROR, broken
-from accordant.typecheck.loops import resolve_loops
-from accordant.typecheck.mentions import nodes
-from accordant.typecheck.skips import Skip
-from accordant.typecheck.statements import Statements
-from accordant.typecheck.suggestions import suggest_or_list
-from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.claims import formulas
+from accordant.typecheck.code import assignments
+from accordant.typecheck.code.loops import resolve_loops
+from accordant.typecheck.code.skipped_passes import Skip
+from accordant.typecheck.code.statements import Statements
+from accordant.typecheck.environment import groups, settings
+from accordant.typecheck.names.declarations import is_service, kind_of
+from accordant.typecheck.names.implicit_names import let_names, without_unused_names
+from accordant.typecheck.names.mentions import nodes
+from accordant.typecheck.names.suggestions import suggest_or_list
+from accordant.typecheck.names.symbols import Symbols
+from accordant.typecheck.rules import undefined
 from accordant.typecheck.tasks import control
 from accordant.typecheck.tasks.iteration import Cursor
 from accordant.typecheck.tasks.names import numbered
-from accordant.typecheck.types import INT, RoleType, Type
-from accordant.typecheck.unused_names import let_names, without_unused_names
+from accordant.typecheck.tree import checked, terms, walk
+from accordant.typecheck.tree.error_type import ERROR, broken
+from accordant.typecheck.tree.types import INT, RoleType, Type
+from accordant.typecheck.values import integers, lists
 
 _Bind: TypeAlias = "Callable[[Type | None], checked.Pattern | None]"
 """Binds the names for a result of some type, or for none."""

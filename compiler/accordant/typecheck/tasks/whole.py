@@ -20,19 +20,20 @@ from typing import assert_never
 from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Span
-from accordant.typecheck import checked, outlines, types, walk
-from accordant.typecheck.checked import Expression, Statement
+from accordant.typecheck.code import outlines
+from accordant.typecheck.code.handlers import accepts_all
 from accordant.typecheck.context import all_of
-from accordant.typecheck.error_type import ERROR
-from accordant.typecheck.handlers import accepts_all
-from accordant.typecheck.mentions import mentions
-from accordant.typecheck.symbols import Symbols
+from accordant.typecheck.names.mentions import mentions
+from accordant.typecheck.names.symbols import Symbols
 from accordant.typecheck.tasks import build, control
 from accordant.typecheck.tasks.names import numbered
 from accordant.typecheck.tasks.outlines import claim_of, waiting_claims
 from accordant.typecheck.tasks.rewrite import TaskRewrite, checked_segment, event_bindings
 from accordant.typecheck.tasks.segments import Segments, Stop, TooLargeError, matched, used_ghost
 from accordant.typecheck.tasks.services import Services, body_of
+from accordant.typecheck.tree import checked, types, walk
+from accordant.typecheck.tree.checked import Expression, Statement
+from accordant.typecheck.tree.error_type import ERROR
 
 
 class Rewrite:

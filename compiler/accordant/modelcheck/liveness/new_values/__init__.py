@@ -6,5 +6,6 @@ values and then stop, which hides starvation: each new job may overtake an old o
 So some instances are searched again with *renewals*. These are edges that retire a value, by
 dropping all that the state records of it, and hand it out as a new one. A cycle of that graph is an
 execution that repeats up to the renaming of values. `families` says which values can be renewed,
-`renewals` builds the edges, `replay` confirms a cycle with real new values, and `search` runs it.
+`renewals` builds the edges, `replay` confirms a cycle with real new values, and `lasso_search` runs
+it.
 """

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
-from accordant.finite.integer_classes import IntegerClasses, Place, Slot, leaves
-from accordant.finite.integers import has_integers
-from accordant.finite.priority import event_inputs
-from accordant.finite.ranges import column_sorts
-from accordant.finite.rigid import constants
+from accordant.finite.domains.collections import column_sorts
+from accordant.finite.domains.integer_classes import IntegerClasses, Place, Slot, leaves
+from accordant.finite.domains.integers import has_integers
+from accordant.finite.domains.rigid import constants
+from accordant.finite.steps.priority import event_inputs
 from accordant.finite.structure import OTHER, Row, Value
 from accordant.finite.unbounded import needed_sorts
 from accordant.model import layout

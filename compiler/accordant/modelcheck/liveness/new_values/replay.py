@@ -22,10 +22,10 @@ from functools import cache
 from typing import Final, TypeAlias, cast
 
 from accordant.deadline import Deadline
-from accordant.finite.integer_classes import Slot, alternatives, leaves, result_of
-from accordant.finite.ranges import renewed
+from accordant.finite.domains.collections import renewed
+from accordant.finite.domains.integer_classes import Slot, alternatives, leaves, result_of
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Row, Structure, Value
-from accordant.finite.successors import machine
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model
 from accordant.model.term import (

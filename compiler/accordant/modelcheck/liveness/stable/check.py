@@ -19,14 +19,16 @@ from functools import cache
 from msgspec.structs import replace
 
 from accordant.deadline import Deadline
-from accordant.finite.links import new_positions
-from accordant.finite.rigid import constants
+from accordant.finite.domains.links import new_positions
+from accordant.finite.domains.rigid import constants
 from accordant.finite.structure import Row, Structure
 from accordant.model.clocks import TimerLayout
 from accordant.model.system import Eventuality, Model, TimedOut
 from accordant.model.term import Sort, Symbol
+from accordant.modelcheck.instances.scope import OLDER, Scope, size_option
 from accordant.modelcheck.liveness.bounds import lacking_at_first
 from accordant.modelcheck.liveness.budget import Budget
+from accordant.modelcheck.liveness.clocks.timed import SPURIOUS
 from accordant.modelcheck.liveness.fairness import FULL, Labelled, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict
 from accordant.modelcheck.liveness.labelled import Instance, Path
@@ -59,11 +61,9 @@ from accordant.modelcheck.liveness.stable.phases import (
     rising,
     timer_event,
 )
-from accordant.modelcheck.liveness.stable.search import Move, Search, Stall
+from accordant.modelcheck.liveness.stable.stall_search import Move, Search, Stall
 from accordant.modelcheck.liveness.stable.zones import Delay
-from accordant.modelcheck.liveness.timed import SPURIOUS
 from accordant.modelcheck.replay import ReplayError, take
-from accordant.modelcheck.scope import OLDER, Scope, size_option
 from accordant.native.build import TooLarge
 from accordant.native.renewal import Renewal
 from accordant.verdict import Endless, Explored, Faster, Possible, Reachable, Skipped, Step, Unknown
@@ -365,7 +365,7 @@ class StableNetwork(Survey):
         stem = instance.space.path_to(stall.entry)
         raised = dict.fromkeys(gap.sort.name for move in stall.cycle for gap in move.narrowings)
         if self.exact is not None:
-            from accordant.modelcheck.liveness.lasso_times import with_times  # loads Z3
+            from accordant.modelcheck.liveness.clocks.lasso_times import with_times  # loads Z3
 
             if not self._timers and self._has_race(instance, stall):
                 return SPURIOUS

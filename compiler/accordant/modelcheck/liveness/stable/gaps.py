@@ -17,7 +17,7 @@ from functools import cache
 from itertools import product
 from typing import NamedTuple
 
-from accordant.finite.rigid import constants
+from accordant.finite.domains.rigid import constants
 from accordant.model.system import Eventuality, Model
 from accordant.model.term import Sort, Term, symbols_of
 from accordant.modelcheck.liveness.labelled import Instance

@@ -3,7 +3,8 @@
 An execution that is stable from one instant is so from every later one. So the instant can be put
 after the last recovery, and after the last old message that can be lost has arrived. Those messages
 are then gone, and the second phase counts the copies of each new one that are in flight. Timers
-fire there in any order; `search` applies their delays, unless they have deadlines (see `timed`).
+fire there in any order; `stall_search` applies their delays, unless they have deadlines (see
+`timed`).
 
 The instant may have to lie inside an endless exchange of messages. So where a message can cause
 another of its own type, some old messages of that exchange may still be in flight. Their number
@@ -28,16 +29,16 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.finite.links import observed, unblocked
-from accordant.finite.normal import assume
-from accordant.finite.priority import event_inputs, same_event
-from accordant.finite.ranges import computed_sorts
+from accordant.finite.domains.collections import computed_sorts
+from accordant.finite.domains.links import observed, unblocked
+from accordant.finite.fast.normal_form import assume
+from accordant.finite.steps.priority import event_inputs, same_event
 from accordant.finite.unbounded import needed_sorts
-from accordant.model.forms import numbered, rename, transform
+from accordant.model.formulas.forms import numbered, rename, transform
+from accordant.model.formulas.pending import same_row
+from accordant.model.formulas.substitute import exists_conjunction
 from accordant.model.layout import History, SignatureLayout
-from accordant.model.pending import same_row
 from accordant.model.slicing import relevant
-from accordant.model.substitute import exists_conjunction
 from accordant.model.system import (
     Action,
     CallSite,
@@ -81,10 +82,12 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.modelcheck.dead_variables import without_dead_values
+from accordant.modelcheck.instances.scope import CRASHES, OLDER
 from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.answers import refused_requests
 from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.calls import CallStep, call_step, delays, is_late
+from accordant.modelcheck.liveness.clocks.timed import after
 from accordant.modelcheck.liveness.fairness import (
     TICK,
     Event,
@@ -99,8 +102,6 @@ from accordant.modelcheck.liveness.fairness import (
 )
 from accordant.modelcheck.liveness.picks import greater_pick
 from accordant.modelcheck.liveness.reductions import Bound, leaves_out_executions
-from accordant.modelcheck.liveness.timed import after
-from accordant.modelcheck.scope import CRASHES, OLDER
 from accordant.modelcheck.untimed import formals
 
 SUFFIX: Final = " when stable"

@@ -10,10 +10,10 @@ from accordant.diagnostics import Diagnostics, Span
 from accordant.frontend import Compiled
 from accordant.inference.printing.declare import folded
 from accordant.syntax import parse, tree
-from accordant.typecheck import checked, terms
-from accordant.typecheck.mentions import mentions, nodes
+from accordant.typecheck.names.mentions import mentions, nodes
 from accordant.typecheck.tasks.names import task_names
-from accordant.typecheck.types import Type
+from accordant.typecheck.tree import checked, terms
+from accordant.typecheck.tree.types import Type
 
 _END = re.compile(r"\bend\s+invariant\b")
 _STATEMENT = re.compile(

@@ -8,10 +8,10 @@ from dataclasses import dataclass, replace
 from itertools import groupby, product
 
 from accordant.diagnostics import Diagnostics, Source
-from accordant.inference.declaration import Declaration
 from accordant.inference.printing.declare import folded
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.syntax import parse, tree
-from accordant.typecheck.mentions import nodes
+from accordant.typecheck.names.mentions import nodes
 
 _CONNECTIVES = ("and", "or", "implies", "iff")
 _NAME = re.compile(r"(?<![\w.])[A-Za-z_]\w*")

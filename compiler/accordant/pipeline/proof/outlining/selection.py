@@ -11,9 +11,7 @@ from accordant.deadline import Deadline
 from accordant.diagnostics import Severity, Source, SpecError
 from accordant.document.proofs import InferredOutline, OutlinedProof
 from accordant.frontend import Compiled, compile_source
-from accordant.inference.declaration import Declaration, claims, text_of
 from accordant.inference.printing.declare import folded
-from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import assertions_of
 from accordant.model.system import Model
 from accordant.pipeline.proof.claims import VerifyOptions
@@ -27,8 +25,10 @@ from accordant.pipeline.proof.outlining.clauses import Clause, clauses_of, decla
 from accordant.pipeline.proof.outlining.restating import Topic, outlines_for, topic_of
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.pipeline.proof.stages.selection import select
-from accordant.prove.facts import prove_facts, usable
-from accordant.prove.on_demand import OnDemand
+from accordant.prove.lemmas.declaration import Declaration, claims, text_of
+from accordant.prove.lemmas.on_demand import OnDemand
+from accordant.prove.lemmas.spec_names import spec_words
+from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.typecheck.tasks.names import numbered
 
 _ROUNDS: Final = 6

@@ -9,7 +9,6 @@ from collections.abc import Sequence
 from functools import partial
 
 from accordant.diagnostics import SpecError
-from accordant.inference.declaration import Declaration
 from accordant.model.system import Model
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import try_claims
@@ -24,8 +23,9 @@ from accordant.pipeline.proof.extended_proof import is_proved, try_with_derived,
 from accordant.pipeline.proof.induction import Obstacle
 from accordant.pipeline.proof.stages.last_run import record
 from accordant.pipeline.proof.stages.state import Guess, SpecState
-from accordant.prove.facts import prove_facts
-from accordant.prove.policy import Until
+from accordant.prove.effort.policy import Until
+from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.quorums.facts import prove_facts
 from accordant.verdict import FactProved, Report
 
 

@@ -13,15 +13,14 @@ from typing import TYPE_CHECKING
 from msgspec import structs
 
 from accordant.deadline import Deadline, allowance, budget, time_left
-from accordant.describe.infer import exhausted_note
+from accordant.describe.proofs.infer import exhausted_note
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
-from accordant.inference.declaration import Declaration
 from accordant.inference.patience import STALLED, patience_for
 from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.needs import counterexample_sizes
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.instances.needs import counterexample_sizes
+from accordant.modelcheck.portfolio import Search
 from accordant.pipeline.proof.claims import FIRST_CHECK, decide_claims
 from accordant.pipeline.proof.declarations import extended, keep
 from accordant.pipeline.proof.extended_proof import (
@@ -34,6 +33,7 @@ from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
 from accordant.pipeline.proof.stages.last_run import earlier_formulas, record
 from accordant.pipeline.proof.stages.state import SpecState
 from accordant.pipeline.proof.unfinished import beside_derived, with_derived, with_some_proved
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import TIME_RAN_OUT, Inferred, NotReached, Reachable, Report, Unknown
@@ -220,7 +220,7 @@ def _with_scenarios_again(
     report: Report, search: Beside, progress: Progress, work: float
 ) -> Report:
     """Give more work to undecided scenarios that expect the violation of an open claim."""
-    from accordant.modelcheck.scenarios.search import decide, is_late
+    from accordant.modelcheck.scenarios.check import decide, is_late
 
     deadline, results = allowance(work), list(report.scenarios)
     open_ = {result.property.name for result in report.properties if result.status == "unknown"}

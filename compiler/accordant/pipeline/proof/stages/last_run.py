@@ -16,12 +16,12 @@ from msgspec import Struct, structs
 
 from accordant.cache import Cache, key_of
 from accordant.frontend import Compiled
-from accordant.inference.declaration import Declaration
 from accordant.model.term import Term
 from accordant.pipeline.proof.declarations import with_those_that_compile
+from accordant.prove.effort.policy import Quick
+from accordant.prove.effort.quick_round import QuickRound
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.options import VerifyOptions
-from accordant.prove.policy import Quick
-from accordant.prove.quick_round import QuickRound
 from accordant.verdict import Key, Proved, Report
 
 _NAME = re.compile(r"\w+")

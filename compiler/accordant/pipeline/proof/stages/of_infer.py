@@ -13,7 +13,6 @@ from accordant.cache import RunCache
 from accordant.deadline import Deadline
 from accordant.diagnostics import Source
 from accordant.frontend import Compiled, compile_source
-from accordant.inference.declaration import text_of
 from accordant.inference.find import Found, Options
 from accordant.inference.portfolio import find_in_parallel
 from accordant.options.stages import Stage
@@ -25,6 +24,7 @@ from accordant.pipeline.proof.stages.inference import compiling
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.pipeline.proof.stages.selection import select
 from accordant.pipeline.proof.stages.state import ProofState, run
+from accordant.prove.lemmas.declaration import text_of
 from accordant.prove.observer import Observer, Progress
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import FactProved, Report

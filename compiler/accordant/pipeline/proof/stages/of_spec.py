@@ -14,7 +14,7 @@ from typing import Final
 from msgspec import structs
 
 from accordant.cache import RunCache
-from accordant.describe.infer import postponed_notes
+from accordant.describe.proofs.infer import postponed_notes
 from accordant.frontend import Compiled
 from accordant.model.claims import selects_all
 from accordant.model.system import Model
@@ -112,7 +112,7 @@ def prove_without_inference(
 def advice(
     model: Model, obligations: Sequence[Obligation], seconds: float
 ) -> Mapping[Obligation, set[str]]:
-    """Suggest hypotheses for some obligations; see `prove.advice`."""
+    """Suggest hypotheses for some obligations; see `prove.hypotheses.advice`."""
     from accordant.inference.advisor import needs
 
     return needs(model, obligations, seconds)

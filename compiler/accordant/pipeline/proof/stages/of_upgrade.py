@@ -22,19 +22,18 @@ from typing import Final, TypeAlias
 from msgspec import structs
 
 from accordant.deadline import OutOfTime, limited, time_left
-from accordant.describe.infer import unfinished_notes
-from accordant.describe.upgrade import claim_title, unproved_obligation
+from accordant.describe.counterexamples.upgrade import claim_title, unproved_obligation
+from accordant.describe.proofs.infer import unfinished_notes
 from accordant.diagnostics import SpecError
-from accordant.inference.declaration import Declaration, text_of
 from accordant.lower.payloads import abstract as abstract_payloads
 from accordant.model.system import Linearizability, Model, Requested
 from accordant.model.term import Symbol
 from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.evaluated import EvaluatedSearch
+from accordant.modelcheck.instances.needs import claim_needs
 from accordant.modelcheck.linearizability import check as linearizability
-from accordant.modelcheck.needs import claim_needs
-from accordant.modelcheck.search import Search
+from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.shallow import first_look, usual_work
 from accordant.modelcheck.trace_transfer import by_name, taken_again
 from accordant.options.stages import Stage
@@ -42,10 +41,11 @@ from accordant.pipeline.proof.declarations import keep, stored
 from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.inference import find_beside
 from accordant.pipeline.proof.stages.state import ProofState, run
-from accordant.prove.facts import contradictory, prove_facts
-from accordant.prove.houdini import Filtered, Houdini
+from accordant.prove.lemmas.declaration import Declaration, text_of
+from accordant.prove.lemmas.houdini import Filtered, Houdini
 from accordant.prove.observer import Observer, Progress
 from accordant.prove.options import VerifyOptions
+from accordant.prove.quorums.facts import contradictory, prove_facts
 from accordant.prove.vacuity import Evidence, findings
 from accordant.report.text.plurals import plural
 from accordant.upgrade import Composed, Lemma

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from accordant.deadline import budget, meter
 from accordant.model.claims import assertions_of, selects_all
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.needs import Needs, counterexample_sizes
+from accordant.modelcheck.instances.needs import Needs, counterexample_sizes
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import FIRST_CHECK
 from accordant.pipeline.proof.stages.state import SpecState
@@ -24,7 +24,7 @@ from accordant.stopwatch import timed
 from accordant.verdict import Reachable, ScenarioResult
 
 if TYPE_CHECKING:
-    from accordant.modelcheck.search import Search
+    from accordant.modelcheck.portfolio import Search
 
 
 def first_search(state: SpecState) -> None:
@@ -78,7 +78,7 @@ def _compiled(
     names = _searched_claims(state)
     if not (names and state.uses_inferred and state.options.policy.has_slow_stages):
         return
-    from accordant.modelcheck.search import Search, SearchOptions
+    from accordant.modelcheck.portfolio import Search, SearchOptions
     from accordant.modelcheck.shallow import SHORTER
 
     state.progress(0, 1, activity)
@@ -132,7 +132,7 @@ def _scenarios(state: SpecState, names: list[str]) -> Iterator[ScenarioResult]:
     model = state.one.model
     for scenario in model.scenarios:
         if scenario.expectation in names:
-            from accordant.modelcheck.scenarios.search import decide
+            from accordant.modelcheck.scenarios.check import decide
 
             state.progress(0, 1, f"checking scenario {scenario.name}")
             result = decide(model, scenario, min(state.options.search_seconds, FIRST_CHECK))

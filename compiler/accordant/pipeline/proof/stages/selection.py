@@ -16,14 +16,12 @@ from msgspec import structs
 from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import Span
 from accordant.frontend import Compiled, abstracted
-from accordant.inference.declaration import Declaration
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.derivation import first_candidates, further, supporting
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.lasting import lasting_outlines
 from accordant.inference.derived.late_calls import outlines_of_call
 from accordant.inference.derived.stating import declarations
-from accordant.inference.printing.spec_names import spec_words
 from accordant.model.claims import assertions_of, selects_all
 from accordant.model.system import Model, Property
 from accordant.model.term import FALSE, Term, symbols_of
@@ -33,11 +31,13 @@ from accordant.pipeline.proof.loop_lemmas import of_loops
 from accordant.pipeline.proof.sent_outlines import of_messages
 from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.failing_states import FailingStates
-from accordant.prove.facts import prove_facts, usable
 from accordant.prove.findings import DerivedLemmas, Findings, Unsettled
+from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.lemmas.on_demand import Examine, OnDemand
+from accordant.prove.lemmas.spec_names import spec_words
 from accordant.prove.observer import NOBODY, Observer
-from accordant.prove.on_demand import Examine, OnDemand
 from accordant.prove.options import VerifyOptions
+from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.verdict import Obligation
 
 

@@ -13,11 +13,11 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from accordant.frontend import Compiled
-from accordant.inference.declaration import Declaration
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.extended_proof import is_proved
 from accordant.pipeline.proof.stages.budget import Budget
 from accordant.prove.findings import Findings
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Observer, Progress
 from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import timed

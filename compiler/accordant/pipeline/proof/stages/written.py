@@ -7,14 +7,14 @@ from functools import cache, partial
 
 from msgspec import structs
 
-from accordant.inference.declaration import Declaration
 from accordant.model.claims import selects_all
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import DERIVED, compiled_with, keep, remembered, terms_of
 from accordant.pipeline.proof.extended_proof import decide_with_derived, is_proved, try_with_derived
 from accordant.pipeline.proof.stages import guesses, last_run
 from accordant.pipeline.proof.stages.state import SpecState
-from accordant.prove.policy import Until
+from accordant.prove.effort.policy import Until
+from accordant.prove.lemmas.declaration import Declaration
 from accordant.verdict import Report
 
 _TOO_LARGE = "No lemmas were derived from the code, which is too large for that analysis."

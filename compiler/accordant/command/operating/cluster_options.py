@@ -1,0 +1,324 @@
+"""What can be given to `accordant cluster` and `accordant torture`; what they do is elsewhere."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from accordant import library
+from accordant.command.arguments import Parser
+from accordant.command.operating.members_options import administration_options
+from accordant.options.kinds import amount, seconds
+from accordant.options.settings import TIME_LIMIT
+
+DIRECTORY: Final = Path(".accordant", "cluster")
+"""Where a cluster keeps its data, if it is not told where."""
+
+
+_DRIVEN = (
+    ("kill", "kill nodes with SIGKILL", "NODE", "+"),
+    ("stop", "stop nodes with SIGTERM", "NODE", "+"),
+    ("restart", "restart nodes; a running node is killed first", "NODE", "+"),
+    ("pause", "pause nodes with SIGSTOP", "NODE", "+"),
+    ("resume", "resume paused nodes", "NODE", "+"),
+    ("partition", "partition the network into groups, such as 1,2/3", "GROUPS", None),
+    ("heal", "heal all partitions", None, None),
+    ("clog", "hold back the messages from one node to another", "NODE", 2),
+    ("release", "release the messages that `clog` holds back", "NODE", 2),
+    ("remove", "remove a node for ever, while the others serve", "NODE", 1),
+    ("promote", "make a learner of Raft a voter", "NODE", 1),
+    ("transfer", "make a voter of Raft the leader", "NODE", 1),
+    ("status", "show the status of the nodes", None, None),
+    ("down", "stop the cluster", None, None),
+)
+
+
+def add_cluster(
+    commands: argparse._SubParsersAction[Parser], run: Callable[[argparse.Namespace], int]
+) -> None:
+    """Add `cluster` to the commands of a parser."""
+    parser = commands.add_parser(
+        "cluster",
+        help="run a local cluster of processes and inject faults",
+        description=(
+            "`up` runs a cluster until Ctrl-C. The other subcommands control it from another "
+            "shell. Nodes are given by name or by number, starting at 1."
+        ),
+    )
+    kinds = parser.add_subparsers(
+        required=True, metavar="WHAT", dest="what", parser_class=type(parser)
+    )
+    up = kinds.add_parser(
+        "up",
+        help="start a cluster and supervise it",
+        description=(
+            "Start a cluster and supervise it until Ctrl-C, SIGTERM or `down`. Exit code 0: "
+            "stopped; 1: a node exited unexpectedly; 2: the cluster cannot be started."
+        ),
+    )
+    up.set_defaults(endless=True)
+    up.add_argument("module", type=library.module, metavar="MODULE")
+    _data(up)
+    _nodes(up, None)
+    constants_option(up, "the values from the previous `up`")
+    _services(up, "as in the previous `up`, or on SQLite in the cluster's directory")
+    up.add_argument(
+        "--app",
+        type=library.application,
+        metavar="MODULE:FACTORY",
+        help="the factory of each node's application; or `kv`, or `service:MODULE:SERVICE` on Raft",
+    )
+    up.add_argument(
+        "--answer",
+        action="append",
+        metavar="NAME=VALUE",
+        help="a fixed answer to the spec's `ask` NAME; without --app, every `ask` needs one",
+    )
+    up.flag("--tls", "use TLS; missing certificates are created")
+    up.flag(
+        "--no-trace",
+        "do not record traces; they grow even when idle, because heartbeats are steps, and "
+        "they contain client data",
+    )
+    up.flag(
+        "--direct", "connect the nodes directly: slightly faster, but partitions are unavailable"
+    )
+    for what, text, name, number in _DRIVEN:
+        kind = kinds.add_parser(what, help=text, description=text[0].upper() + text[1:] + ".")
+        _data(kind)
+        if number is not None:
+            kind.add_argument("nodes", nargs=number, metavar=name)
+        elif name is not None:
+            kind.add_argument("groups", metavar=name)
+        if what == "status":
+            kind.flag("--json", "print the status as JSON")
+    backup = kinds.add_parser(
+        "backup",
+        help="take a consistent snapshot of all nodes",
+        description=(
+            "Copy a consistent snapshot of all nodes to a new directory. The cluster may be "
+            "running or stopped. With --cluster, back up a serving Raft cluster over the network, "
+            "for `accordant node --restore`."
+        ),
+    )
+    _data(backup)
+    backup.file("--cluster", "the cluster file of a deployed Raft cluster, in place of --data")
+    administration_options(backup)
+    backup.add_argument("backup", type=Path, metavar="BACKUP", help="the directory to create")
+    restore = kinds.add_parser(
+        "restore",
+        help="restore all nodes of a stopped cluster from a backup",
+        description=(
+            "Restore all nodes of a stopped cluster from a backup. Their previous data is moved "
+            "aside. Start the cluster with `up` afterwards."
+        ),
+    )
+    _data(restore)
+    restore.add_argument(
+        "backup", type=Path, metavar="BACKUP", help=("a directory written by `backup`")
+    )
+    replace = kinds.add_parser(
+        "replace",
+        help="replace a node while the others serve, or rebuild lost data while they are down",
+        usage="%(prog)s [--data DIRECTORY] (NODE | MODULE NODE…)",
+        description=(
+            "With NODE alone, add a new node to the running cluster and remove that one. With a "
+            "MODULE, rebuild the data of nodes that lost their disks "
+            "from the other nodes, without losing "
+            "acknowledged writes. The cluster must run Raft, as the key-value store does, and be "
+            "stopped, and a majority must still have its data. Start it with `up` afterwards."
+        ),
+    )
+    replace.add_argument("nodes", nargs="+", metavar="NODE")
+    _data(replace)
+    add = kinds.add_parser(
+        "add",
+        help="add a node while the others serve",
+        description="Start a new node of an open role. In Raft, wait until it is a voter.",
+    )
+    add.add_argument("role", nargs="?", metavar="ROLE", help="needed if several roles are open")
+    add.flag("--learner", "in Raft, leave it a learner, which has no vote")
+    add.add_argument(
+        "--constant", action="append", metavar="NAME=VALUE", help="a constant of the new node"
+    )
+    _data(add)
+    _upgrades(kinds)
+    request = kinds.add_parser(
+        "request",
+        help="submit a request to a node",
+        description=(
+            "Submit one of the spec's requests to a node. Give the field values in order; each is "
+            "parsed as JSON, or else taken as text. Exit code 0: the request was handled and the "
+            "step is durable; 1: the node ignored it; 2: unknown request or node, or the node is "
+            "down or paused; 3: no reply, and the request may still take effect."
+        ),
+    )
+    _data(request)
+    request.add_argument("node", metavar="NODE")
+    request.add_argument("request", metavar="REQUEST")
+    request.add_argument("values", nargs="*", metavar="VALUE")
+    parser.set_defaults(run=run)
+
+
+def _upgrades(kinds: argparse._SubParsersAction[Parser]) -> None:
+    upgrade = kinds.add_parser(
+        "upgrade",
+        help="move a cluster to a new version of its spec",
+        description=(
+            "Move a running or stopped cluster to a module that was built with --from: one node at "
+            "a time if that is proved, otherwise by a full stop. Repeat the command to resume."
+        ),
+    )
+    upgrade.add_argument("module", type=library.module, metavar="NEW")
+    _data(upgrade)
+    constants_option(upgrade, "the present values, and the defaults of new ones")
+    upgrade.add_argument("--parameters", metavar="NAME=N,…", help="the values of new parameters")
+    upgrade.add_argument(
+        "--answer", action="append", metavar="NAME=VALUE", help="a fixed answer to a new `ask`"
+    )
+    override_options(upgrade)
+    rollback = kinds.add_parser(
+        "rollback",
+        help="move a cluster back to the previous version of its spec",
+        description="Undo a complete or partial upgrade, one node at a time, if that is proved.",
+    )
+    rollback.add_argument("module", type=library.module, metavar="OLD")
+    _data(rollback)
+    rollback.add_argument(
+        "--from",
+        dest="newer",
+        type=library.module,
+        metavar="NEW",
+        help="the newer module; needed only if the cluster is down",
+    )
+    rollback.flag("--unproved-upgrade", "roll back without a proof, by a full stop; this is logged")
+
+
+def override_options(parser: Parser) -> None:
+    """Add the options that deploy an upgrade without a proof."""
+    parser.flag(
+        "--unproved-upgrade",
+        "convert data without a proof, after checking the stored state; this is logged",
+    )
+    parser.add_argument(
+        "--accept-violation",
+        action="append",
+        metavar="PROPERTY",
+        help="with --unproved-upgrade: continue although the stored state violates this property",
+    )
+    parser.add_argument(
+        "--spec",
+        type=library.spec,
+        metavar="SPEC",
+        help="the spec for that check (default: the path recorded in the module)",
+    )
+
+
+def _data(parser: Parser) -> None:
+    parser.directory("--data", f"the cluster's directory (default {DIRECTORY})", DIRECTORY)
+
+
+def _services(parser: Parser, default: str) -> None:
+    text = f"where a service runs (repeatable; default: {default})"
+    parser.add_argument("--service", action="append", metavar="NAME=URL", help=text)
+
+
+def _nodes(parser: Parser, default: str | None) -> None:
+    told = f"default {default}" if default else "default: as in the previous `up`, or 3"
+    parser.add_argument(
+        "--nodes",
+        default=default,
+        metavar="N",
+        help=f"nodes per role: N, or ROLE=N,… together with parameter values ({told})",
+    )
+
+
+def constants_option(parser: Parser, default: str) -> None:
+    """Add `--constants`; `default` says what constants are that it does not give."""
+    parser.file(
+        "--constants",
+        "the values of constants: a TOML table for each role or node, and `[constants]` for "
+        f"shared ones (default: {default})",
+    )
+
+
+def add_torture(
+    commands: argparse._SubParsersAction[Parser], run: Callable[[argparse.Namespace], int]
+) -> None:
+    """Add `torture` to the commands of a parser."""
+    parser = commands.add_parser(
+        "torture",
+        help="test real nodes under load and fault injection",
+        description=(
+            "Run a client workload while killing, pausing and partitioning nodes, clogging links, "
+            "and injecting disk faults and clock jumps. Exit code 0: every step conforms to the "
+            "model, and for the key-value store no acknowledged write was lost and the history is "
+            "linearizable; 1: a check failed; 2: invalid input; 3: unknown."
+        ),
+    )
+    parser.add_argument("module", type=library.module, metavar="MODULE")
+    parser.add_argument(
+        "--seconds",
+        type=seconds,
+        default=60.0,
+        metavar="S",
+        help="duration of the load (default 60); Ctrl-C ends it early",
+    )
+    parser.integer("--seed", "the random seed of the faults (default 0)", 0)
+    _nodes(parser, "3")
+    parser.add_argument(
+        "--workload",
+        choices=("kv", "random"),
+        help="clients of the key-value store, or random requests (default: kv for a Raft module)",
+    )
+    constants_option(parser, "random values")
+    _services(parser, "on SQLite in the run's directory")
+    parser.count("--clients", "number of concurrent clients (default 8)", 8)
+    parser.add_argument(
+        "--rate",
+        type=amount,
+        default=200.0,
+        metavar="N",
+        help="maximum operations per second, over all clients (default 200)",
+    )
+    parser.add_argument(
+        "--faults", metavar="NAME,…", help="inject only these kinds of faults (default: all)"
+    )
+    parser.flag("--tls", "use TLS for nodes and clients")
+    parser.add_argument(
+        "--app",
+        type=library.application,
+        metavar="MODULE:FACTORY",
+        help="the service to test (default: the bundled key-value store, or none)",
+    )
+    parser.directory(
+        "--data", "directory for data, traces and results (default: a new temporary directory)"
+    )
+    parser.add_argument(
+        "--spec",
+        type=library.spec,
+        metavar="SPEC",
+        help="the spec (default: the path recorded in the module)",
+    )
+    parser.add_argument(
+        "--upgrade",
+        type=library.module,
+        metavar="NEW",
+        help="upgrade to this module, built with --from, a quarter of the way through the run",
+    )
+    parser.flag("--no-trace", "skip trace recording and trace validation")
+    parser.add_argument(
+        "--validation-timeout",
+        "--check-seconds",
+        dest="check_seconds",
+        type=seconds,
+        metavar="SECONDS",
+        help="time limit for trace validation alone",
+    )
+    parser.add_argument(
+        "--timeout", type=seconds, metavar="SECONDS", help=f"{TIME_LIMIT} (default: none)"
+    )
+    parser.reports(html=True)
+    parser.set_defaults(run=run)

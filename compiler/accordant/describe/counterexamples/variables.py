@@ -1,0 +1,69 @@
+"""The variables of a claim under the names that the spec has for them.
+
+Lowering binds further variables, such as `content'` for the value of an option. It also numbers a
+name that is taken, so the columns of a tuple `p` are `p` and `p_2`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from functools import lru_cache
+from typing import Final
+
+from accordant.describe.proofs.graph import without_prose
+from accordant.diagnostics import Span
+from accordant.model.calls import Task
+from accordant.model.system import Model
+
+_DEFINITION: Final = re.compile(r"(?m)^([ \t]*)(?:definition|function) (\w+).*(?:\n\1[ \t].*|\n$)*")
+_NUMBER: Final = re.compile(r"_\d+$")
+
+
+def written_instance(
+    values: Iterable[tuple[str, str]], text: str, span: Span | None
+) -> dict[str, str]:
+    """Return the values of the variables that the `text` of a claim has, with tuples joined."""
+    written = _words(text, span)
+    columns: dict[str, list[str]] = {}
+    for name, value in values:
+        own = name if name in written else unnumbered(name)
+        if own in written:
+            columns.setdefault(own, []).append(value)
+    return {
+        name: parts[0] if len(parts) == 1 else f"({', '.join(parts)})"
+        for name, parts in columns.items()
+    }
+
+
+def unnumbered(name: str) -> str:
+    """Return a name without the number that tells it apart from another one."""
+    return _NUMBER.sub("", name)
+
+
+def renamed_locals(model: Model, task: Task) -> set[str]:
+    """Return the locals of a task that got a number, since another one has their name."""
+    names = (variable.rpartition(".")[2] for variable in (*task.variables, *task.ghosts))
+    numbered = {name for name in names if name != unnumbered(name)}
+    if not numbered:
+        return numbered
+    spans = (action.span for action in model.actions if action.role == task.role)
+    sources = {span.source.text for span in spans if span is not None}
+    # A word after a dot may be a use of the numbered name, in a named invariant.
+    return numbered.difference(*map(_undotted_words, sources))
+
+
+@lru_cache(4)
+def _undotted_words(text: str) -> frozenset[str]:
+    return frozenset(re.findall(r"(?<![.\w])\w+", text))
+
+
+def _words(text: str, span: Span | None) -> set[str]:
+    """Return the words of a claim and of the definitions that it uses, which are inlined."""
+    source = "" if span is None else without_prose(span.source.text)
+    unused = {found[2]: found[0] for found in _DEFINITION.finditer(source)}
+    words = {"self", *re.findall(r"\w+", text)}
+    while used := words & unused.keys():
+        for name in used:
+            words.update(re.findall(r"\w+", unused.pop(name)))
+    return words

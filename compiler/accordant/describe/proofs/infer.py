@@ -1,0 +1,78 @@
+"""The result of `infer` as a document."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import TYPE_CHECKING
+
+from accordant.describe.common import spec_header
+from accordant.describe.proofs.verify import verification
+from accordant.document.proofs import Inference, Lemma
+from accordant.frontend import Compiled
+from accordant.prove.lemmas.declaration import claims, text_of
+from accordant.report.text.infer import notes
+from accordant.report.text.layout import wrapped
+from accordant.verdict import Report
+
+if TYPE_CHECKING:
+    from accordant.inference.find import Found
+
+_LISTED = 5
+"""More names than so many only hide the sentence that they stand in."""
+
+
+def inference(one: Compiled, found: Found, failed: Report | None) -> Inference:
+    """Return the document. `failed` is the report on the spec with lemmas that do not suffice."""
+    attempt = None if failed is None else verification(failed, one.source.path)
+    return Inference(
+        **spec_header(one, "proved" if found.complete else "unknown"),
+        complete=found.complete,
+        invariants=[Lemma(d.name, d.text) for d in claims(found.invariants)],
+        definitions=[Lemma(d.name, d.text) for d in found.invariants if d.is_auxiliary],
+        text=text_of(found.invariants) if found.invariants else "",
+        proved=list(found.proved),
+        reason=found.reason or None,
+        state=_state(one, found),
+        failure=None if attempt is None else attempt.failure,
+        attempt=attempt,
+    )
+
+
+def unfinished_notes(one: Compiled, found: Found) -> tuple[str, ...]:
+    """Return, in lines, what a search that did not complete a proof has found."""
+    declarations = text_of(found.invariants) if found.invariants else ""
+    return tuple(notes(found.reason, declarations, _state(one, found)))
+
+
+def exhausted_note(names: Collection[str], seconds: float) -> str:
+    """Return the message that inference has ended, while the search for executions has time."""
+    return (
+        f"note: inference has run out of candidates for {', '.join(sorted(names))}. "
+        f"Only the search for a bug goes on, for up to {seconds:.0f} s; `--search` shortens it."
+    )
+
+
+def postponed_notes(report: Report) -> tuple[str, ...]:
+    """Return why the open claims of a refuted spec have no inferred invariants."""
+    names = [result.property.name for result in report.properties if result.status == "unknown"]
+    names = [name for name in names if name not in report.inferred.derived]
+    if not names:
+        return ()
+    listed = ", ".join(names) if len(names) <= _LISTED else "the open claims"
+    text = (
+        f"Inference stops when a claim is refuted, so {listed} may still be provable. "
+        "Fix or remove what is refuted, and verify again."
+    )
+    return tuple(wrapped(text, 96))
+
+
+def _state(one: Compiled, found: Found) -> str | None:
+    if found.open is None:
+        return None
+    from accordant.describe.counterexamples.executions import counterexample_text
+
+    return (
+        f"A step from this state violates {found.broken}:\n"
+        f"{counterexample_text(one.model, found.open)}\n"
+        "Is this state reachable? If not, add an invariant that excludes it."
+    )

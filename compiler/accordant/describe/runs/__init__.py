@@ -1,0 +1,4 @@
+"""Runs of real code as documents: simulations, traces, logs and torture.
+
+Read `simulate` first.
+"""

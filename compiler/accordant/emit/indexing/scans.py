@@ -1,0 +1,287 @@
+"""Finds where a service's code searches an index, and where it reads a whole collection.
+
+The scans are for notes to the user. They follow what accordant_runtime/services/lazy_variables.py
+does with the code, and no verdict depends on them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple, Protocol, TypeVar
+
+from msgspec.structs import replace
+
+from accordant.diagnostics import Span
+from accordant.emit.code.copy_avoidance import is_used_after_write, without_copies
+from accordant.emit.code.simplify import (
+    Statements,
+    asks,
+    called,
+    executable,
+    expressions_in,
+    variables_read,
+    walk,
+)
+from accordant.emit.indexing import scan_advice
+from accordant.emit.indexing.index_terms import NoIndex, stored_entry, written
+from accordant.emit.indexing.searches import Node, Search, search_of
+from accordant.emit.scopes import Buffer, Names, build_names
+from accordant.typecheck.tree import checked
+from accordant.typecheck.tree.types import ListType, MapType, SetType
+from accordant.typecheck.tree.walk import inner_blocks, lookups, parts, rewritten, substituted
+
+_T = TypeVar("_T")
+
+_COLLECTIONS = SetType | MapType | ListType
+
+
+class Scan(NamedTuple):
+    """A read of all that is below `depth` keys of a variable, with the form that avoids it."""
+
+    variable: checked.Variable
+    depth: int
+    span: Span
+    advice: str
+
+
+class Note(NamedTuple):
+    """The `message` about a scan of a variable, at a place in the spec's own file."""
+
+    service: str
+    variable: str
+    span: Span
+    message: str
+
+
+class Buffers(Protocol):
+    """The part of a module's `Names` on which scans depend."""
+
+    def buffer(self, variable: checked.Variable) -> Buffer | None:
+        """Return the buffer of a list that is appended to."""
+
+
+class _LazyNames:
+    """Names a module only if a buffer is asked for, since that takes longer than finding scans."""
+
+    def __init__(self, protocol: checked.Protocol) -> None:
+        self._protocol = protocol
+        self._names: Names | None = None
+
+    def buffer(self, variable: checked.Variable) -> Buffer | None:
+        if self._names is None:
+            self._names = build_names(self._protocol)
+        return self._names.buffer(variable)
+
+
+def scans(protocol: checked.Protocol) -> Iterator[Note]:
+    """Yield one note per operation and variable."""
+    services = [role for role in protocol.roles if role.service]
+    if not services:
+        return
+    names = _LazyNames(protocol)
+    for role in services:
+        service = role.type.name
+        operations = {site.operation for site in protocol.calls if site.service == service}
+        for one in (one for one in called(role)[1] if one.name in operations):
+            found: dict[tuple[str, bool], Scan] = {}
+            body = _with_lists_at_their_uses(names, executable(one.body))
+            for read in _reads(names, *service_code(names, body)):
+                if isinstance(read, Scan):
+                    is_entry = read.depth > (1 if read.variable.grouped else 0)
+                    found.setdefault((read.variable.name, is_entry), read)
+            for (name, entry), (_, _, span, advice) in found.items():
+                place = span if span.source == role.span.source else role.span
+                part = f"an entry of `{name}`" if entry else f"`{name}`"
+                what = f"`{service}.{one.name}` scans {part}"
+                yield Note(service, name, place, f"{what}, so its cost grows with that; {advice}")
+
+
+def searches_in(role: checked.Role, names: Buffers) -> Iterator[Search]:
+    """Yield the searches of a service that an index answers."""
+    for one in called(role)[1]:
+        reads = _reads(names, *service_code(names, executable(one.body)))
+        yield from (read for read in reads if isinstance(read, Search))
+
+
+def has_search(names: Buffers, code: Sequence[Node]) -> bool:
+    """Whether a service's code searches an index, also through its calls."""
+    return any(isinstance(read, Search) for read in _reads(names, *code))
+
+
+def service_code(names: Buffers, node: _T) -> _T:
+    """Return code without copies, in which a `let` of a set is inlined if that avoids a scan."""
+
+    def inline(block: Any) -> Any:
+        for at in reversed(range(len(block))) if isinstance(block, tuple) else ():
+            if (rest := _inlined(names, block[at], block[at + 1 :])) is not None:
+                block = block[:at] + rest
+        return block
+
+    return rewritten(without_copies(node), inline)
+
+
+def _inlined(names: Buffers, let: object, rest: Statements) -> Statements | None:
+    if not (
+        isinstance(let, checked.Let)
+        and isinstance(let.pattern, checked.BindPattern)
+        and isinstance(let.value, checked.SetOf | checked.Keys | checked.Changed)
+    ):
+        return None
+    value = let.value
+    number = let.pattern.binding.number
+    if any(asks(value)) or is_used_after_write(rest, number, variables_read((value,))):
+        return None
+
+    def scanned(*nodes: Node) -> int:
+        return sum(isinstance(read, Scan) for read in _reads(names, *nodes))
+
+    inlined = substituted(rest, {number: value})
+    return inlined if scanned(*inlined) < scanned(let, *rest) else None
+
+
+def _with_lists_at_their_uses(names: Buffers, code: _T) -> _T:
+    """Return code in which a stored list replaces each name for it, since naming it reads nothing.
+
+    The result is only for finding scans: the list may have changed before a use.
+    """
+
+    def is_unread(node: checked.Expression) -> bool:
+        return _is_read_by_position(node) and not _is_buffer(names, node)
+
+    def passing(callee: Any, body: Any, arguments: Sequence[checked.Expression]) -> Any:
+        pairs = zip(callee.parameters, arguments, strict=True)
+        lists = {parameter.number: one for parameter, one in pairs if is_unread(one)}
+        return replace(callee, body=_with_lists_at_their_uses(names, substituted(body, lists)))
+
+    def rule(node: Any) -> Any:
+        match node:
+            case checked.Call(function=checked.Function() as function):
+                callee = passing(function, function.body, node.arguments)
+                others = tuple(one for one in node.arguments if not is_unread(one))
+                return replace(node, function=callee, arguments=others)
+            case checked.Perform(procedure=procedure):
+                callee = passing(procedure, executable(procedure.body), node.arguments)
+                others = tuple(one for one in node.arguments if not is_unread(one))
+                return replace(node, procedure=callee, arguments=others)
+            case _:
+                return node
+
+    def inline(block: Any) -> Any:
+        for at, let in enumerate(block) if isinstance(block, tuple) else ():
+            match let:
+                case checked.Let(checked.BindPattern(binding), value) if is_unread(value):
+                    rest = block[at + 1 :]
+                    if not _is_extended(binding, rest):
+                        inlined = substituted(rest, {binding.number: value})
+                        return block[:at] + rewritten(inlined, inline)
+        return block
+
+    return rewritten(rewritten(code, inline), rule)
+
+
+def _is_extended(binding: checked.Binding, code: Statements) -> bool:
+    """Whether code has `name + …`. It compares that with the stored list, unlike an append."""
+    lefts = (node.left for node in expressions_in(code) if isinstance(node, checked.Concat))
+    return any(isinstance(one, checked.Local) and one.binding == binding for one in lefts)
+
+
+def _reads(
+    names: Buffers, *nodes: Node, use: Node | NoIndex | None = None
+) -> Iterator[Scan | Search]:
+    """Yield the searches and scans in some code. `use` takes the collections among the nodes."""
+    for node in nodes:
+        try:
+            search = search_of(node)
+        except NoIndex as error:
+            yield from _unindexed(names, node, use, error)
+            continue
+        if search is None:
+            passes_on = isinstance(getattr(node, "type", None), _COLLECTIONS)
+            own = use if passes_on and not isinstance(node, checked.Call) else node
+            yield from _unindexed(names, node, use, own)
+            continue
+        yield search
+        for query in search.queries:
+            yield from _reads(names, *query.guards, *query.group, *(b for _, b in query.bounds))
+            if query.skipped:
+                first = written(query.index.key[0])
+                help_ = f"it looks at each value of `{first}`, so keep those few, or bound that"
+                yield Scan(query.index.source, len(query.index.row) - 1, node.span, help_)
+        found = checked.Binding("found", search.scanned.type, 0, node.span)
+        yield from _reads(names, search.rebuilt(checked.Local(found, node.span)))
+
+
+def _unindexed(
+    names: Buffers, node: Node, use: Node | NoIndex | None, use_of_parts: Node | NoIndex | None
+) -> Iterator[Scan | Search]:
+    inner: list[Node] = list(parts(node))
+    searched: checked.Expression | None = None  # only some of its elements are read
+    match node:
+        case checked.Read() | checked.Lookup() if entry := stored_entry(node):
+            if isinstance(node.type, _COLLECTIONS):
+                advice = (
+                    str(use)
+                    if isinstance(use, NoIndex)
+                    else scan_advice.for_read(entry.variable, node, use)
+                )
+                yield Scan(entry.variable, len(entry.keys), node.span, advice)
+            inner = list(entry.keys)
+        case checked.Clear():
+            yield Scan(node.variable, len(node.keys), node.span, scan_advice.for_write(node))
+        case checked.Assign(value=checked.Concat(left=left, right=right)) if _is_read_by_position(
+            left
+        ) and stored_entry(left) == (node.variable, node.keys):
+            inner = [*node.keys, right]
+        case checked.Assign(operator="set") if isinstance(node.value.type, _COLLECTIONS):
+            yield Scan(node.variable, len(node.keys), node.span, scan_advice.for_write(node))
+        case checked.Assign() if field := _extended_field(node):
+            yield Scan(node.variable, len(node.keys), node.span, scan_advice.for_field(field))
+        case checked.Member(set=set_) | checked.Changed(operator="difference", value=set_):
+            searched = set_ if isinstance(set_.type, SetType) else None
+        case checked.Length() | checked.Element() | checked.Slice():
+            searched = node.list if _is_read_by_position(node.list) else None
+        case (
+            checked.Compare(left=checked.ListValue(), right=list_)
+            | checked.Compare(left=list_, right=checked.ListValue())
+        ) if _is_read_by_position(list_) and not _is_buffer(names, list_):
+            searched = list_  # lengths are compared first
+        case checked.Call(function=checked.Function(body=body)):
+            yield from _reads(names, *node.arguments, use=node)
+            inner = [without_copies(body)]
+            use_of_parts = use
+        case checked.Call():
+            inner = [node.value]
+            use_of_parts = use
+        case checked.Perform():
+            inner += service_code(names, executable(node.procedure.body))
+        case checked.If() | checked.For():
+            inner += (statement for block in inner_blocks(node) for statement in block)
+        case _:
+            pass
+    if searched is not None and stored_entry(searched):
+        inner.remove(searched)
+        inner += lookups(searched)[1]
+    yield from _reads(names, *inner, use=use_of_parts)
+
+
+def _extended_field(assign: checked.Assign) -> str | None:
+    """Return the name of a list inside the assigned value that the assignment appends to."""
+    for node in walk(assign.value):
+        if isinstance(node, checked.Concat) and isinstance(node.left, checked.FieldOf):
+            whole = node.left.subject
+            while isinstance(whole, checked.FieldOf | checked.Content):
+                whole = whole.subject
+            if stored_entry(whole) == (assign.variable, assign.keys):
+                return written(node.left)
+    return None
+
+
+def _is_read_by_position(node: checked.Expression) -> bool:
+    """Whether this is a stored list that is empty at first."""
+    entry = stored_entry(node) if isinstance(node.type, ListType) else None
+    return entry is not None and scan_advice.starts_empty(entry.variable)
+
+
+def _is_buffer(names: Buffers, node: checked.Expression) -> bool:
+    """Whether this is a whole variable that is appended to. Code copies it for any other use."""
+    return isinstance(node, checked.Read) and names.buffer(node.variable) is not None

@@ -1,0 +1,39 @@
+"""Python's limits on the nesting of a module, as errors in the spec."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import wraps
+from typing import Concatenate, Final, ParamSpec, cast
+
+from accordant.diagnostics.too_deep import too_deep
+from accordant.typecheck.tree import checked
+
+_P = ParamSpec("_P")
+
+_DEEP_LINE: Final = "\n" + " " * 4 * 20
+"""Python allows 20 nested loops and 100 levels of indentation. Most modules have no such line."""
+
+_MESSAGE: Final = "the generated code would be nested more deeply than Python allows"
+
+
+def within_limits(
+    emit: Callable[Concatenate[checked.Protocol, _P], str],
+) -> Callable[Concatenate[checked.Protocol, _P], str]:
+    """Make a function that writes a module raise `SpecError` if Python could not load that."""
+
+    @wraps(emit)
+    def limited(protocol: checked.Protocol, *arguments: _P.args, **options: _P.kwargs) -> str:
+        try:
+            text = emit(protocol, *arguments, **options)
+            if _DEEP_LINE in text:
+                compile(text, "module", "exec", dont_inherit=True)
+        except RecursionError:
+            raise too_deep(protocol, _MESSAGE) from None
+        except SyntaxError as error:
+            if not error.msg.startswith("too many "):  # any other is a bug in the generator
+                raise
+            raise too_deep(protocol, _MESSAGE) from None
+        return text
+
+    return cast(Callable[Concatenate[checked.Protocol, _P], str], limited)

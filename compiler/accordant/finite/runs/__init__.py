@@ -1,0 +1,4 @@
+"""Follows one long run, and evaluates claims only where its state has changed.
+
+Read `mutable_state` first, and then `incremental`.
+"""

@@ -1,0 +1,4 @@
+"""Executes a handler's statements symbolically, so that it becomes one action.
+
+Read `handlers` first.
+"""

@@ -1,0 +1,441 @@
+"""The finite instances that each check looks at, and their order.
+
+Each check has one generator here. It chooses a number for each kind of sort (`Sizes`), and `scope`
+supplies the values of the parameters that go with them. Reports list the instances, and some
+verdicts depend on them, so a change here changes results. `agenda` shares work among them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import combinations_with_replacement, islice, product
+from operator import mul
+from typing import Final, TypeAlias
+
+from accordant.finite.domains.integers import counter_literals
+from accordant.finite.domains.links import burst
+from accordant.model.sorts import OpaqueSort, RoleSort
+from accordant.model.system import Linearizability, Model
+from accordant.model.term import INT
+from accordant.modelcheck.instances.needs import Needs, claim_needs
+from accordant.modelcheck.instances.needs import meets as meets_needs
+from accordant.modelcheck.instances.scope import (
+    TICKS,
+    Scope,
+    Sizes,
+    counted_roles,
+    drawn_sorts,
+    faults,
+    has_several_nodes,
+    is_single,
+    meets,
+    sized_sorts,
+    uniform_scopes,
+    varied,
+    voters_of,
+    with_parameters,
+    with_range,
+)
+from accordant.modelcheck.linearizability.slots import (
+    OPERATIONS,
+    begins_operation,
+    identifier_sorts,
+)
+from accordant.modelcheck.untimed import claims, untimed
+from accordant.modelcheck.width.schedules import Bounds
+
+_Named: TypeAlias = tuple[tuple[str, int], ...]
+
+LEAST: Final = Sizes(1, 1, ordered=2, integer=1, length=1, link=1, ticks=1, fresh=1, call=1)
+"""The smallest instance."""
+
+GREATEST: Final = Sizes(
+    role=6, opaque=3, ordered=8, integer=6, length=6, link=6, ticks=12, fresh=6, call=2
+)
+"""The limit to which instances grow where the user gives no sizes."""
+
+_LATENESS: Final = Sizes(1, 1, 1, 1, 1, 1, 1, link=3, ticks=1, fresh=1, call=4)
+"""How much later an instance is explored for each element. Few bugs need more room on a link, or
+equal delayed calls."""
+
+LIVENESS_CAPACITY: Final = 2
+"""The capacity of links for liveness. A required instance with a full link is rerun with more."""
+
+_LARGER: Final = range(4, 8)
+"""Numbers of nodes that are tried if fewer allow no instance, or none with one of the `faults`."""
+
+_PLANS: Final = ((1, 2), (1, OPERATIONS), (2, 2), (3, 2), (2, OPERATIONS), (3, OPERATIONS))
+"""Nodes of a role and operations, in the order in which linearizability is checked."""
+
+_UNEVEN: Final = 256
+"""How many combinations of sizes are tried for a counterexample to induction."""
+
+_HINTS: Final = 3
+"""So many failing steps get instances of their own."""
+
+_CLIENTS: Final = 2
+"""The most nodes of a role that takes requests and has no quorum."""
+
+
+def _named(model: Model, sizes: Sizes, given: Mapping[str, int]) -> _Named:
+    return tuple(sizes.by_name(model, given).items())
+
+
+def _enlarged(sizes: _Named, needs: Needs) -> _Named:
+    return tuple((name, max(size, needs.get(name, size))) for name, size in sizes)
+
+
+# --- safety ------------------------------------------------------------------------------------
+
+
+def search_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[tuple[int, Scope]]:
+    """Yield the instances to search with their ranks, small ones first.
+
+    Roles with a quorum or Byzantine faults have 1 to 4 nodes (an even number shows thresholds that
+    count half as a majority), others 2; opaque sorts have 2 elements, ordered ones and sorts of
+    sets 3, then 4, then 5, and so has the capacity of links. The solver finds which sets these are.
+    Types of `fresh` have one element fewer. With 3 nodes, two equal calls can be delayed.
+    If none of them meets one of the `needs`, they follow once more, enlarged to meet it.
+    """
+    voters = voters_of(model)
+    ordered = bool(model.orders or model.draws)
+
+    def sizes(voting: int, others: int, ranks: int) -> _Named:
+        roles = (d.sort.name for d in model.sorts_of(RoleSort) if d.the is None)
+        given = {name: voting for name in roles if name in voters}
+        own = Sizes(others, 2, ranks, ranks, link=max(ranks, burst(model)))
+        return _named(model, own._replace(fresh=ranks - 1, call=others - 1), given)
+
+    plans = [(voting, 2, 3) for voting in ((1, 2, 3, 4) if voters else (2,))]
+    if ordered:
+        plans.append((3, 2, 4))
+    plans.append((3, 3, 4 if ordered else 3))
+    if ordered:
+        plans.append((3, 2, 5))
+    planned = [(rank, sizes(*plan)) for rank, plan in enumerate(plans)]
+    usual = planned.copy()
+    for need in needs:
+        if not any(meets_needs(Scope(own), need) for _, own in planned):
+            planned += [(rank, _enlarged(own, need)) for rank, own in usual]
+    for rank, own in sorted(planned, key=lambda plan: plan[0]):
+        for scope in with_parameters(model, own):
+            yield rank, scope
+
+
+def smallest_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[Scope]:
+    """Yield the smallest instances that meet each of the `needs`, the smallest of all first.
+
+    They have one node or value of each sort, and two ordered values above zero.
+    """
+    least = _named(model, Sizes(1, 1, 3, 3, link=max(2, burst(model)), fresh=2, call=1), {})
+    named = dict.fromkeys(_enlarged(least, need) for need in needs)
+    for sizes in sorted(named, key=lambda sizes: Scope(sizes).total):
+        yield from with_parameters(model, sizes)
+
+
+def bounded_scopes(model: Model, needs: Sequence[Needs]) -> Iterator[tuple[Scope, Bounds]]:
+    """Yield instances of a spec with services, each with bounds that suit one kind of bug.
+
+    One node that runs tasks can write several rows of a service, so mostly the keys grow: to what
+    some claim `needs`, to two of each sort, and to one more than a claim needs.
+    """
+    keys = [d.sort.name for d in model.sorts_of(OpaqueSort) if d.sort != model.call_sort]
+    needed = {name: max((need.get(name, 1) for need in needs), default=1) for name in keys}
+    pairs = {name: max(2, size) for name, size in needed.items()}
+    further = {name: size + 1 for name, size in needed.items() if size > 1} or pairs
+    nodes = {d.sort.name: 2 for d in model.sorts_of(RoleSort) if d.sort not in model.singles}
+    plans = (
+        (needed, Bounds(tasks=1, faults=0, timed=False, integers=(-1, 0, 1, 2))),  # wrong data
+        (needed, Bounds(tasks=1, faults=1, timed=True, integers=(1, 2))),  # a retry
+        (pairs, Bounds(tasks=1, faults=0, timed=True, integers=(-1, 1))),  # a row that expires
+        (pairs, Bounds(tasks=1, faults=0, timed=False, integers=(1, 2))),  # the wrong row
+        (needed, Bounds(tasks=2, faults=0, timed=True, integers=(1,))),  # a race, or a timeout
+        (further, Bounds(tasks=1, faults=1, timed=False, integers=(1,))),  # a late call
+        (needed | nodes, Bounds(tasks=2, faults=1, timed=True, integers=(1,))),  # two workers
+        (pairs, Bounds(tasks=3, faults=0, timed=True, integers=(-1, 0, 1, 2))),
+    )
+    for sizes, bounds in plans:
+        yield from ((scope, bounds) for scope in smallest_scopes(model, (sizes,)))
+
+
+def hinted_scopes(model: Model, hints: Iterable[Needs]) -> Iterator[tuple[Scope, Bounds]]:
+    """Yield instances like those of `bounded_scopes`, with the sizes of some failing steps."""
+    for scope in smallest_scopes(model, islice(filter(None, hints), _HINTS)):
+        yield scope, Bounds(tasks=1, faults=0, timed=False, integers=(1,))
+        yield scope, Bounds(tasks=2, faults=1, timed=True, integers=(1,))
+
+
+def deep_scopes(
+    model: Model, needs: Sequence[Needs] = (), given: Mapping[str, int] = {}
+) -> Iterator[tuple[Scope, ...]]:
+    """Yield the instances of the deep search, each with smaller ones in case it is too large.
+
+    They have more ordered values than can be searched completely. First come three voters and two
+    nodes of other roles, then four voters, then three of everything. One node can run many tasks,
+    so a spec with tasks begins with one of each other role, and with two and then three values.
+    The `given` sizes come before all this.
+    """
+    voters = voters_of(model) & LEAST.by_name(model).keys()
+    most = {name: max(need.get(name, 1) for need in needs) for need in needs for name in need}
+    most = {name: size for name, size in most.items() if name not in given}
+    seen: set[Scope] = set()
+    links = max(3, burst(model))
+    plans = [(3, 2, 2), (4, 2, 2), (3, 3, 3)]
+    if model.tasks:
+        plans = [(3, 1, 2), (3, 1, 3), *plans]
+    for voting, others, values in plans:
+        fixed = {name: voting for name in voters if not is_single(model, name)} | {**given}
+        own = Sizes(others, values, 0, 3, link=links, call=max(1, others - 1))
+        own = own._replace(integer=given.get(INT.name, 0))
+        sizes = (own._replace(ordered=n, ticks=n - 1, fresh=n - 1) for n in (6, 5, 4, 3, 2))
+        named = dict.fromkeys(_enlarged(_named(model, one, fixed), most) for one in sizes)
+        for scope in with_parameters(model, next(iter(named)), given=given):
+            if scope not in seen:
+                seen.add(scope)
+                yield tuple(Scope(one, scope.parameters) for one in named)
+
+
+def with_fewer_voters(model: Model, scope: Scope) -> Iterator[Scope]:
+    """Yield the instances with fewer voters than one has, and then itself.
+
+    What can be done with fewer of the others can be done in it as well.
+    """
+    voters = voters_of(model) & dict(scope.sizes).keys()
+    for voting in range(1, max((scope.size(name) for name in voters), default=1)):
+        sizes = ((n, min(size, voting) if n in voters else size) for n, size in scope.sizes)
+        yield from with_parameters(model, tuple(sizes))
+    yield scope
+
+
+def sweep_scopes(model: Model, scopes: Sequence[Scope]) -> Iterator[Scope]:
+    """Yield the instances of a search, and some whose counters end soon.
+
+    What goes wrong with many ballots or terms mostly does so in a short log. If more than timers
+    depends on time, each instance has one, two and three ticks. Links are short, since each place
+    multiplies the states.
+    """
+    if model.positions is not None:
+        scopes = [scope.resized(model.positions.name, max(2, burst(model))) for scope in scopes]
+    if untimed(model, claims(model)) is None:
+        ticked = product((1, 2, 3), scopes)
+        scopes = [Scope((*scope.sizes, (TICKS, n)), scope.parameters) for n, scope in ticked]
+    found = dict.fromkeys((*_with_fewest_values(model, scopes), *scopes))
+    counters = [sort.name for sort in model.counters]
+    ordered = [sort.name for sort in model.orders if sort not in (*model.counters, model.positions)]
+    for scope in scopes if counters and ordered else ():
+        resized = scope
+        for name in (*counters, *ordered):
+            resized = resized.resized(name, 2 if name in counters else 4)
+        found.setdefault(resized)
+    yield from found
+
+
+def _with_fewest_values(model: Model, scopes: Sequence[Scope]) -> Iterator[Scope]:
+    """Yield the first instance with several nodes, with as few opaque values as the claims need.
+
+    It is the one that is most likely to be finished, among those in which nodes can conflict.
+    """
+    invariants = {claim.name for claim in model.properties if claim.kind == "invariant"}
+    needs = [own for name, own in claim_needs(model).items() if name not in invariants]
+    opaque = {d.sort for d in model.sorts_of(OpaqueSort)} - drawn_sorts(model).keys()
+    fewest = {s.name: max((own.get(s.name, 1) for own in needs), default=1) for s in opaque}
+    for scope in islice((one for one in scopes if has_several_nodes(model, one)), 1):
+        sizes = tuple((name, min(size, fewest.get(name, size))) for name, size in scope.sizes)
+        if sizes != scope.sizes:
+            yield from islice(with_parameters(model, sizes, given=dict(scope.parameters)), 1)
+
+
+def growing_scopes(
+    model: Model, sizes: Mapping[str, int] | None = None, needs: Mapping[str, int] = {}
+) -> Iterator[Scope]:
+    """Yield instances with these sizes, the others growing: one more node, value or rank a time.
+
+    They end where nothing grows any more. Sizes that grow start at `needs`.
+    """
+    given = dict(sizes or {})
+    model = untimed(model, claims(model)) or model
+    needs = {name: size for name, size in needs.items() if name not in given}
+    ranges = []
+    for kind, low, high in zip(Sizes._fields, LEAST, GREATEST, strict=True):
+        # Numbers that `needs` makes alike count as one, or else their kind would grow late.
+        grown = {n: LEAST._replace(**{kind: n}) for n in range(low, high + 1)}
+        named = {n: _enlarged(_named(model, one, given), needs) for n, one in grown.items()}
+        ranges.append(range(max(n for n in named if named[n] == named[low]), high + 1))
+    tried = set[_Named]()
+    # There can be 100,000, so name them lazily.
+    for numbers in sorted(product(*ranges), key=lambda row: sum(map(mul, row, _LATENESS))):
+        chosen = _enlarged(_named(model, Sizes(*numbers), given), needs)
+        if chosen not in tried:  # scopes of different sizes are different
+            tried.add(chosen)
+            yield from varied(model, chosen, given)
+
+
+# --- counterexamples to induction --------------------------------------------------------------
+
+
+def induction_scopes(model: Model, sums: bool) -> Iterator[Scope]:
+    """Yield instances of up to three elements of each sort, and then those with abstract quorums.
+
+    `sums` can count the elements of a sort and compare two sorts, which needs further instances.
+    """
+    for size in (1, 2, 3):
+        yield from uniform_scopes(model, size)
+    if sums:
+        for scope in uniform_scopes(model, 1):
+            for name, _ in scope.sizes:
+                yield from () if is_single(model, name) else resized_scopes(model, scope, name, 2)
+        for size in (4, 5):
+            yield from uniform_scopes(model, size)
+    for size in (1, 2, 3) if model.quorums else ():
+        yield from uniform_scopes(model, size, free_quorums=True)
+
+
+def uneven_scopes(model: Model, needs: Needs, free_quorums: bool) -> Iterator[Scope]:
+    """Yield instances of up to four elements of each sort that `induction_scopes` may lack.
+
+    First one sort or all have four. Then come the smallest combinations of sizes, which serve
+    where assumptions tie sizes together, or the even instances are too large. All meet the `needs`.
+    """
+    names = sized_sorts(model, free_quorums)
+    free = [name for name in names if not is_single(model, name)]
+    plans = [{**dict.fromkeys(free, 2), name: 4} for name in free]
+    plans.append(dict.fromkeys(free, 4))
+    grown = (c for n in range(3 * len(free)) for c in combinations_with_replacement(free, n))
+    plans += ({name: 1 + some.count(name) for name in free} for some in islice(grown, _UNEVEN))
+    named = (tuple((name, min(4, plan.get(name, 1))) for name in names) for plan in plans)
+    for sizes in dict.fromkeys(_enlarged(one, needs) for one in named):
+        yield from with_parameters(model, sizes, free_quorums)
+
+
+def resized_scopes(model: Model, scope: Scope, name: str, size: int) -> Iterator[Scope]:
+    """Yield the instances that differ from `scope` in the size of one sort, and in parameters."""
+    return with_parameters(model, scope.resized(name, size).sizes, scope.free_quorums)
+
+
+# --- liveness ----------------------------------------------------------------------------------
+
+
+def small_instances(model: Model, given: Mapping[str, int] = {}) -> Iterator[tuple[bool, Scope]]:
+    """Yield instances with the `given` sizes, small ones first, and whether a verdict needs them.
+
+    It needs those of the first two numbers of nodes that the spec's assumptions allow, and of the
+    first one also with three ordered values: what can be done once may not be possible again. It
+    also needs one with each of the `faults`, even if that takes more nodes.
+    """
+    allowed: list[int] = []
+    seen: set[Scope] = set()
+    for nodes, values, ordered in product((1, 2, 3), (1, 2), (2, 3)):
+        sizes = _small(nodes, values, ordered)
+        for scope, basic in _ranged(model, sizes, given):
+            if nodes not in allowed:
+                allowed.append(nodes)
+            needed = nodes in allowed[:2] if ordered == 2 else nodes == allowed[0]
+            needed &= values == 1
+            if scope not in seen and (basic or needed):
+                seen.add(scope)
+                yield needed and basic, scope
+    for sizes, more in _for_thresholds(model, allowed[0], seen) if allowed else ():
+        for scope, basic in _ranged(model, sizes, {**more, **given}):
+            if basic and scope not in seen:
+                seen.add(scope)
+                yield False, scope
+    covered = {fault for scope in seen for fault in faults(model, scope)}
+    roles = {d.sort.name for d in model.sorts_of(RoleSort)}
+    others = dict.fromkeys(roles - counted_roles(model), 1)
+    for nodes in _LARGER:
+        sizes = _small(nodes)
+        first = not seen
+        for scope, basic in _ranged(model, sizes, {**others, **given}):
+            if scope not in seen and (first or (basic and not faults(model, scope) <= covered)):
+                seen.add(scope)
+                covered |= faults(model, scope)
+                yield basic, scope
+
+
+def probe_scopes(model: Model, given: Mapping[str, int], ranks: int) -> Iterator[Scope]:
+    """Yield instances for the search from deep states, the most useful one first.
+
+    It has so many `ranks`, and three voters, or three nodes if none votes and none runs tasks.
+    It has more nodes if the spec assumes that.
+    """
+    sized = LEAST.by_name(model).keys()
+    voters = voters_of(model) & sized
+    counted = [
+        name for name in voters | (counted_roles(model) & sized) if not is_single(model, name)
+    ]
+    others = 2 if voters or model.tasks else 3
+    plans = ((others, 2, ranks), (others, 1, ranks), (others - 1, 1, ranks), (others - 1, 1, 3))
+    for nodes, values, ordered in dict.fromkeys(plans):
+        sizes = _small(nodes, values, ordered)._replace(link=max(3, burst(model)))
+        for number in (3, *_LARGER, 2, 1):
+            fixed = {**dict.fromkeys(counted, number), **given}
+            scopes = [scope for scope, basic in _ranged(model, sizes, fixed) if basic]
+            if scopes:
+                yield max(scopes, key=lambda scope: len(faults(model, scope)))
+                break
+
+
+def _for_thresholds(
+    model: Model, nodes: int, seen: Collection[Scope]
+) -> list[tuple[Sizes, dict[str, int]]]:
+    """Return sizes with which each counter exceeds its literals, and each quorum can be formed."""
+    sizes = _small(nodes)
+    found = [{name: n + 2} for name, n in counter_literals(model).items() if n > 1]
+    for quorum in model.quorums:
+        name = quorum.of.name
+        if name not in sizes.by_name(model) or quorum.of in model.singles:
+            continue
+        if not any(meets(quorum, scope, scope.size(name)) for scope in seen):
+            larger = ((n, s) for n in range(3, 8) for s, _ in _ranged(model, sizes, {name: n}))
+            found += islice(({name: n} for n, scope in larger if meets(quorum, scope, n)), 1)
+    return [(sizes, more) for more in found]
+
+
+def _ranged(model: Model, sizes: Sizes, given: Mapping[str, int]) -> Iterator[tuple[Scope, bool]]:
+    """Yield the scopes of `varied`, with their ranges of integers and lists."""
+    for scope, basic in varied(model, _named(model, sizes, given), given).items():
+        ranged = tuple((n, given.get(n, size)) for n, size in with_range(model, scope).sizes)
+        yield Scope(ranged, scope.parameters), basic
+
+
+def _small(nodes: int, values: int = 1, ordered: int = 2) -> Sizes:
+    return Sizes(nodes, values, ordered, link=LIVENESS_CAPACITY, fresh=ordered, call=1)
+
+
+# --- linearizability ---------------------------------------------------------------------------
+
+
+def operation_scopes(
+    model: Model, claim: Linearizability, fixed: Mapping[str, int] = {}
+) -> Iterator[tuple[Scope, int]]:
+    """Yield the instances to check, with the `fixed` sizes, each with its number of operations.
+
+    Each operation can have an identifier of its own and take a new value of each ordered type,
+    and of each type of `fresh`.
+    """
+    clients = {a.role for a in model.actions if begins_operation(claim, a)} - voters_of(model)
+    roles = [d.sort.name for d in model.sorts_of(RoleSort) if d.the is None]
+    opaque = {d.sort for d in model.sorts_of(OpaqueSort)}
+
+    def scopes(nodes: int, count: int, given: dict[str, int]) -> Iterator[Scope]:
+        given |= {sort.name: count for sort in identifier_sorts(model, claim) if sort in opaque}
+        sizes = Sizes(
+            nodes, 2, count + 1, integer=count, length=count, link=count, fresh=count, call=1
+        )
+        named = _named(model, sizes, {**given, **fixed})
+        return (s for s, basic in varied(model, named, fixed).items() if basic or count == 2)
+
+    seen: set[tuple[Scope, int]] = set()
+    for nodes, count in _PLANS:
+        for scope in scopes(nodes, count, {r: min(nodes, _CLIENTS) for r in roles if r in clients}):
+            if (scope, count) not in seen:
+                seen.add((scope, count))
+                yield scope, count
+    counted = counted_roles(model)
+    covered = {fault for scope, _ in seen for fault in faults(model, scope)}
+    for nodes in _LARGER:
+        for scope in scopes(nodes, 2, {role: 1 for role in roles if role not in counted}):
+            if (scope, 2) not in seen and (not seen or not faults(model, scope) <= covered):
+                seen.add((scope, 2))
+                covered |= faults(model, scope)
+                yield scope, 2

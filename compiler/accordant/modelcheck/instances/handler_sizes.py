@@ -1,0 +1,105 @@
+"""Finds an instance in which a handler runs, if a check has not seen it run.
+
+A handler counts as reachable only if there is an execution of the code that runs it. So one that
+never runs keeps no check from passing; the checks for vacuity report that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+
+from accordant.deadline import allowance, time_left
+from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort
+from accordant.model.system import Model
+from accordant.modelcheck.armed import with_armed_timers
+from accordant.modelcheck.handlers import handler_name, handlers, marked
+from accordant.modelcheck.instances.enumeration import search_scopes
+from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.random_walks import Walks
+from accordant.modelcheck.replay import respects_priority
+from accordant.modelcheck.untimed import simplified
+
+_WALKS = 0.1
+"""The work of the random walks in each instance."""
+
+_DEEP = 2.5
+"""The work of novelty search for the handlers that these do not reach."""
+
+
+class HandlerSizes:
+    """The searches of one model. No handler is searched for twice.
+
+    `was_stopped`: whether the time limit has ended a search before it had found all its handlers.
+    """
+
+    def __init__(self, model: Model, seed: int = 0) -> None:
+        self._model = model
+        self._seed = seed
+        self._handlers = handlers(model)
+        self.was_stopped = False
+        self._searched: set[str] = set()
+        self._found: dict[str, Scope] = {}
+
+    def note(self, ran: Iterable[str], scope: Scope) -> None:
+        """Record that some handlers have run in an instance."""
+        for name in self._handlers.keys() & ran:
+            self._found.setdefault(name, self._counted(scope))
+
+    def known(self, ran: Collection[str]) -> dict[str, Scope]:
+        """Return the handlers that are known to be reachable and have not run, with their sizes."""
+        names = (name for name in self._handlers if name in self._found and name not in ran)
+        return {name: self._found[name] for name in names}
+
+    def missing(self, ran: Collection[str]) -> dict[str, Scope]:
+        """Return the same after a search. Raises `ReplayError`."""
+        new = self._handlers.keys() - {*ran, *self._searched, *self._found}
+        self._searched |= new
+        for name, scope in self._search(sorted(self._handlers[one].name for one in new)):
+            action = next(one for one in self._handlers.values() if one.name == name)
+            self.note([handler_name(action)], scope)
+        if time_left() <= 0 and not new <= self._found.keys():
+            self.was_stopped = True
+        return self.known(ran)
+
+    def _search(self, names: list[str]) -> Iterator[tuple[str, Scope]]:
+        """Yield actions that run, each with an instance. Small instances are searched first."""
+        if not names:
+            return
+        model = marked(self._model, names)
+        model = simplified(with_armed_timers(model) if model.clocks is None else model, ())
+        for _, scope in search_scopes(model):
+            walks = Walks(model, [scope], self._seed)
+            for found in [*walks.violations(names, _WALKS)]:
+                if respects_priority(model, found.trace):
+                    names.remove(found.name)
+                    yield found.name, walks.instances[found.name]
+        from accordant.modelcheck.explicit.deep import DeepSearch  # loads the generator of C
+
+        deep = DeepSearch(model, seed=self._seed)
+        budget = allowance(_DEEP)
+        while names and (result := deep.violation(names, budget.work_left)) is not None:
+            scope, found = result
+            walks = Walks(model, [scope])
+            shorter = walks.shortened(scope, found.trace.states[0], found.trace.steps, found.name)
+            names.remove(found.name)
+            is_real = respects_priority(model, shorter.trace)
+            yield found.name, walks.instances[found.name] if is_real else scope
+
+    def _counted(self, scope: Scope) -> Scope:
+        """Return the numbers of nodes and values of an instance, and its parameters."""
+        model = self._model
+        sorts = {d.sort for d in model.sorts if isinstance(d, RoleSort | OpaqueSort | OrderedSort)}
+        names = {sort.name for sort in sorts - {*model.singles, model.positions, model.call_sort}}
+        return Scope(tuple(pair for pair in scope.sizes if pair[0] in names), scope.parameters)
+
+
+def covering(scopes: Iterable[Scope]) -> Scope:
+    """Return the least sizes that are at least those of some instances.
+
+    The parameters are those of the largest one.
+    """
+    ordered = sorted(scopes, key=lambda scope: scope.total)
+    sizes: dict[str, int] = {}
+    for scope in ordered:
+        sizes |= {name: max(size, sizes.get(name, size)) for name, size in scope.sizes}
+    return Scope(tuple(sizes.items()), ordered[-1].parameters)

@@ -1,0 +1,215 @@
+"""How large an instance must be for a claim to fail in it.
+
+There are two sources. Three-valued evaluation of the formula gives lower bounds: `c = d` holds
+wherever the type has one value. A counterexample to induction says more, because it includes a
+step: an instance without one has no violation either, and the sizes of one that was found are a
+good place to start.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import lru_cache
+from itertools import product
+from typing import TypeAlias
+
+from accordant.deadline import OutOfTime, allowance
+from accordant.finite.domains.integers import has_computed_values
+from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort, SetSort
+from accordant.model.system import Model
+from accordant.model.term import (
+    And,
+    Apply,
+    Equal,
+    Iff,
+    Implies,
+    Ite,
+    Not,
+    Or,
+    Quantified,
+    Sort,
+    Term,
+    Truth,
+    Var,
+    conjunction,
+    forall,
+    implication,
+)
+from accordant.modelcheck.instances.scope import Scope
+from accordant.verdict import ObligationResult, Refuted
+
+Needs: TypeAlias = Mapping[str, int]
+"""Least sizes by the name of the sort. Sorts that need only one element are left out."""
+
+_LARGEST = 6
+"""A formula that holds for every size up to this one is taken to need nothing."""
+
+_WORK = 20_000
+"""Subformulas that are evaluated for one size, after which the rest are unknown."""
+
+
+def minimum_sizes(model: Model, names: Collection[str] | None = None) -> dict[str, int]:
+    """Return the sizes below which none of the claims `names` can fail; None is all claims."""
+    each = [needs for name, needs in claim_needs(model).items() if names is None or name in names]
+    least = {sort: min(needs.get(sort, 1) for needs in each) for one in each[:1] for sort in one}
+    return {sort: size for sort, size in least.items() if size > 1}
+
+
+def claim_needs(model: Model, only: Collection[str] | None = None) -> dict[str, Needs]:
+    """Return for each claim, or `only` some, the sizes below which it holds in every state."""
+    formulas: dict[str, list[Term]] = {p.name: [p.formula] for p in model.properties}
+    for action in model.actions:
+        for assertion in action.assertions:
+            formula = forall(action.parameters, implication(action.guard, assertion.formula))
+            formulas.setdefault(assertion.name, []).append(formula)
+    sorts = _growing(model)
+    return {
+        name: {s.name: n for s in sorts if (n := min(_least(f, s) for f in own)) > 1}
+        for name, own in formulas.items()
+        if only is None or name in only
+    }
+
+
+def meets(scope: Scope, needs: Needs) -> bool:
+    """Whether an instance has at least these sizes."""
+    return all(size >= needs[name] for name, size in scope.sizes if name in needs)
+
+
+def counterexample_sizes(model: Model, results: Iterable[ObligationResult]) -> tuple[Needs, ...]:
+    """Return the different sizes of the counterexamples to induction among `results`."""
+    found: list[Needs] = []
+    for result in results:
+        if isinstance(result.verdict, Refuted):
+            carriers = result.verdict.counterexample.before.carriers
+            sizes = {s.name: n for s in _growing(model) if (n := len(carriers.get(s, ()))) > 1}
+            found += [sizes] * (sizes not in found)
+    return tuple(found)
+
+
+def is_inductive(
+    model: Model, scope: Scope, names: Collection[str] | None, work: float
+) -> bool | None:
+    """Whether the claims together are inductive in an instance; None if that takes more work.
+
+    This only decides where to search, and is in no verdict.
+    """
+    if has_computed_values(model) or model.sorts_of(SetSort) or model.positions is not None:
+        return None  # the solver's instance would differ from that of the search
+    # `explore` does not load a SAT solver unless it gets here.
+    from accordant.modelcheck.bmc.transition import State, Transition
+
+    deadline = allowance(work)
+    claims = conjunction(p.formula for p in model.properties if names is None or p.name in names)
+    try:
+        step = Transition(model, scope, deadline)
+        circuit = step.circuit
+        circuit.require(step.clauses)
+        after = step.after.closed(claims)
+        breaks = (
+            circuit.conjunction(
+                (step.takes(a), circuit.disjunction((-after, step.fails(a, names))))
+            )
+            for a in model.actions
+        )
+        if circuit.solve([step.before.closed(claims), circuit.disjunction(breaks)], deadline):
+            return False
+        start = State(model, scope)
+        start.circuit.require([*start.clauses, [start.is_initial()]])
+        return not start.circuit.solve([-start.before.closed(claims)], deadline)
+    except OutOfTime:
+        return None
+
+
+def _growing(model: Model) -> list[Sort]:
+    declared = (d for d in model.sorts if isinstance(d, RoleSort | OpaqueSort | OrderedSort))
+    return [d.sort for d in declared if d.sort not in model.singles and d.sort != model.positions]
+
+
+@lru_cache(maxsize=4096)
+def _least(formula: Term, sort: Sort) -> int:
+    sizes = range(1, _LARGEST + 1)
+    return next((n for n in sizes if not _Abstraction(sort, n).truth(formula, {})), 1)
+
+
+class _Abstraction:
+    """Three-valued evaluation in all structures in which one sort has a given size.
+
+    Its elements are the numbers from zero, in their order. Nothing is known about other sorts or
+    about any symbol but that order, so true means true in every state of every such instance.
+    """
+
+    def __init__(self, sort: Sort, size: int) -> None:
+        self._sort, self._size, self._work = sort, size, _WORK
+
+    def truth(self, term: Term, values: Mapping[Var, Hashable]) -> bool | None:
+        self._work -= 1
+        if self._work < 0:
+            return None
+        match term:
+            case Truth(value):
+                return value
+            case Not(operand):
+                return _not(self.truth(operand, values))
+            case And(operands):
+                return _all(self.truth(operand, values) for operand in operands)
+            case Or(operands):
+                return _not(_all(_not(self.truth(operand, values)) for operand in operands))
+            case Implies(left, right):
+                return self.truth(Or((Not(left), right)), values)
+            case Iff(left, right) | Equal(left, right):
+                a, b = self._element(left, values), self._element(right, values)
+                return True if a == b else False if type(a) is type(b) is int else None
+            case Ite(condition, then, otherwise):
+                return self.truth(
+                    And((Implies(condition, then), Or((condition, otherwise)))), values
+                )
+            case Apply(symbol, (left, right)) if symbol.kind == "less":
+                a, b = self._element(left, values), self._element(right, values)
+                return a < b if type(a) is int and type(b) is int else False if a == b else None
+            case Quantified("exists", variables, body):
+                return _not(self.truth(Quantified("forall", variables, Not(body)), values))
+            case Quantified(_, variables, body):
+                found = _all(self.truth(body, row) for row in self._rows(variables, values))
+                # Another sort may be empty, as one of quorums can be.
+                own = all(variable.sort == self._sort for variable in variables)
+                return found if found or own else None
+            case _:
+                return None
+
+    def _rows(
+        self, variables: Sequence[Var], values: Mapping[Var, Hashable]
+    ) -> Iterator[dict[Var, Hashable]]:
+        each = (range(self._size) if v.sort == self._sort else (object(),) for v in variables)
+        for row in product(*each):
+            last = self._work < 0  # it evaluates to unknown, and so stands for all further rows
+            yield {**values, **dict(zip(variables, row, strict=True))}
+            if last:
+                return
+
+    def _element(self, term: Term, values: Mapping[Var, Hashable]) -> Hashable:
+        """Return an element's number, or else a key that is equal only for equal values."""
+        self._work -= 1
+        if term.sort == self._sort and self._size == 1:
+            return 0
+        match term:
+            case Var() if term in values:
+                return values[term]
+            case Apply(symbol) if symbol.kind == "zero" and term.sort == self._sort:
+                return 0
+            case Apply(symbol, arguments) if self._work > 0:
+                return symbol, *(self._element(argument, values) for argument in arguments)
+            case _:
+                return object()
+
+
+def _not(value: bool | None) -> bool | None:
+    return None if value is None else not value
+
+
+def _all(values: Iterable[bool | None]) -> bool | None:
+    found: bool | None = True
+    for value in values:
+        if value is False:
+            return False
+        found = found and value
+    return found

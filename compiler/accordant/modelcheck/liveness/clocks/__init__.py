@@ -1,0 +1,4 @@
+"""Liveness where steps or claims read clocks: graphs of zones, and real times for their lassos.
+
+Read `timed` first.
+"""

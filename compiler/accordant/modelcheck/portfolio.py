@@ -1,0 +1,452 @@
+"""The portfolio of searches for executions that violate a claim.
+
+Four engines take turns by their work (see `turns`): the searches on the evaluator (`evaluated`),
+breadth-first search of small instances (`explicit/reachability.py`), novelty search of larger ones
+(`explicit/deep.py`), and bounded model checking (`bmc/`). The solver starts last, unless the model
+has integers, of which the others know only small ones.
+
+The first execution that an exhaustive search finds is a shortest one of its instance. Any other one
+is shown only if breadth-first search and the solver do not soon find one as short.
+`Reachable.bound` says what is known of an execution's length. Every execution is replayed in the
+evaluator, which must agree on each step and on the violation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING, TypeVar
+from weakref import finalize
+
+from accordant.deadline import Deadline, allowance, spend
+from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.domains.integers import has_computed_values
+from accordant.model.system import Model, Ticked
+from accordant.modelcheck.armed import preferring_armed, with_armed_timers
+from accordant.modelcheck.evaluated import EvaluatedSearch
+from accordant.modelcheck.explicit.deep import DeepSearch
+from accordant.modelcheck.explicit.reachability import Sweep
+from accordant.modelcheck.handlers import marked
+from accordant.modelcheck.instances.enumeration import (
+    search_scopes,
+    sweep_scopes,
+    with_fewer_voters,
+)
+from accordant.modelcheck.instances.needs import Needs, claim_needs
+from accordant.modelcheck.instances.scope import (
+    Scope,
+    has_several_nodes,
+)
+from accordant.modelcheck.replay import is_broken
+from accordant.modelcheck.untimed import retimed
+from accordant.turns import Share, Turns, interleave
+from accordant.verdict import NotReached, Reachable, Step
+
+if TYPE_CHECKING:
+    from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
+
+_BRIEF_SOLVING = 0.5
+"""The solver's work for the steps of tasks that no other search has taken."""
+
+_BRIEF_WALKS, _BRIEF_WIDTH = 0.15, 0.4
+"""The work of the first searches for each action. Width-based search finds most that walks miss."""
+
+_FIRST = 1.0
+"""The work of a turn on the evaluator. Most of what it can find is found in the first."""
+
+_TURN, _LONGEST_TURN = 2.0, 8.0
+"""The work of the compiled engines' first turns, and of their later ones at most."""
+
+_SOLVER_TURN = 3.0
+"""The work of the solver's first turn. Most of what it can find is found by then."""
+
+_BRIEF = 0.5
+"""The work of the evaluator in all, and of the solver, before the search of small instances."""
+
+_WITH_SERVICES = 0.5
+"""The evaluator's share of the work in a spec with services. It is the only engine that bounds the
+tasks and faults, and the wide rows of such a spec take the others long to compile or to ground."""
+
+_OTHERS = 0.25
+"""The work of a first look for the other claims, once one is violated."""
+
+_LEAST = 0.01
+"""The work that a turn counts at least."""
+
+_EVALUATED, _SWEEP, _NOVELTY, _SOLVER = 0.12, 0.2, 0.55, 0.13
+"""The engines' shares of the work."""
+
+_SOLVER_START = 5.0
+"""When the solver begins; see `Share`."""
+
+_NOVELTY_LEAST = 4.0
+"""With less work than this for all engines, novelty search would only compile."""
+
+_INVARIANT = 0.05
+"""The share of an invariant, relative to that of another claim, for whose sake it is there."""
+
+_SHORTER = 4.0
+"""The work of each search for a shorter execution than the first one."""
+
+_COMPILATION = 0.03
+"""The work of compiling an instance, for each action. With less, no shorter execution is sought."""
+
+_ENDS = "the only one found violates it only because a finite instance lacks further values or sets"
+
+_Name = TypeVar("_Name", bound=str | None)
+
+
+@dataclass(frozen=True, slots=True)
+class SearchOptions:
+    """How far a search goes: the work of so many `seconds` for a question, `layers` at most.
+
+    `shorter`: the work of each search for a shorter execution, if not the usual ones. `seed`: of
+    the random walks and the deep search. `compiles`: whether the engines in C get turns.
+    `endless`: whether novelty search continues when all small instances are finished.
+    `unsearched`: what a report says if no engine has had a turn.
+    """
+
+    seconds: float = 20.0
+    layers: int = 16
+    shorter: float | None = None
+    seed: int = 0
+    compiles: bool = True
+    endless: bool = False
+    unsearched: str = "nothing was searched within the time limit"
+
+
+class Search:
+    """A search over the executions of one model; all questions share its unrollings."""
+
+    def __init__(
+        self,
+        model: Model,
+        options: SearchOptions | None = None,
+        hints: Iterable[Needs] = (),
+        begun: EvaluatedSearch | Search | None = None,
+    ) -> None:
+        """`hints`: the sizes of counterexamples to induction.
+
+        `begun`: a search to continue, if it is one of this very model.
+        """
+        self.model = model
+        self.options = options or SearchOptions()
+        self._shorter = self.options.shorter or _SHORTER
+        ranks: dict[Scope, int] = {}
+        hints = tuple(hints)
+        needs = [*claim_needs(model).values(), *hints]
+        for rank, scope in search_scopes(model, needs):
+            ranks.setdefault(scope, rank)
+        self._ranks, self._needs = ranks, needs
+        self.scopes = tuple(ranks)
+        if begun is None or begun.model is not model:
+            begun = EvaluatedSearch(model, hints, self.options.seed)
+        self._begun = begun  # a search closes its sweep when it is collected
+        planned = tuple(sweep_scopes(model, self.scopes))
+        if isinstance(begun, Search):
+            self._evaluated: EvaluatedSearch = begun._evaluated
+            self.sweep: Sweep = begun.sweep
+            self.sweep.agenda.extend(planned)
+            self.deep: DeepSearch = begun.deep
+        else:
+            self._evaluated = begun
+            self.sweep = Sweep(begun.simplified, planned)
+            finalize(self, self.sweep.close)  # its suspended searches form a cycle with it
+            self.deep = DeepSearch(self.sweep.model, needs, self.options.seed)
+        self._evaluated.take_hints(hints)
+        self.walks = self._evaluated.walks
+        self._met: dict[str, Reachable | None] = {}
+        self._looked = self._evaluated.work
+        self.on_violation: Callable[[], object] = lambda: None
+        """Called when there is a random execution, before the search for a shorter one."""
+        self._solved: dict[str | None, bool] = {}
+        """The claims that the solver has finished, and whether it found no execution at all."""
+
+    @cached_property
+    def _bounded(self) -> SymbolicSearch:
+        from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch  # loads Z3
+
+        return SymbolicSearch(self.model, self._ranks, self.options.layers)
+
+    @cached_property
+    def _armed(self) -> Search:
+        return Search(with_armed_timers(self.model), self.options, self._needs)
+
+    # --- violations -----------------------------------------------------------------------
+
+    def look(self, names: Collection[str], work: float) -> None:
+        """Take the first turn on the evaluator for several claims that will all be asked about."""
+        self._met = dict.fromkeys(names)
+        for found in self._evaluated.violations(names, min(_FIRST - self._looked, work - _LEAST)):
+            self._met[found.name] = found
+
+    def shallow_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
+        """Yield a short execution for each claim that a search on the evaluator alone violates.
+
+        Invariants are there for the sake of other claims. So they come last, and their violation
+        does not end the search.
+        """
+        invariants = self._evaluated.invariants
+        met: dict[str, Reachable] = {}
+        for found in self._evaluated.violations(names, work):
+            met[found.name] = found
+            if found.name not in invariants:
+                others = [name for name in names if name not in met]
+                more = self._evaluated.violations(others, min(work, _OTHERS))
+                met |= {other.name: other for other in more}
+                break
+        deadline = allowance(self._shorter)
+        for name in sorted(met, key=lambda name: name in invariants):
+            shortest = self._shortened(met[name], name, deadline)
+            yield self._with_armed_timers(shortest, self._shorter)
+
+    def deep_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
+        """Yield an execution for each claim that novelty search violates."""
+        wanted = [name for name in names if name not in self._evaluated.invariants] or [*names]
+        met: list[Reachable] = []
+        while wanted and (found := self._deep_violation(wanted, _OTHERS if met else work)):
+            met.append(found)
+            wanted.remove(found.name)
+        deadline = allowance(self._shorter)
+        for found in met:
+            shortest = self._shortened(found, found.name, deadline)
+            yield self._with_armed_timers(shortest, self._shorter)
+
+    def small_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
+        """Yield an execution for each claim that explicit-state search of small instances violates.
+
+        The evaluator has a short turn first, and so has the solver if the model computes with
+        integers. As in `shallow_violations`, a violated invariant does not end the search.
+        """
+        deadline = allowance(work)
+        first = _WITH_SERVICES * work if self.model.calls else _BRIEF - self._evaluated.work
+        if shallow := [*self.shallow_violations(names, first)]:
+            yield from shallow
+            return
+        met: dict[str, Reachable] = {}
+        invariants = self._evaluated.invariants
+        if has_computed_values(self.model):
+            solving = deadline.after_work(2 * _BRIEF)
+            for name, share in self.shares([*names]):
+                if solving.remaining <= 0:  # grounding alone has taken more, and would again
+                    break
+                if found := self._unroll(name, deadline.after_work(share * _BRIEF)):
+                    met[name] = found
+        while left := [name for name in names if name not in met]:
+            if not invariants.issuperset(met):
+                deadline = deadline.after_work(_OTHERS)
+            if (found := self._swept(left, deadline.work_left)) is None:
+                break
+            met[found.name] = found
+        for name in sorted(met, key=lambda name: name in invariants):
+            yield self._with_armed_timers(met[name], self._shorter)
+
+    def find_violation(
+        self, name: str | None = None, work: float | None = None
+    ) -> Reachable | NotReached:
+        """Look for an execution that violates the property or assertion `name`, or any if None.
+
+        `work` is for this question, if not what the options say. Raises `ReplayError` if the
+        evaluator does not agree with an engine.
+        """
+        work = self.options.seconds if work is None else work
+        with closing(self.turns(None if name is None else (name,), work)) as turns:
+            return next(filter(None, turns), None) or self.not_reached(name)
+
+    def turns(self, names: Sequence[str] | None, work: float) -> Turns[Reachable]:
+        """Search until one of some claims is violated, the work is done, or no engine has any left.
+
+        No turn has more than a quarter of the work. Apart from that, more work only extends it.
+        """
+        deadline, scale = allowance(work), min(1.0, work / (4 * _FIRST))
+        asked: Sequence[str | None] = names or (None,)
+        looked = names is not None and len(names) == 1 and names[0] in self._met
+        met = self._met.pop(names[0]) if names and looked else None
+
+        def turns(first: float, longest: float) -> Iterator[float]:
+            while True:
+                spend(_LEAST)
+                yield min(first, work / 4, deadline.work_left)
+                first = min(1.5 * first, longest)
+
+        def shortened(found: Reachable | None) -> Reachable | None:
+            left = max(deadline.work_left, min(work, self._shorter))
+            return found and self._shortened(found, found.name if names else None, allowance(left))
+
+        def evaluated() -> Turns[Reachable]:
+            for turn in turns(_FIRST, _FIRST):
+                if not (met or self.walks.grown) and all(map(self._solved.get, asked)):
+                    return
+                yield shortened(met or next(self._evaluated.violations(names, turn), None))
+
+        def sweep() -> Turns[Reachable]:
+            for turn in turns(_TURN, _LONGEST_TURN) if self.options.compiles else ():
+                yield self._swept(names, turn)
+                if self.sweep.idle:
+                    return
+
+        def novelty() -> Turns[Reachable]:
+            is_due = self.options.compiles and work >= _NOVELTY_LEAST
+            for turn in turns(_TURN, _LONGEST_TURN) if is_due else ():
+                if self.deep.idle or (self.sweep.idle and not self.options.endless):
+                    return
+                yield shortened(self._deep_violation(names or [*claim_needs(self.model)], turn))
+
+        def solver() -> Turns[Reachable]:
+            for turn in turns(_SOLVER_TURN, float("inf")):
+                if not (open_ := [name for name in asked if name not in self._solved]):
+                    return
+                for name, share in self.shares(open_):
+                    yield self._unroll(name, deadline.after_work(turn * share))
+
+        done = scale * _FIRST if looked or self._looked >= _FIRST else 0.0
+        early = has_computed_values(self.model)
+        own = _WITH_SERVICES / (1 - _WITH_SERVICES) if self.model.calls else _EVALUATED
+        shares = (
+            Share(evaluated(), own, 0.0 if met else done / own),
+            Share(solver(), _SOLVER, 0.0 if early else scale * _SOLVER_START),
+            Share(sweep(), _SWEEP),
+            Share(novelty(), _NOVELTY),
+        )
+        with closing(interleave(shares)) as results:
+            for result in results:
+                found, late = result, deadline.remaining <= 0
+                if late and found is None:  # an earlier question may have met a violation
+                    found = self._swept(names, 0.0)
+                yield found and self._with_armed_timers(found, max(work, _FIRST))
+                if late or found:
+                    return
+
+    def shares(self, names: Sequence[_Name]) -> Iterator[tuple[_Name, float]]:
+        """Yield claims, each with its share of the work."""
+        invariants = {p.name for p in self.model.properties if p.kind == "invariant"}
+        weights = {name: _INVARIANT if name in invariants else 1.0 for name in names}
+        return ((name, weight / sum(weights.values())) for name, weight in weights.items())
+
+    def _with_armed_timers(self, found: Reachable, work: float) -> Reachable:
+        more = min(self._shorter, work)
+        return preferring_armed(
+            self.model, found, lambda: self._armed.find_violation(found.name, more)
+        )
+
+    def _deep_violation(self, names: Collection[str], work: float) -> Reachable | None:
+        """Give novelty search a turn. Invariants count only if there is no other claim."""
+        invariants = self._evaluated.invariants
+        found = self.deep.violation([n for n in names if n not in invariants] or names, work)
+        if found is None:
+            return None
+        scope, execution = found
+        trace = retimed(self.model, execution).trace
+        return self.walks.shortened(scope, trace.states[0], trace.steps, execution.name)
+
+    def _shortened(self, met: Reachable, name: str | None, deadline: Deadline) -> Reachable:
+        """Return a random execution, unless an exhaustive search finds one as short."""
+        self.on_violation()
+        met, found = self._rounded(met), None
+        names = None if name is None else (name,)
+        if deadline.work_left < _COMPILATION * len(self.model.actions):
+            return _no_longer(self._swept(names, 0.0), met)  # only if it is known already
+        self.sweep.begin_with(with_fewer_voters(self.model, self.walks.instances[met.name]))
+        if has_computed_values(self.model):
+            found = self._unroll(name, deadline.after_work(min(_TURN, deadline.work_left / 4)))
+        found = found or self._swept(names, min(self._shorter, deadline.work_left))
+        found = found or self._unroll(name, deadline.after_work(self._shorter))
+        return _no_longer(found, met)
+
+    def _rounded(self, met: Reachable) -> Reachable:
+        """Return a random execution with fewer ticks and round clock values, if it has clocks."""
+        if self.model.clocks is None or not has_computed_values(self.model):
+            return met
+        first = met.trace.states[0]
+        readings = (n for s in self.model.clocks.starts for n in first.functions[s].values())
+        if not any(readings) and not any(_is_tick(step) for step in met.trace.steps):
+            return met
+        found = self._bounded.simplified(met.name, self.walks.instances[met.name], met.trace)
+        better = found.trace.steps != met.trace.steps and is_broken(
+            self.model, met.name, found.trace
+        )
+        return found if better else met
+
+    def _swept(self, names: Collection[str] | None, work: float) -> Reachable | None:
+        """Give the search of small instances a turn."""
+        found = self.sweep.first_violation(names, work)
+        return found and retimed(self.model, found)
+
+    def _unroll(self, name: str | None, deadline: Deadline) -> Reachable | None:
+        """Give the solver a turn."""
+        execution = self._bounded.violation(name, deadline)
+        if execution is not None and is_broken(self.model, execution.name, execution.trace):
+            return execution
+        if execution is not None or self._bounded.is_complete(name):
+            self._solved[name] = execution is None
+        return None
+
+    def not_reached(self, name: str | None) -> NotReached:
+        """Return how far the search for a violation has come."""
+        if self._solved.get(name) is False:
+            return NotReached(_ENDS)
+        complete, partial = self.sweep.coverage(name)
+        whole = [f"all {i.states:,} states with {i.sizes}" for i in complete[-3:]]
+        bound = "; ".join((*whole, self._layers_seen(name)))
+        useful = any(has_several_nodes(self.model, scope) for scope in self.sweep.finished(name))
+        return NotReached(bound, complete, partial, shallow=not useful, deep=self.deep.bound)
+
+    def _layers_seen(self, name: str | None) -> str:
+        if words := self._bounded.describe(name):
+            return f"{words}, and {self.walks.bound}"
+        return self.walks.bound if self.walks.number else self.options.unsearched
+
+    # --- what can happen ------------------------------------------------------------------
+
+    def has_initial_state(self, scope: Scope, deadline: Deadline) -> bool:
+        """Return whether the scope has an initial state that satisfies the axioms."""
+        return self._bounded.has_initial_state(scope, deadline)
+
+    def find_enabled(
+        self, work: float | None = None, known: frozenset[str] = frozenset()
+    ) -> tuple[frozenset[str], str]:
+        """Return the names of the actions seen enabled, and in words how far it looked.
+
+        Those that are `known` to be are among them without a search.
+        """
+        deadline = allowance(self.options.seconds if work is None else work)
+        missing = {action.name for action in self.model.actions if not action.skips} - known
+        seen = set(known)
+        seen |= self.walks.actions(frozenset(missing), min(deadline.work_left / 4, _BRIEF_WALKS))
+        if missing - seen:
+            width = EvaluatedSearch(marked(self.model, missing - seen), (), self.options.seed)
+            work = min(deadline.work_left / 4, _BRIEF_WIDTH)
+            seen.update(found.name for found in width.violations(sorted(missing - seen), work))
+        walking = _FIRST if has_computed_values(self.model) else deadline.work_left
+        seen |= self.walks.actions(frozenset(missing - seen), min(deadline.work_left / 4, walking))
+        can_compile = deadline.work_left >= _COMPILATION * len(self.model.actions)
+        if missing - seen and can_compile and has_ticks(self.sweep.model):
+            seen |= self._taken_in_time(
+                missing - seen, deadline.after_work(deadline.work_left * 3 / 4)
+            )
+        missing -= seen
+        if all(self.model.resumes(a) for a in self.model.actions if a.name in missing):
+            # The later steps of tasks lie deeper than the solver gets in a spec of any size.
+            deadline = deadline.after_work(_BRIEF_SOLVING)
+        taken, words = self._bounded.enabled(missing, deadline) if missing else (set[str](), "")
+        return frozenset(seen | taken), "; ".join(filter(None, (self.walks.bound, words)))
+
+    def _taken_in_time(self, names: Collection[str], deadline: Deadline) -> set[str]:
+        """Return the actions that executions with zones take; they may need many exact ticks."""
+        scopes = tuple(sweep_scopes(self.model, self.scopes))
+        sweep = Sweep(marked(self.sweep.model, names), scopes)
+        try:
+            return {name for name in sorted(names) if sweep.violation(name, deadline.work_left)}
+        finally:
+            sweep.close()
+
+
+def _is_tick(step: Step) -> bool:
+    return isinstance(step.action.trigger, Ticked)
+
+
+def _no_longer(found: Reachable | None, met: Reachable) -> Reachable:
+    """Return the execution `found` if there is one and it has no more steps, and else `met`."""
+    return found if found and len(found.trace.steps) <= len(met.trace.steps) else met

@@ -1,0 +1,4 @@
+"""The command `simulate` in all its forms.
+
+Read `simulate` first.
+"""

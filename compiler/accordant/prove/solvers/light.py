@@ -1,0 +1,467 @@
+"""The first attempt at every obligation: a few milliseconds in the light encoding.
+
+It proves nearly all obligations of a service, and about half of those of a consensus protocol. The
+rest go to `prover`. See `light_encoding` for why its proofs are sound.
+
+Proofs of both kinds make one induction. Each shows that a step of the model itself keeps a
+property, if the properties of its core hold before the step.
+
+Z3 is loaded only for a proof that is not in the cache.
+
+Needed by benchmarks/rounds/certificates.accord, in a quick round.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence, Set
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
+
+from accordant.cache import Cache
+from accordant.deadline import Deadline, meter
+from accordant.model.system import Action, Model, Update
+from accordant.model.term import (
+    TRUE,
+    AtMost,
+    Quantified,
+    Sum,
+    Symbol,
+    Term,
+    Var,
+    children,
+    subterms,
+    symbols_of,
+)
+from accordant.prove.encoding.breakage import Breakage
+from accordant.prove.encoding.columns import Columns
+from accordant.prove.encoding.light_encoding import Formula, LightEncoding, digest
+from accordant.prove.goals import Goal, Hypothesis, Question
+from accordant.prove.hypotheses.relevance import Relevance
+
+if TYPE_CHECKING:
+    from accordant.prove.solvers.light_solver import LightSolver
+
+_MATCHING: Final = 40_000
+_MODEL_BASED: Final = 60_000
+"""Z3's steps for E-matching, and for model-based instantiation after that."""
+
+_STEPS_PER_CREDIT: Final = 80_000
+_MOST_MATCHING: Final = 200_000
+"""Where E-matching mostly succeeds it gets more steps, which still cost less than the prover."""
+
+_STEPS_PER_CHARACTER: Final = 2
+"""The least budget, by the length of the hypotheses. Z3 counts about a third of a step for each
+character before it makes any instance, so a fixed budget would go to reading a large proof."""
+
+_SIZES: Final = (1, 2)
+_SMALL_MODEL: Final = 120_000
+"""Before the latter, Z3 gets so many steps for a model with sorts of each size."""
+
+_CREDIT: Final = 0.5
+_REWARD: Final = 0.03
+"""Failed attempts may take so much work, and so much more for each obligation that is decided here.
+Beyond that, an obligation is only tried with its own property. That keeps the loss small where
+quantifiers alternate, as in Paxos."""
+
+_SMALL_CREDIT: Final = 0.4
+_MODEL_CREDIT: Final = 0.2
+_MODEL_REWARD: Final = 0.1
+"""The same for the search for small models, and apart from it for model-based instantiation. A
+model spares the prover all its attempts. Where claims are true and hard, both end soon."""
+
+_HARD: Final = "proved by the other engines"
+"""In the cache, a core with only this says that the proof is filed under the obligation's task."""
+
+Status: TypeAlias = Literal["unsat", "sat", "probably sat", "unknown"]
+"""`sat`: the hypotheses do not prove it, in any encoding. `probably sat`: the same, unless the
+proof needs that a counter has a next value, that sets with the same members are one value, or a sum
+or list in a hypothesis on other variables."""
+
+
+class Result(NamedTuple):
+    """What came of some attempts. The `core` of a proof has the names of its hypotheses."""
+
+    status: Status
+    core: frozenset[str] = frozenset()
+
+
+@dataclass(frozen=True, slots=True)
+class _Hypothesis:
+    name: str
+    formula: Formula
+    digest: str
+
+
+@dataclass(frozen=True, slots=True)
+class _Step:
+    """The constants for an action's parameters, its guard, and the macros for its updates."""
+
+    names: Mapping[Var, str]
+    guard: Formula
+    updates: Mapping[Symbol, Formula]
+
+
+@dataclass(frozen=True, slots=True)
+class _Query:
+    """An obligation holds if its `facts` contradict the hypotheses. The `label` is their digest."""
+
+    facts: tuple[str, ...]
+    label: str
+    reads: frozenset[Symbol]
+    is_exact: bool
+
+
+class Light:
+    """The light encoding of one `model`, whose other claims are given by name in `properties`."""
+
+    def __init__(
+        self, model: Model, axioms: Sequence[Hypothesis], properties: Mapping[str, Term]
+    ) -> None:
+        self._model = model
+        self._given_axioms = axioms
+        self._sources = properties
+        self._positions = {name: position for position, name in enumerate(properties)}
+        self._encoding = LightEncoding(model)
+        self._steps: dict[tuple[str, bool], _Step] = {}
+        self._queries: dict[Goal, _Query] = {}
+        self._breakages: dict[Goal, _Query | None] = {}
+        self._failures: dict[str, str] = {}
+        self._named: tuple[object, dict[str, str]] | None = None
+        """The last hypotheses that `cached` was asked about, and their names by their digests."""
+        self._is_quick = False
+        self._credit = _CREDIT
+        self._small_credit = _SMALL_CREDIT
+        self._model_credit = _MODEL_CREDIT
+
+    # --- the cache ----------------------------------------------------------------------------
+
+    def cached(self, goal: Goal, usable: Set[str], cache: Cache) -> frozenset[str] | None:
+        """Return the core of a stored proof from the axioms and the `usable` properties."""
+        key = goal.inductive, frozenset(usable)
+        if self._named is None or self._named[0] != key:
+            hypotheses = self._hypotheses(goal, usable)
+            self._named = key, {one.digest: one.name for one in reversed(hypotheses)}
+        names = self._named[1]
+        if (core := cache.find(self._query(goal).label, names.keys())) is None:
+            return None
+        # Of equal properties, a proof counts as using its own.
+        name = goal.obligation.name
+        own = {h.digest for h in self._hypotheses(goal, usable & {name}) if h.name == name}
+        return frozenset(name if used in own else names[used] for used in core)
+
+    def store(self, goal: Goal, core: Set[str], cache: Cache) -> None:
+        """Store a proof. Axioms may share a name, so all those of a name count as used."""
+        used = (one for one in self._hypotheses(goal, core) if one.name in core)
+        cache.store(self._query(goal).label, (one.digest for one in used))
+
+    def is_new(self, goal: Goal, cache: Cache) -> bool:
+        """Whether the stored proof of a goal was made in this run."""
+        return cache.is_new(self._query(goal).label)
+
+    def was_hard(self, goal: Goal, cache: Cache) -> bool:
+        """Whether the other engines have proved a goal before, so that their cache comes first."""
+        return cache.find(f"hard {self._query(goal).label}", {_HARD}) is not None
+
+    def note_hard(self, goal: Goal, cache: Cache) -> None:
+        """Store that the other engines have proved a goal."""
+        cache.store(f"hard {self._query(goal).label}", (_HARD,))
+
+    def has_failed(self, goal: Goal, usable: Set[str], cache: Cache, way: str) -> bool:
+        """Whether a goal was tried in vain in some `way`, with these properties or more."""
+        tried = cache.get(f"in vain {way} {self._query(goal).label}", frozenset[str])
+        return tried is not None and all(h.digest in tried for h in self._hypotheses(goal, usable))
+
+    def note_failure(self, goal: Goal, usable: Set[str], cache: Cache, way: str) -> None:
+        """Store what `has_failed` asks."""
+        tried = sorted(one.digest for one in self._hypotheses(goal, usable))
+        cache.put(f"in vain {way} {self._query(goal).label}", tried)
+
+    def join_round(self, failures: dict[str, str]) -> None:
+        """Work for a quick round: skip the queries that have failed in it, and add to them."""
+        self._failures = failures
+        self._is_quick = True
+
+    def omit_models(self) -> None:
+        """Make only the attempts by E-matching, where the others are known to be mostly in vain."""
+        self._small_credit = 0.0
+        self._model_credit = 0.0
+
+    def label(self, goal: Goal) -> str:
+        """Return a digest of a goal's formulas, without its hypotheses."""
+        return self._query(goal).label
+
+    # --- attempts -----------------------------------------------------------------------------
+
+    @property
+    def is_worthwhile(self) -> bool:
+        """Whether attempts with many hypotheses have paid for their failures so far."""
+        return self._credit > 0
+
+    def prove(self, goal: Goal, usable: Set[str], deadline: Deadline) -> Result:
+        """Try a goal with ever more of the `usable` properties, so that its core is small."""
+        query, name = self._query(goal), goal.obligation.name
+        every = self._hypotheses(goal, self.relevant(goal, usable))
+        alone = self._hypotheses(goal, usable & {name})
+        near = [one for one in every if one in alone or _is_near(one.formula.reads, query.reads)]
+        choices = (alone, near, every) if self.is_worthwhile else (alone,)
+        begun = meter().done
+        status = "unknown"
+        for hypotheses in {len(some): some for some in choices}.values():
+            status, core = self._by_matching(goal, hypotheses, deadline)
+            if status in ("unsat", "unknown"):
+                break
+        matching = meter().done - begun
+        result = Result("unsat", core) if status == "unsat" else Result("unknown")
+        if status in ("saturated", "sat") and self.is_worthwhile:
+            result = self._by_models(goal, every, deadline, is_sat=status == "sat")
+        self._credit += -matching if result.status == "unknown" else _REWARD
+        return result
+
+    def attempt(self, goal: Goal, usable: Set[str], deadline: Deadline) -> frozenset[str] | None:
+        """Return a core if E-matching proves a goal with some properties at once."""
+        hypotheses = self._hypotheses(goal, usable)
+        begun = meter().done
+        status, core = self._by_matching(goal, hypotheses, deadline)
+        if status == "unknown":
+            self._credit -= meter().done - begun
+        elif status == "unsat":
+            self._credit += _REWARD
+        return core if status == "unsat" else None
+
+    def seems_false(self, goal: Goal, usable: Set[str], deadline: Deadline) -> bool:
+        """Whether E-matching runs out of instances. In a service there is then mostly a model."""
+        hypotheses = self._hypotheses(goal, usable)
+        if self._meaning_of_sat(goal, hypotheses) == "unknown":
+            return False
+        status, _ = self._by_matching(goal, hypotheses, deadline)
+        return status in ("saturated", "sat")
+
+    def relevant(self, goal: Goal, usable: Set[str]) -> frozenset[str]:
+        """Return those of some properties that can matter to a goal."""
+        own = self._sources.get(goal.obligation.name, TRUE)
+        read = self._variables(self._query(goal).reads) | symbols_of(own)
+        return self._relevance.among(usable, read).names
+
+    def distance(self, goal: Goal, name: str) -> int:
+        """Return how many variables a property reads that a goal does not."""
+        if name not in self._properties:
+            return 0
+        variables = self._variables(self._properties[name].formula.reads)
+        return len(variables - self._variables(self._query(goal).reads))
+
+    def _by_matching(
+        self, goal: Goal, hypotheses: Sequence[_Hypothesis], deadline: Deadline
+    ) -> tuple[str, frozenset[str]]:
+        """Try E-matching. The `breakage` of a property assumes it, so it is then in the core."""
+        name = goal.obligation.name
+        own = self._properties.get(name)
+        if any(one is own for one in hypotheses) and (query := self._breakage(goal)) is not None:
+            status, core = self._check(query, hypotheses, deadline, model_based=False)
+            return status, core | {name}
+        return self._check(self._query(goal), hypotheses, deadline, model_based=False)
+
+    def _check(
+        self,
+        query: _Query,
+        hypotheses: Sequence[_Hypothesis],
+        deadline: Deadline,
+        *,
+        model_based: bool,
+    ) -> tuple[str, frozenset[str]]:
+        if deadline.remaining <= 0:
+            return "unknown", frozenset()
+        texts = [one.formula.text for one in hypotheses]
+        key = digest(query.label, str(model_based), *(one.digest for one in hypotheses))
+        if key in self._failures:
+            return self._failures[key], frozenset()
+        earned = min(_MOST_MATCHING, int(_STEPS_PER_CREDIT * self._credit)) if query.is_exact else 0
+        steps = _MODEL_BASED if model_based else max(_MATCHING, earned)
+        steps = max(steps, _STEPS_PER_CHARACTER * sum(map(len, texts)))
+        answer = self._solver.check(
+            query.facts, texts, steps, deadline.remaining, model_based=model_based
+        )
+        if answer.status != "unsat" and deadline.seconds_left > 0:
+            self._failures[key] = answer.status
+        return answer.status, frozenset(hypotheses[position].name for position in answer.core)
+
+    def _by_models(
+        self, goal: Goal, hypotheses: Sequence[_Hypothesis], deadline: Deadline, *, is_sat: bool
+    ) -> Result:
+        """Decide a query that E-matching has not proved, unless that is mostly in vain."""
+        query = self._query(goal)
+        meaning = self._meaning_of_sat(goal, hypotheses)
+        if is_sat:
+            return Result(meaning)
+        # Most such queries are satisfiable, and a small model is found soonest.
+        if meaning != "unknown" and self._small_credit > 0:
+            begun = meter().done
+            if self._has_small_model(query, hypotheses, deadline):
+                self._small_credit += _MODEL_REWARD
+                return Result(meaning)
+            self._small_credit -= meter().done - begun
+        if self._model_credit <= 0:
+            return Result("unknown")
+        begun = meter().done
+        status, core = self._check(query, hypotheses, deadline, model_based=True)
+        result = Result(meaning if status == "sat" else "unknown")
+        if status == "unsat":
+            result = Result("unsat", core)
+        self._model_credit += begun - meter().done if result.status == "unknown" else _MODEL_REWARD
+        return result
+
+    def _has_small_model(
+        self, query: _Query, hypotheses: Sequence[_Hypothesis], deadline: Deadline
+    ) -> bool:
+        key = digest(query.label, str(_SIZES), *(one.digest for one in hypotheses))
+        if key not in self._failures:
+            texts = [one.formula.text for one in hypotheses]
+            answers = (
+                solver.check(query.facts, texts, _SMALL_MODEL, deadline.remaining, model_based=True)
+                for solver in self._small_solvers
+                if deadline.remaining > 0
+            )
+            if any(answer.status == "sat" for answer in answers):
+                self._failures[key] = "sat"
+            elif deadline.seconds_left > 0:
+                self._failures[key] = "unknown"
+        return self._failures.get(key) == "sat"
+
+    def _meaning_of_sat(self, goal: Goal, hypotheses: Iterable[_Hypothesis]) -> Status:
+        """Return what a model shows. The other engines know more of counters, sums and lists."""
+        query = self._query(goal)
+        inexact = [one for one in hypotheses if not one.formula.is_exact]
+        is_apart = all(self._is_apart(one, goal) for one in inexact)
+        if not (query.is_exact and is_apart) or len(self._axioms) < len(self._given_axioms):
+            return "unknown"
+        is_doubtful = inexact or self._model.counters or self._encoding.sets
+        return "probably sat" if is_doubtful else "sat"
+
+    def _is_apart(self, hypothesis: _Hypothesis, goal: Goal) -> bool:
+        """Whether the sums or lists in a hypothesis are unlikely to matter to a goal.
+
+        Nearly every step of a service reads the table of `used[u] = sum(files[f].bytes …)`. A quick
+        round supposes that this matters only if `used` is read, or the claim compares numbers.
+        """
+        reads = hypothesis.formula.reads
+        query = self._query(goal)
+        if reads.isdisjoint(query.reads):
+            return bool(reads)
+        if not self._is_quick or (formula := self._sources.get(hypothesis.name)) is None:
+            return False
+        summed = [symbols_of(part) for part in subterms(formula) if type(part) is Sum]
+        variables = self._variables(reads)
+        totals = variables.difference(*summed)
+        claim = goal.question.goal
+        compares = any(type(part) is AtMost for part in subterms(claim))
+        is_claimed = compares and not variables.isdisjoint(symbols_of(claim))
+        return bool(totals) and totals.isdisjoint(self._variables(query.reads)) and not is_claimed
+
+    # --- texts --------------------------------------------------------------------------------
+
+    @cached_property
+    def _solver(self) -> LightSolver:
+        from accordant.prove.solvers.light_solver import LightSolver  # loads Z3
+
+        return LightSolver(self._encoding.declarations)
+
+    @cached_property
+    def _small_solvers(self) -> list[LightSolver]:
+        from accordant.prove.solvers.light_solver import LightSolver
+
+        return [LightSolver(self._encoding.declarations, size) for size in _SIZES]
+
+    @cached_property
+    def _relevance(self) -> Relevance:
+        return Relevance(self._model, self._sources, (one.formula for one in self._given_axioms))
+
+    @cached_property
+    def _columns(self) -> Columns:
+        return Columns(self._model, every=True)
+
+    @cached_property
+    def _tables(self) -> dict[Symbol, Symbol]:
+        """The relation that each function for a column belongs to."""
+        tables = self._columns.tables.items()
+        return {part: whole for whole, table in tables for part in (table.has, *table.columns)}
+
+    def _variables(self, reads: Iterable[Symbol]) -> set[Symbol]:
+        return {self._tables.get(symbol, symbol) for symbol in reads}
+
+    @cached_property
+    def _axioms(self) -> list[_Hypothesis]:
+        """The axioms, but for those about symbols that only the other encodings have."""
+        own = frozenset(self._model.symbols)
+        stated = (one for one in self._given_axioms if one.symbols <= own)
+        return [self._hypothesis(one.name, one.formula) for one in stated]
+
+    @cached_property
+    def _properties(self) -> dict[str, _Hypothesis]:
+        found = (self._hypothesis(name, formula) for name, formula in self._sources.items())
+        return {one.name: one for one in found if one.formula.text != "true"}
+
+    def _hypothesis(self, name: str, term: Term) -> _Hypothesis:
+        formula = self._encoding.formula(self._columns.term(term))
+        return _Hypothesis(name, formula, digest(formula.text))
+
+    def _hypotheses(self, goal: Goal, usable: Set[str]) -> list[_Hypothesis]:
+        """Return the axioms, and the `usable` properties unless the goal is about the start."""
+        if not goal.inductive:
+            return self._axioms
+        names = sorted(self._properties.keys() & usable, key=self._positions.__getitem__)
+        return [*self._axioms, *(self._properties[name] for name in names)]
+
+    def _query(self, goal: Goal) -> _Query:
+        if goal not in self._queries:
+            self._queries[goal] = self._written(goal.question)
+        return self._queries[goal]
+
+    def _written(self, question: Question) -> _Query:
+        step = self._step(question.action, question.updates)
+        write, rewritten = self._encoding.formula, self._columns.term
+        assumed = [write(rewritten(formula), step.names) for formula in question.assumed]
+        claim = write(rewritten(question.goal), step.names, step.updates)
+        parts = (step.guard, *assumed, claim)
+        facts = (*(part.text for part in parts[:-1]), f"(not {claim.text})")
+        reads = frozenset[Symbol]().union(*(part.reads for part in parts))
+        return _Query(facts, digest("light", *facts), reads, all(part.is_exact for part in parts))
+
+    def _breakage(self, goal: Goal) -> _Query | None:
+        """Return the query that a step breaks a property, if that has nested quantifiers."""
+        if goal not in self._breakages:
+            self._breakages[goal] = None
+            question = goal.question
+            claim = self._columns.term(question.goal)
+            if question.goal == self._sources[goal.obligation.name] and _has_inner_quantifier(
+                claim
+            ):
+                step = self._step(question.action, question.updates)
+                breakage = Breakage(step.updates)
+                macros = {breakage.primed[symbol]: macro for symbol, macro in step.updates.items()}
+                broken = self._encoding.formula(breakage.of(claim), step.names, macros)
+                plain = self._query(goal)
+                self._breakages[goal] = replace(plain, facts=(*plain.facts[:-1], broken.text))
+        return self._breakages[goal]
+
+    def _step(self, action: Action | None, updates: Sequence[Update]) -> _Step:
+        """Return a step with all updates of an action or of the start, or with none."""
+        key = "" if action is None else action.name, bool(updates)
+        if key not in self._steps:
+            encoding, columns = self._encoding, self._columns
+            names = encoding.parameters(action)
+            guard = encoding.guard(action and columns.action(action), names)
+            rewritten = (new for update in updates for new in columns.updates(update))
+            macros = {update.symbol: encoding.macro(update, names) for update in rewritten}
+            self._steps[key] = _Step(names, guard, macros)
+        return self._steps[key]
+
+
+def _has_inner_quantifier(formula: Term) -> bool:
+    parts = (part for child in children(formula) for part in subterms(child))
+    return any(type(part) is Quantified for part in parts)
+
+
+def _is_near(hypothesis: Set[Symbol], query: Set[Symbol]) -> bool:
+    """Whether a hypothesis is about the variables of a query, and one more at most."""
+    others = {symbol.declared or symbol.name for symbol in hypothesis - query}
+    return len(others) <= 1 and not hypothesis.isdisjoint(query)

@@ -1,0 +1,56 @@
+"""The worker side of parallel proving, in a local process or on another machine."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from accordant.deadline import Deadline, meter
+from accordant.prove.goals import Task
+from accordant.prove.solvers.prover import Effort, Finding, Prover, Theory
+from accordant.prove.theory import Failures
+
+
+@dataclass(frozen=True, slots=True)
+class Setup:
+    """What all tasks have in common."""
+
+    theory: Theory
+    seed: int
+
+
+@dataclass(frozen=True, slots=True)
+class Question:
+    """A task, with the cores of earlier proofs to look at first, and the seconds left.
+
+    No attempt begins after so much `work`, and those that have `failed` are not repeated.
+    """
+
+    number: int
+    task: Task
+    effort: Effort
+    near: tuple[frozenset[str], ...]
+    seconds: float
+    work: float
+    failed: Failures
+    without: frozenset[str] = frozenset()
+    """The properties that cannot matter to the task."""
+
+    def answered_by(self, prover: Prover, deadline: Deadline) -> Finding:
+        """Return what a prover finds until a deadline."""
+        failed, begun = dict(self.failed), meter().done
+        limit = deadline if self.work == math.inf else deadline.after_work(self.work)
+        found = prover.prove(self.task, self.effort, self.near, limit, self.without, failed)
+        found = replace(found, work=meter().done - begun)
+        return found if found.status == "unsat" else replace(found, failed=failed)
+
+
+def begin(setup: Setup) -> Callable[[Question], Finding]:
+    """Return what answers questions on one theory."""
+    prover = Prover(setup.theory, setup.seed)
+
+    def answer(question: Question) -> Finding:
+        return question.answered_by(prover, Deadline(question.seconds))
+
+    return answer

@@ -1,0 +1,4 @@
+"""Confirms a difference between code and model, by running the code on a concrete input.
+
+Read `confirm` first.
+"""

@@ -1,0 +1,4 @@
+"""Executes the generated subset of Python symbolically.
+
+Read `nodes` first, and then `interpreter`.
+"""

@@ -1,0 +1,4 @@
+"""Starts the processes of a local cluster's nodes, and talks to them.
+
+Read `process` first.
+"""

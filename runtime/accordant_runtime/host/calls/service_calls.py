@@ -1,0 +1,443 @@
+"""A node's calls to services: each is made once, and its outcome becomes a step.
+
+`steps.py` hands a call over after the commit of the step that made it. Its outcome is `unknown` if
+the place says so or does not answer in time, which the model allows for every call. So does it
+allow an outcome to be late, and an unknown one waits a little, or `until answered` would spin.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from random import random
+from time import monotonic
+from typing import Any, Final, cast
+
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+
+from accordant_runtime.calls import Call, Calls, Task, needing_cluster, services
+from accordant_runtime.contract import Message
+from accordant_runtime.groups import (
+    NAME_RULE,
+    group_label,
+    group_of,
+    grouped_services,
+    service_of,
+    wrong_label,
+)
+from accordant_runtime.host.application import RequestError
+from accordant_runtime.host.calls.large_requests import check_request
+from accordant_runtime.host.calls.seen_states import SeenStates
+from accordant_runtime.host.calls.service_groups import ServiceGroups
+from accordant_runtime.host.calls.service_opening import (
+    Wanted,
+    called_by,
+    check_names,
+    given_places,
+    labels_for,
+    locate,
+    open_services,
+)
+from accordant_runtime.host.config import ClusterConfig, ConfigError
+from accordant_runtime.host.membership.identity import founding
+from accordant_runtime.host.upgrades.data import TYPES_ONLY
+from accordant_runtime.host.upgrades.service_overrides import find_unproved
+from accordant_runtime.services.connection import (
+    BrokenPlace,
+    Caller,
+    CallTooLarge,
+    Connection,
+    LastAnswer,
+    ServiceError,
+    Unknown,
+    Unreachable,
+    Watches,
+)
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.deployment import Deployment
+from accordant_runtime.services.sql.database_urls import as_url
+
+INSTANCE: Final = "service "
+"""With a service's name, the note of the instance that the node has used."""
+
+_FIRST_WAIT: Final = 0.005
+_LONGEST_WAIT: Final = 1.0
+_LOG_EVERY: Final = 1.0
+_SAVE_EVERY: Final = 5.0
+_TOO_LARGE_WAIT: Final = 60.0
+_FAILING_AFTER: Final = 10.0
+
+
+class ServiceCalls:
+    """The connections of a `Host` to the services that its role calls, and its open calls.
+
+    `outcome` gets the number of a call and the request that tells the node what became of it.
+    """
+
+    def __init__(self, host: Any, outcome: Callable[[int, Message], None]) -> None:
+        self.calls = Calls(host.module)
+        self._host, self._outcome = host, outcome
+        self._checks = host.role in (needing_cluster(host.module) or ())
+        self._connections: dict[str, Connection] = {}  # by label (groups.py), as are those below
+        self._grouped = grouped_services(host.module)
+        self._groups = ServiceGroups(host, self._connections)
+        self._agreed: Mapping[str, str] = {}
+        self._used: Mapping[str, str] = {}  # the notes of instances from earlier runs
+        self._open: set[asyncio.Task[None]] = set()
+        self._halted = False
+        self._counts = Counter[tuple[str, str, str]]()
+        self._seconds = defaultdict[tuple[str, str, str], float](float)
+        self._waits: dict[str, float] = {}
+        self._logged: dict[str, float] = {}
+        self._unanswered: dict[str, tuple[float, float]] = {}  # the first and last unknown outcome
+        self.places: dict[str, tuple[object, Path]] = {}
+        """Where each service of the role runs, and the directory from which a path starts."""
+        self._refused: set[Task] = set()  # those that no request has started
+        self._older_states: dict[str, int] = {}
+        self._seen: SeenStates | None = None
+        self._saving: asyncio.TimerHandle | None = None
+
+    async def connect(
+        self, config: ClusterConfig, data: Path, notes: Mapping[Any, Any], zero: Mapping[str, str]
+    ) -> None:
+        """Open the services, given the node's notes. Raises `ConfigError` and `ServiceError`."""
+        host = self._host
+        module = host.module
+        options = host.options
+        if not called_by(module, host.role):
+            return
+        check_names(module, config, options)
+        self._seen = SeenStates(data, host.logger)
+        self._agreed = founding(module, config, zero)
+        self._used = {key: one for key, one in notes.items() if str(key).startswith(INSTANCE)}
+        wanted = []
+        for label in labels_for(module, host.role, config, options):
+            place, directory, stand_in = locate(
+                module, label, config, options, data, host.working_directory
+            )
+            self.places[label] = place, directory
+            wanted.append(self._wanted(label, place, directory, stand_in))
+        await self._allow_unproved(wanted)
+        given = {**config.services, **given_places(module, options)}
+        named = {label: place for label, place in given.items() if not group_of(label)}
+        deployment = Deployment(services(module), named, options.rebind)
+        groups = [one for one in wanted if group_of(one.label)]
+        deployment.found_groups(await self._groups.inspect(groups, self._used))
+        plain = [one for one in wanted if not group_of(one.label)]
+        await open_services(plain, deployment, self._connections, host.logger)
+        await self._groups.open()
+        self._save_seen()
+        self._log_rebinding(deployment.replaced | self._groups.replaced)
+
+    def _wanted(
+        self, label: str, place: object, directory: Path, stand_in: Path | None = None
+    ) -> Wanted:
+        host = self._host
+        assert self._seen is not None
+        used = self._used.get(INSTANCE + label)
+        instance = None if used == host.options.rebind.get(label) else used
+        caller = Caller(
+            host.id,
+            host.logger,
+            directory,
+            instance,
+            keep_outputs=host.options.trace is not None,
+            seen=self._seen.of(label, instance),
+            went_back=partial(self._went_back, label),
+            is_patient=group_of(label) is None,
+        )
+        self._older_states.setdefault(label, 0)
+        return Wanted(self._declare(label, self._agreed), place, caller, stand_in)
+
+    def _log_rebinding(self, replaced: set[str]) -> None:
+        logger = self._host.logger
+        for name, old in self._host.options.rebind.items():
+            new = self._connections[name].instance if name in self._connections else None
+            if new != old and (name in replaced or self._used.get(INSTANCE + name) == old):
+                logger.warning("service rebound", service=name, old=old, new=new)
+            else:  # what was given is not shown, since it may be a URL with a password
+                advice = "remove the option, unless its instance or the service's URL is wrong"
+                logger.warning("nothing to rebind", service=name, advice=advice)
+
+    def note_with(self, note: Callable[[Mapping[str, str]], None]) -> None:
+        """Have the instances stored in the node's data, also those of groups that open later."""
+        used = {INSTANCE + label: str(one.instance) for label, one in self._connections.items()}
+        note({key: instance for key, instance in used.items() if self._used.get(key) != instance})
+        self._groups.note_with(note)
+
+    async def add_group(self, service: str, group: object, place: object) -> bool:
+        """Open another group; see `EmbeddedNode.add_group`."""
+        host = self._host
+        label = group_label(service, group)
+        if label is None:
+            raise ConfigError(NAME_RULE)
+        if problem := wrong_label(host.module, [label]):
+            raise ConfigError(problem)
+        if service not in called_by(host.module, host.role):
+            raise ConfigError(f"a {host.role} does not call {service}")
+        self._groups.add(self._wanted(label, as_url(place), host.working_directory or Path.cwd()))
+        with suppress(Unreachable, TimeoutError):
+            async with asyncio.timeout(host.options.call_timeout):
+                await self._groups.try_to_open(label)
+        given = given_places(host.module, host.options) | {label: place}
+        host.options = replace(host.options, services=given)
+        return label in self._connections
+
+    def reload(self, file: ClusterConfig) -> bool:
+        """Begin to open the groups that a cluster file has gained. Raises `ConfigError`.
+
+        Return False if one of them is refused at once.
+        """
+        host = self._host
+        if not self._grouped or file.path is None:
+            return True
+        check_names(host.module, file, host.options)
+        overridden = given_places(host.module, host.options)
+        is_usable = True
+        for label in labels_for(host.module, host.role, file, host.options):
+            if group_of(label) and label not in overridden:
+                try:
+                    self._groups.add(self._wanted(label, file.services[label], file.path.parent))
+                except ServiceError as error:
+                    host.logger.error("group refused", service=label, reason=str(error))
+                    is_usable = False
+        return is_usable
+
+    def _declare(self, name: str, agreed: Mapping[str, str]) -> Declaration:
+        return Declaration(self._host.module, name, self._host.cluster, agreed)
+
+    async def _allow_unproved(self, wanted: list[Wanted]) -> None:
+        """Pass the option `unproved_upgrade` on to the services. Raises `ServiceError`."""
+        host = self._host
+        checked = host.options.unproved_upgrade
+        if checked and not isinstance(checked, str):
+            await find_unproved(host.module, host.cluster, self.places, host.logger)
+            checked = TYPES_ONLY
+        for one in wanted:
+            one.declaration.override = checked or None
+
+    def _save_seen(self) -> None:
+        assert self._seen is not None
+        self._seen.save(self._connections)
+        self._saving = asyncio.get_running_loop().call_later(_SAVE_EVERY, self._save_seen)
+
+    def _went_back(self, service: str, reason: str) -> None:
+        """Report a state that is older than one which was seen; from any thread."""
+        self._older_states[service] += 1
+        self._host.logger.error(
+            "service went back to an older state",
+            service=service,
+            reason=reason,
+            risk="acknowledged work may be lost or repeated, and no proof covers that",
+        )
+        if self._host.options.stop_on_older_state:
+            raise ServiceError(
+                f"{service} has gone back to an older state: {reason}. Bring the later state back, "
+                "or accept this one: start the node once without `--stop-on-older-state` or "
+                "`stop_on_older_state`"
+            )
+
+    def check_size(self, request: Message) -> None:
+        """Raise `RequestError` if a packed request is too large for the calls of its task."""
+        if self._connections:
+            check_request(self._host.module, self._host.role, self._connections, request)
+
+    def make(self, number: int, call: Call) -> None:
+        """Make a call, unless the node is stopping, or has ended the call's task for that."""
+        if not self._halted and not self._host.running_tasks.has_ended(call):
+            task = asyncio.create_task(self._make(number, call))
+            self._open.add(task)
+            task.add_done_callback(self._open.discard)
+
+    def can_watch(self, call: Call) -> bool:
+        """Whether a call only reads, and its service has hints for `may_differ`."""
+        connection = self._connections.get(self._label(call))
+        return call.site.lands is None and isinstance(connection, Watches)
+
+    async def may_differ(self, call: Call, answer: LastAnswer) -> bool:
+        """Whether a call is worth repeating. Raises like a call, or `TimeoutError`."""
+        async with asyncio.timeout(self._host.options.call_timeout):
+            return await cast(Watches, self._connections[self._label(call)]).may_differ(answer)
+
+    def _label(self, call: Call) -> str:
+        """Return where a call goes. All groups without a URL share their service's name."""
+        service = call.site.service
+        if service not in self._grouped:
+            return service
+        label = group_label(service, call.arguments[0])
+        return label if label is not None and label in self._groups else service
+
+    async def _open_group(self, label: str, call: Call) -> None:
+        """Open the group that a call goes to. Raises `Unknown`."""
+        if label not in self._groups:
+            missing = group_label(label, call.arguments[0])
+            raise Unknown(f"this node has no URL for {missing}" if missing else NAME_RULE)
+        try:
+            await self._groups.try_to_open(label)
+        except ServiceError as error:
+            raise Unknown(str(error)) from None
+
+    async def _make(self, number: int, call: Call) -> None:
+        site, host, began = call.site, self._host, monotonic()
+        label = self._label(call)
+        try:
+            if label in self._unanswered:
+                self._note_outage(call)
+            try:
+                request, outcome = await self._answer(call), "answered"
+                self._waits.pop(label, None)
+                self._unanswered.pop(label, None)
+                if self._refused:
+                    self._refused.discard(call.task)
+            except Unknown as error:
+                request, outcome = call.unknown(), "unknown"
+                self._log(call, str(error))
+                self._note_outage(call)
+            except CallTooLarge as error:
+                request, outcome = call.unknown(), "unknown"
+                await self._refuse(call, error)
+            self._counts[label, site.operation, outcome] += 1
+            self._seconds[label, site.operation, outcome] += monotonic() - began
+            if outcome == "unknown":
+                wait = self._waits.get(label, _FIRST_WAIT)
+                self._waits[label] = min(2 * wait, _LONGEST_WAIT)
+                await asyncio.sleep(wait * (1 + random()) / 2)
+            if not self._halted:
+                self._outcome(number, request)
+        except Exception as error:  # as in a step, whatever goes wrong is a crash
+            if not self._halted:
+                host.fail(error)
+
+    def _note_outage(self, call: Call) -> None:
+        if (run := self._host.callers.tasks.waiting_for(call)) is not None:
+            run.met_outage = True
+
+    async def _answer(self, call: Call) -> Message:
+        """Return the request with the answer to a call; raises `Unknown`."""
+        site, host = call.site, self._host
+        label = self._label(call)
+        try:
+            async with asyncio.timeout(host.options.call_timeout):
+                if label not in self._connections:
+                    await self._open_group(label, call)
+                result = await self._connections[label].call(site.operation, call.arguments)
+        except TimeoutError:
+            raise Unknown(f"no answer within {host.options.call_timeout:g} s") from None
+        except BrokenPlace as error:
+            if group_of(label) is None:
+                raise
+            raise Unknown(str(error)) from None  # the node goes on with the other groups
+        except asyncio.CancelledError:
+            if self._halted:
+                raise
+            raise Unknown("the call was cancelled") from None
+        request = call.answered(site.returns(*(result,)[: len(site.returns.__match_args__)]))
+        if self._checks:  # code that uses the cluster must not hear of a node before its host has
+            try:
+                host.requests.check_answer(request)
+            except RequestError as error:
+                raise Unknown(f"the answer names an unknown node: {error}") from None
+        return request
+
+    async def _refuse(self, call: Call, error: CallTooLarge) -> None:
+        """Report a call that can never run. Its task is told `unknown`, which it may handle.
+
+        If the task repeats the call instead, its callers get the error, and the outcome comes late.
+        """
+        host = self._host
+        name = f"{call.site.service}.{call.site.operation}"
+        host.logger.error("call too large", call=name, reason=str(error))
+        run = host.callers.tasks.waiting_for(call)
+        if run is None:
+            is_repeated = call.task in self._refused
+            self._refused.add(call.task)
+        else:
+            is_repeated = run.problem is not None
+            run.problem = str(error)
+        if is_repeated:
+            if run is not None:
+                host.callers.give_up(run)
+            await asyncio.sleep(_TOO_LARGE_WAIT)
+
+    def _log(self, call: Call, reason: str) -> None:
+        service = self._label(call)
+        now = monotonic()
+        first, last = self._unanswered.get(service, (now, now))
+        self._unanswered[service] = first if now - last < self._longest_gap else now, now
+        if now >= self._logged.get(service, now):
+            self._logged[service] = now + _LOG_EVERY
+            name = f"{service}.{call.site.operation}"
+            task = self._host.running_tasks.about(call)
+            self._host.logger.warning("unknown outcome", call=name, reason=reason, **task)
+
+    @property
+    def _longest_gap(self) -> float:
+        """The seconds between two unknown outcomes that still belong to one outage."""
+        return float(self._host.options.call_timeout + _FAILING_AFTER)
+
+    def failing(self) -> list[str]:
+        """Return the services whose calls have all been unknown for a while; from any thread.
+
+        Groups count only if none of their service works. Otherwise a load balancer would take all
+        nodes out of use because of one group.
+        """
+        now = monotonic()
+        labels = [
+            service
+            for service, (first, last) in self._unanswered.copy().items()
+            if last - first >= _FAILING_AFTER and now - last < self._longest_gap
+        ]
+        working = {service_of(one) for one in self._connections.copy() if one not in labels}
+        return [label for label in labels if service_of(label) not in working]
+
+    def halt(self) -> None:
+        """Make no more calls, and report no more outcomes."""
+        self._halted = True
+        for task in self._open:
+            task.cancel()
+
+    async def close(self) -> None:
+        """Close the connections."""
+        self.halt()
+        if self._open:
+            await asyncio.wait(self._open, timeout=1.0)  # an adapter may ignore the cancellation
+        await self._groups.close()
+        if self._saving is not None:
+            self._saving.cancel()
+        if self._seen is not None:
+            self._seen.save(self._connections)
+        while self._connections:
+            await self._connections.popitem()[1].close()
+
+    def collect(self) -> Iterator[Metric]:
+        """Yield the metrics, for a registry."""
+        calls = CounterMetricFamily(
+            "accordant_calls",
+            "Calls to services. The outcome is answered or unknown.",
+            labels=["service", "operation", "outcome"],
+        )
+        seconds = CounterMetricFamily(
+            "accordant_call_seconds",
+            "Time that the calls to services took together.",
+            labels=["service", "operation", "outcome"],
+        )
+        for family, values in ((calls, self._counts), (seconds, self._seconds)):
+            for key, value in list(values.items()):
+                family.add_metric(key, value)
+            yield family
+        family = CounterMetricFamily(
+            "accordant_older_states",
+            "Times that a service had a state older than one which this node has seen.",
+            labels=["service"],
+        )
+        for service, count in list(self._older_states.items()):
+            family.add_metric([service], count)
+        yield family
+        yield GaugeMetricFamily(
+            "accordant_open_calls", "Calls without an outcome.", len(self._open)
+        )

@@ -1,0 +1,4 @@
+"""TLS between nodes and for clients, and its certificates.
+
+Read `tls` first.
+"""

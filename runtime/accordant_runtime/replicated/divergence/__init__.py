@@ -1,0 +1,4 @@
+"""Notices when the replicas of an object differ, or could come to differ.
+
+Read `audit` first.
+"""

@@ -1,0 +1,4 @@
+"""A user's Python object as a state machine.
+
+Read `objects` first.
+"""

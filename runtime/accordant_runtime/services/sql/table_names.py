@@ -1,0 +1,68 @@
+"""The names of all tables of a service, and whether they share a prefix (docs/databases.md).
+
+Before `PREFIXED_FORMAT`, every name with a hash began with `_`, so a dump by the service's prefix
+left those tables out. A service that has such a table keeps its names, which queries and grants
+use. Any other gets that format as soon as it makes a difference.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import msgspec
+
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.identity import stored_variables
+from accordant_runtime.services.sql.tables import table_name, variable_table
+from accordant_runtime.services.sql_views.views import view_name
+from accordant_runtime.services.stored_identity import PREFIXED_FORMAT, Identity
+
+
+class TableNames(NamedTuple):
+    """The tables of a module's service. `indexes` and `commits` exist only once it is indexed."""
+
+    own: str
+    outputs: str
+    variables: dict[str, str]
+    indexes: str
+    commits: str
+
+    @property
+    def basic(self) -> list[str]:
+        """The tables that always exist, the service's own first."""
+        return [self.own, self.outputs, *self.variables.values()]
+
+
+def table_names(declaration: Declaration, *, prefixed: bool) -> TableNames:
+    """Return the names in a place that is `prefixed` or not."""
+    return TableNames(
+        table_name(declaration),
+        table_name(declaration, "_outputs", prefixed=prefixed),
+        {
+            variable: variable_table(declaration, variable, prefixed=prefixed)
+            for variable in stored_variables(declaration)
+        },
+        table_name(declaration, "indexes$", prefixed=prefixed),
+        table_name(declaration, "commits$", prefixed=prefixed),
+    )
+
+
+def with_prefix(declaration: Declaration, before: Identity | None, after: Identity) -> Identity:
+    """Return the identity `after`, in the prefixed format if only new names depend on that."""
+    if before is not None and (before.is_prefixed or _depends_on_prefix(declaration, before)):
+        return after
+    if not _depends_on_prefix(declaration, after):
+        return after
+    return msgspec.structs.replace(after, format=PREFIXED_FORMAT)
+
+
+def _depends_on_prefix(declaration: Declaration, identity: Identity) -> bool:
+    def names(*, prefixed: bool) -> list[str]:
+        tables = table_names(declaration, prefixed=prefixed)
+        found = [tables.outputs, tables.indexes] if identity.is_indexed else [tables.outputs]
+        for variable in (*identity.variables, *identity.removed):
+            found.append(variable_table(declaration, variable, prefixed=prefixed))
+            found.append(view_name(declaration, identity, variable, prefixed=prefixed))
+        return found
+
+    return names(prefixed=True) != names(prefixed=False)
