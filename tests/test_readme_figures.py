@@ -28,8 +28,8 @@ TRUSTED = {
     "[proof checker]": [f"{COMPILER}/proofcheck/**/*.py"],
     "[validator]": [f"{COMPILER}/validation/**/*.py"],
     "[indexes]": [
-        f"{SERVICES}/index*.py",
-        f"{SERVICES}/overlaps.py",
+        f"{SERVICES}/indexing/index*.py",
+        f"{SERVICES}/engines/overlaps.py",
     ],
 }
 """For each row of the table of what is trusted: some of its words, and its source files."""

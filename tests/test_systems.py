@@ -80,11 +80,11 @@ sys.modules.update(dict.fromkeys(["fcntl", "resource", "termios", "pwd", "grp", 
 for name in [name for name in dir(time) if name.lower().startswith("clock_")]:
     delattr(time, name)
 for package in ("accordant.api", "accordant.pipeline", "accordant.command"):
-    for found in pkgutil.iter_modules(importlib.import_module(package).__path__):
+    for found in pkgutil.walk_packages(importlib.import_module(package).__path__, f"{package}."):
         try:
-            importlib.import_module(f"{package}.{found.name}")
+            importlib.import_module(found.name)
         except ImportError:
-            print(found.name)
+            print(found.name.removeprefix("accordant.command.operating."))
 """
 
 

@@ -11,10 +11,11 @@ import accordant_runtime
 import pytest
 from accordant.conformance.logs.check import ATTEMPTS
 from accordant.options import settings
-from accordant_common.aliases import MOVED
+from accordant_common.former_paths import MOVED
 
 from docs.tooling.reference.api import PAGES
 from tests.manual import read
+from tests.packages import NAMES
 
 
 @pytest.mark.parametrize("package", [accordant, accordant_runtime])
@@ -60,6 +61,25 @@ def test_a_former_path_is_the_same_module():
     for former, present in MOVED.items():
         assert import_module(former) is import_module(present)
         assert import_module(former).__spec__.name == present
+
+
+def test_no_former_path_hides_a_present_module():
+    assert MOVED.keys() & NAMES.keys() == set()
+
+
+def test_a_module_that_moved_into_a_subpackage_keeps_all_of_its_former_paths():
+    program = """
+from runtime.host import zero
+from accordant.check.checked import Protocol
+from accordant.prove import chase, instantiation
+print(zero.__name__, Protocol.__module__, chase is instantiation)
+"""
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
+    assert done.stdout.split() == [
+        "accordant_runtime.host.membership.zero_owner",
+        "accordant.typecheck.tree.checked",
+        "True",
+    ], done.stderr
 
 
 @pytest.mark.parametrize("top", ["accordant_runtime", "runtime"])

@@ -9,12 +9,11 @@ import pytest
 
 from benchmarks.mutant_replay import replay
 from benchmarks.validation_mutants import OPERATORS, judge, judge_quickly, mutants
-from tests.compiling import ROOT
+from tests.packages import NAMES, within
 
 
 def test_the_validator_imports_nothing_of_the_emitter():
-    package = ROOT / "compiler/accordant/validation"
-    names = ", ".join(f"accordant.validation.{path.stem}" for path in package.glob("[a-z]*.py"))
+    names = ", ".join(name for name in NAMES if within(name, "accordant.validation"))
     script = f"import sys, {names}; print(*sys.modules)"
     done = subprocess.run(
         [sys.executable, "-c", script], capture_output=True, text=True, check=True
