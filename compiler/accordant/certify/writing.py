@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import lru_cache, partial
 from pathlib import Path
-from typing import TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec.structs import replace
 
@@ -35,8 +35,10 @@ from accordant.proofcheck.certificate import (
 from accordant.proofcheck.check import Options, Task, Verdict, check
 from accordant.proofcheck.obligations import Subject
 from accordant.proofcheck.whole import SPEC, Checked, Progress, label
-from accordant.upgrade import Composed
 from accordant.verdict import Induction, LivenessProof, Report
+
+if TYPE_CHECKING:
+    from accordant.upgrade import Composed
 
 _Problem: TypeAlias = tuple[Subject, drafts.Draft]
 

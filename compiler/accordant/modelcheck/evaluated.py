@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
+from typing import TYPE_CHECKING
 from weakref import finalize
 
 from accordant.deadline import Deadline, allowance, meter, spend
@@ -26,12 +27,13 @@ from accordant.modelcheck.instances.enumeration import (
     smallest_scopes,
 )
 from accordant.modelcheck.instances.needs import Needs, claim_needs
-from accordant.modelcheck.liveness.clocks.timed_calls import with_named_fields
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import ReplayError, replay
 from accordant.modelcheck.untimed import claims, retimed, simplified
-from accordant.modelcheck.width.instances import WidthSearch
 from accordant.verdict import Reachable
+
+if TYPE_CHECKING:
+    from accordant.modelcheck.width.instances import WidthSearch
 
 _TURN = 0.03
 """The work of a turn of either search."""
@@ -79,13 +81,19 @@ class EvaluatedSearch:
 
     @cached_property
     def _searched(self) -> Model:
-        return with_named_fields(self.simplified) if self.model.calls else self.simplified
+        if not self.model.calls:
+            return self.simplified
+        from accordant.modelcheck.liveness.clocks.timed_calls import with_named_fields
+
+        return with_named_fields(self.simplified)
 
     def _width(self, of_invariants: bool) -> WidthSearch:
         """Return the search for the invariants, or that for the other claims.
 
         They are apart, since checking many invariants in each state would slow down the other.
         """
+        from accordant.modelcheck.width.instances import WidthSearch
+
         if of_invariants not in self._widths:
             needs = {
                 name: own
@@ -102,6 +110,8 @@ class EvaluatedSearch:
     @cached_property
     def _bounded(self) -> WidthSearch:
         """The search with few tasks and faults."""
+        from accordant.modelcheck.width.instances import WidthSearch
+
         needs = claim_needs(self._searched)
         asked = [own for name, own in needs.items() if name not in self.invariants]
         width = WidthSearch(self._searched, (), needs, self._seed)

@@ -12,13 +12,15 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from enum import Enum
 from types import TracebackType
-from typing import IO, Self
+from typing import IO, TYPE_CHECKING, Self
 from weakref import finalize
 
 from accordant.deadline import spend
 from accordant.native.build import cores, load
 from accordant.native.layout import WORD
-from accordant.native.source import Program
+
+if TYPE_CHECKING:
+    from accordant.native.source import Program
 
 _U64 = ctypes.c_uint64
 _HITS = 32

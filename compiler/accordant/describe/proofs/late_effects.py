@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import TYPE_CHECKING
 
 from accordant.describe.counterexamples.calls import part_of
-from accordant.inference.printing.values import Values
 from accordant.model.calls import CallSite
 from accordant.model.layout import FieldLayout
 from accordant.model.system import Model
 from accordant.verdict import ObligationResult
+
+if TYPE_CHECKING:
+    from accordant.inference.printing.values import Values
 
 
 def late_effects(model: Model, open_: Iterable[ObligationResult]) -> str:
@@ -31,6 +34,8 @@ def late_effects(model: Model, open_: Iterable[ObligationResult]) -> str:
 
 def invariant_form(model: Model, site: CallSite) -> str:
     """Return the beginning of an invariant about every delayed call of an operation."""
+    from accordant.inference.printing.values import Values
+
     request = next(one for one in model.requests if one.name == site.lands)
     fields = request.fields[1:]  # the first tells equal calls apart
     values = Values(model, str)

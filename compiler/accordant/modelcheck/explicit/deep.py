@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
-from typing import TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec import structs
 
@@ -24,16 +24,17 @@ from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.structure import Structure
 from accordant.model.system import Model, Ticked
-from accordant.modelcheck.explicit.breadth_first import failing_step, step_to
-from accordant.modelcheck.explicit.searched import Searched, searched
 from accordant.modelcheck.instances.enumeration import deep_scopes
 from accordant.modelcheck.instances.needs import Needs
 from accordant.modelcheck.instances.scope import TICKS, Scope
 from accordant.modelcheck.replay import ReplayError, is_broken, replay, violations
 from accordant.native.build import NoCompiler, TooLarge
-from accordant.native.novelty import Novelty, Violation
 from accordant.turns import Share, Turns, interleave
 from accordant.verdict import DeepBound, Reachable, Trace
+
+if TYPE_CHECKING:
+    from accordant.modelcheck.explicit.searched import Searched
+    from accordant.native.novelty import Novelty, Violation
 
 _STEPS = 150_000
 """Steps of one search. Most depends on its random views, so many short ones beat a long one."""
@@ -74,7 +75,7 @@ class _Instance:
     smaller: _Plan | None
 
 
-_Found = tuple[_Instance, Violation]
+_Found = tuple[_Instance, "Violation"]
 
 
 class DeepSearch:
@@ -185,6 +186,9 @@ class DeepSearch:
 
     def _compile(self, deadline: Deadline) -> _Instance | None:
         """Compile the first initial state of each plan, and then further ones in rotation."""
+        from accordant.modelcheck.explicit.searched import searched
+        from accordant.native.novelty import Novelty
+
         while self._plans or self._waiting:
             deadline.check()
             if self._plans:
@@ -217,6 +221,8 @@ class DeepSearch:
 
     def _trace(self, instance: _Instance, found: Violation) -> Trace | None:
         """Return the execution as the evaluator takes it; None if zones have no real times."""
+        from accordant.modelcheck.explicit.breadth_first import failing_step, step_to
+
         model, state, steps = instance.begun.model, instance.start, []
         layout, priority = instance.engine.layout, HandlerPriority(model)
         if instance.begun.zoned:

@@ -13,22 +13,24 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, allowance, spend, working_on
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda, Entry
-from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
-from accordant.modelcheck.explicit.searched import Searched, searched
 from accordant.modelcheck.explicit.starts import FAR_CLOCKS
-from accordant.modelcheck.explicit.trial import TrialVisit
 from accordant.modelcheck.instances.needs import claim_needs, is_inductive, meets
 from accordant.modelcheck.instances.scope import Scope
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.engine import BY_OFFSETS, BY_RANGE, Limits, Stop
 from accordant.turns import Turns, interleave
 from accordant.verdict import Explored, Reachable, Skipped
+
+if TYPE_CHECKING:
+    from accordant.modelcheck.explicit.breadth_first import Visit
+    from accordant.modelcheck.explicit.searched import Searched
 
 _PASSES = (0.35, 2.0, 8.0, 32.0, 128.0, float("inf"))
 """The most work of each pass over an instance."""
@@ -177,6 +179,8 @@ class Sweep:
 
     def _search(self, scope: Scope) -> Turns[Reachable]:
         """Search an instance in longer and longer passes. Yield a violation that was asked for."""
+        from accordant.modelcheck.explicit.searched import searched
+
         entry = self.agenda.entries[scope]
         if not self._can_fail(scope, self._claims):
             entry.end_attempt(True)
@@ -223,6 +227,9 @@ class Sweep:
 
         It pauses at a violation that was asked for, since no further question may follow.
         """
+        from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
+        from accordant.modelcheck.explicit.trial import TrialVisit
+
         most = _PASSES[number]
         own, starts, visits = instance.searched, instance.searched.starts, instance.visits
         work = min(most - instance.work, self._deadline.work_left) / max(1, len(starts))

@@ -138,6 +138,8 @@ class _Verification:
     @cached_property
     def scenarios(self) -> tuple[ScenarioResult, ...]:
         """The verdicts on the scenarios, and on those that lead to what breaks a property."""
+        if not self.model.scenarios:
+            return ()
         from accordant.modelcheck.scenarios.check import decide
 
         found, only = [], self.options.only
@@ -163,6 +165,8 @@ class _Verification:
 
     def _shown(self) -> frozenset[str]:
         """Return the actions that scenarios have shown to be possible."""
+        if not self.scenarios:
+            return frozenset()
         from accordant.modelcheck.scenarios.check import shown
 
         return shown(self.model, self.scenarios)

@@ -104,6 +104,8 @@ class Liveness:
 
     def possibilities(self) -> Iterator[PossibilityResult]:
         """Yield the verdict on what is to stay possible."""
+        if not self._model.possibilities:
+            return
         from accordant.modelcheck.liveness.possible import decide
 
         for possibility in self._model.possibilities:
@@ -125,6 +127,8 @@ class Liveness:
         A proved claim is model checked too only if the options name an instance. One with a proof
         is not while safety is open: that can take minutes, and safety has to be repaired first.
         """
+        if not self._model.eventualities:
+            return
         from accordant.modelcheck.liveness.eventually import decide
         from accordant.modelcheck.liveness.probe import Probe
 

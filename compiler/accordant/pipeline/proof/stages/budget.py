@@ -10,7 +10,6 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from accordant.deadline import time_left
-from accordant.inference.patience import patience_for
 from accordant.model.system import Model
 from accordant.modelcheck.shallow import deep_work, usual_work
 from accordant.options.stages import Stage
@@ -84,6 +83,8 @@ class Budget:
     @property
     def patience(self) -> float:
         """The work after which inference stops, if nothing has improved."""
+        from accordant.inference.patience import patience_for
+
         return patience_for(self.options.timeout)
 
     def seconds(self, stage: Stage) -> float:

@@ -16,7 +16,6 @@ from accordant.deadline import Deadline, allowance, budget, time_left
 from accordant.describe.proofs.infer import exhausted_note
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
-from accordant.inference.patience import STALLED, patience_for
 from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.instances.needs import counterexample_sizes
@@ -32,7 +31,6 @@ from accordant.pipeline.proof.extended_proof import (
 from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
 from accordant.pipeline.proof.stages.last_run import earlier_formulas, record
 from accordant.pipeline.proof.stages.state import SpecState
-from accordant.pipeline.proof.unfinished import beside_derived, with_derived, with_some_proved
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
@@ -142,6 +140,8 @@ def _report(state: SpecState) -> Report:
 
 def _note(state: SpecState, inferred: Inferred) -> None:
     """Put what is known of lemmas that do not suffice into the report."""
+    from accordant.pipeline.proof.unfinished import beside_derived
+
     inferred = beside_derived(inferred, state.derived)
     state.report = structs.replace(_report(state), inferred=inferred)
 
@@ -176,6 +176,8 @@ def _infer(state: SpecState, search: Beside, seconds: float, open_: Set[str]) ->
 
 def _keep_what_is_proved(state: SpecState, found: Found) -> Found:
     """Report the claims that an incomplete result proves. With derived lemmas, that may be all."""
+    from accordant.pipeline.proof.unfinished import with_derived, with_some_proved
+
     one, options, progress = state.one, state.options, state.progress
     record(one, options.cache, found.invariants, inferred=True, sufficed=False)
     report = structs.replace(_report(state), inferred=state.derived)
@@ -191,6 +193,8 @@ def _finish_search(
     state: SpecState, search: Beside, found: Found, until: Deadline, open_: Set[str]
 ) -> None:
     """Let the search for a bug continue alone, after inference has given up."""
+    from accordant.inference.patience import STALLED
+
     more = math.inf
     if state.options.endless and not found.violated:
         more = state.budget.long_search_in_all(state.one.model) - search.work
@@ -269,6 +273,8 @@ def _attempts(
     Which lemmas come first is a matter of luck, and some lead nowhere. The attempts share one
     patience, so only a short one is repeated. See also `find_beside`.
     """
+    from accordant.inference.patience import patience_for
+
     deadline = Deadline(seconds)
     best = find_beside(one, options, search, progress, seconds, simplify)
     first = max(LEAST_SECONDS, seconds - deadline.remaining)
@@ -309,6 +315,7 @@ def _find(
     one: Compiled, options: VerifyOptions, progress: Progress, seconds: float, simplify: bool
 ) -> Found:
     from accordant.inference.find import Options
+    from accordant.inference.patience import patience_for
     from accordant.inference.portfolio import find_in_parallel
 
     name = os.path.abspath(one.source.path)

@@ -23,7 +23,6 @@ from accordant.pipeline.proof.linearizable import with_objects
 from accordant.pipeline.proof.stages import guesses, inference, last_run, searches, written
 from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.state import SpecState, Verdicts, run
-from accordant.pipeline.proof.unfinished import beside_derived
 from accordant.prove.findings import Findings
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
@@ -76,6 +75,8 @@ def final_report(state: SpecState) -> Report:
     assert report is not None  # the stage of the verdicts cannot be skipped
     last_run.record_failures(state.one, state.options.cache, report)
     if not state.is_decided and report.status == "refuted":
+        from accordant.pipeline.proof.unfinished import beside_derived
+
         # What inference has to say about the other claims would only distract from the bug.
         notes = postponed_notes(report) if state.uses_inferred else ()
         inferred = beside_derived(Inferred(notes=notes), state.derived)
