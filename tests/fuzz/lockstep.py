@@ -15,7 +15,7 @@ from accordant.finite.steps.successors import enabled
 from accordant.finite.structure import Row, Structure
 from accordant.interpreter import Machine
 from accordant.interpreter.machine import Impossible
-from accordant.interpreter.machine import Step as Event
+from accordant.interpreter.machine import SpecStep as Event
 from accordant.interpreter.state import CLOCK, SHARED, Instance, State
 from accordant.interpreter.statements import Failed
 from accordant.interpreter.values import NONE, Undecided

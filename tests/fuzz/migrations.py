@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 
 from accordant.diagnostics import SpecError
 from accordant.interpreter import Upgrade
-from accordant.interpreter.machine import Step
+from accordant.interpreter.machine import SpecStep
 from accordant.interpreter.state import SHARED, Instance
 from accordant.pipeline.checks.interpreted import spec_of
 from accordant.pipeline.checks.validator_run import upgrade_code
@@ -139,16 +139,16 @@ def interpreted(old, new, is_service):
         return machine.take(state, step, lambda word, type_, options: options[0])
 
     def go(state, is_old):
-        step = Step("request", 0, "Go", old=is_old)
+        step = SpecStep("request", 0, "Go", old=is_old)
         (handler,) = machine.handlers_for(state, step)
         state = take(state, step._replace(handler=handler))
         for kind in ("runs", "answered") if is_service else ():
-            state = take(state, Step(kind, 0, "S.go", old=is_old))
+            state = take(state, SpecStep(kind, 0, "S.go", old=is_old))
         return state
 
-    state = take(go(machine.initial(instance), True), Step("stop"))
+    state = take(go(machine.initial(instance), True), SpecStep("stop"))
     for node in (0, 1) if is_service else (0,):
-        state = take(state, Step("upgrade", node))
+        state = take(state, SpecStep("upgrade", node))
     return go(state, False).events["output", "Seen"][-1].row[-1]
 
 

@@ -11,7 +11,7 @@ from random import Random
 
 from accordant.frontend import Compiled
 from accordant.interpreter import Machine, domains
-from accordant.interpreter.machine import Impossible, Step
+from accordant.interpreter.machine import Impossible, SpecStep
 from accordant.interpreter.proposals import Proposer
 from accordant.interpreter.spec import OF_CALLS
 from accordant.interpreter.state import PHASE, SHARED, Choose, Instance, State
@@ -25,7 +25,7 @@ _OBSERVED = ("began", "done", "flag")
 class _Code(Machine):
     """A step without a handler runs the first one that is enabled, as in a scenario."""
 
-    def _ignore(self, state: State, step: Step, choose: Choose) -> None:
+    def _ignore(self, state: State, step: SpecStep, choose: Choose) -> None:
         before, answers = state.successor(), dict[object, Value]()
 
         def once(word: str, type_: Type, options: Sequence[Value]) -> Value:
@@ -69,14 +69,14 @@ class Execution:
             if step and len(self.lines) < _STEPS and len(self.states) < _STATES:
                 self._try(step)
         for node in self._names:  # or the scenario would start it before its first step
-            self._try(Step("start", node))
+            self._try(SpecStep("start", node))
 
     @property
     def has_started(self) -> bool:
         """Whether all nodes have, as in every scenario. A false `assume` can prevent it."""
         return all(self.states[0].get(node, PHASE) != "new" for node in self._names)
 
-    def _try(self, step: Step) -> None:
+    def _try(self, step: SpecStep) -> None:
         """Take a step in all ways, unless there is none."""
 
         def values(word: str, type_: Type) -> list[Value]:
@@ -100,7 +100,7 @@ class Execution:
             self.states = after
             self.lines.append(self._line(step))
 
-    def _line(self, step: Step) -> str:
+    def _line(self, step: SpecStep) -> str:
         role, event = self._machine.role_of(self._instance, step.node).name.text, step.name
         if step.name:
             kind = "message" if step.kind == "forge" else step.kind

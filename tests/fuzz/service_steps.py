@@ -21,7 +21,7 @@ from accordant.finite.steps.successors import machine as evaluator
 from accordant.finite.structure import Structure
 from accordant.interpreter import Machine
 from accordant.interpreter.domains import holders
-from accordant.interpreter.machine import Step as Event
+from accordant.interpreter.machine import SpecStep as Event
 from accordant.interpreter.scope import Code
 from accordant.interpreter.spec import OF_CALLS
 from accordant.interpreter.state import PHASE, SHARED, TASKS, Frame, State

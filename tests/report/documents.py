@@ -7,10 +7,10 @@ from accordant.report.html.document import (
     Claim,
     Document,
     Execution,
+    PageStep,
     Part,
     Region,
     Spec,
-    Step,
 )
 
 NASTY = (
@@ -30,14 +30,14 @@ safety heard:
 
 def ping(steps: int = 4) -> Execution:
     """Return an execution in which `b1` answers what `a1` asks, again and again."""
-    made: list[Step] = []
+    made: list[PageStep] = []
     for index in range(0, steps, 2):
         before, after = str(index // 2), str(index // 2 + 1)
         sent = index - 1 if index else None
         made += [
-            Step("a1", "message", f"Answer({before})", "Answer", "b1", sent,
+            PageStep("a1", "message", f"Answer({before})", "Answer", "b1", sent,
                  changes=(Change("a1.count", before, after),)),
-            Step("b1", "message", f"Ask({after})", "Ask", "a1", index,
+            PageStep("b1", "message", f"Ask({after})", "Ask", "a1", index,
                  changes=(Change("b1.seen", before, after),), records=(NASTY,), lines=(3, 4)),
         ]  # fmt: skip
     return Execution(

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from accordant.report.html.document import Step
+from accordant.report.html.document import PageStep
 from accordant.report.html.executions import interleaved
 
 
 def test_nodes_take_turns_and_what_led_to_a_step_stands_before_it() -> None:
-    a = [Step("a", "other", f"a{i}", "step") for i in range(3)]
+    a = [PageStep("a", "other", f"a{i}", "step") for i in range(3)]
     b = [
-        Step("b", "message", "from a1", "message", sender="a", sent=1),
-        Step("b", "other", "b1", "step"),
+        PageStep("b", "message", "from a1", "message", sender="a", sent=1),
+        PageStep("b", "other", "b1", "step"),
     ]
-    c = [Step("c", "other", "c0", "step")]
+    c = [PageStep("c", "other", "c0", "step")]
     steps = interleaved((*a, *b, *c))
     assert [step.event for step in steps] == ["a0", "a1", "a2", "from a1", "b1", "c0"]
     assert [step.sent for step in steps] == [None, None, None, 1, None, None]

@@ -31,7 +31,7 @@ from accordant.interpreter.values import NONE, Map, Type, Undefined, Value, defa
 from accordant.syntax import tree
 
 
-class Step(NamedTuple):
+class SpecStep(NamedTuple):
     """One step of `node`.
 
     `kind` is that of a handler's event, `crash`, `forge`, or `tick`; an upgrade has further ones.
@@ -211,18 +211,18 @@ class Machine:
         """Return the role of a node."""
         return next(r for name, r in self.spec.roles.items() if node in instance.elements[name])
 
-    def handlers_for(self, state: State, step: Step) -> list[tree.Handler]:
+    def handlers_for(self, state: State, step: SpecStep) -> list[tree.Handler]:
         """Return the handlers that are written for the event of a step."""
         if step.node < 0:
             return []
         role = self.role_of(state.instance, step.node).name.text
         return self.handlers.get((role, step.kind, step.name), [])
 
-    def spec_of(self, state: State, step: Step) -> Spec:
+    def spec_of(self, state: State, step: SpecStep) -> Spec:
         """Return the version of the spec in whose terms a step is."""
         return self.spec
 
-    def take(self, state: State, step: Step, choose: Choose) -> State:
+    def take(self, state: State, step: SpecStep, choose: Choose) -> State:
         """Return the state after a step.
 
         Raises `Impossible`, `Undecided`, or `Failed` if an assertion is false or code would raise.
@@ -266,11 +266,11 @@ class Machine:
             after.put(step.node, PHASE, "up")
         return after
 
-    def _is_sleep(self, state: State, step: Step) -> bool:
+    def _is_sleep(self, state: State, step: SpecStep) -> bool:
         role = self.role_of(state.instance, step.node).name.text
         return step.kind == "timeout" and step.name in self.spec.sites[role]
 
-    def _proceed(self, state: State, step: Step, choose: Choose) -> None:
+    def _proceed(self, state: State, step: SpecStep, choose: Choose) -> None:
         role = self.role_of(state.instance, step.node).name.text
         self.tasks.proceed(state, role, step.node, step.kind, step.name, step.arguments, choose)
 
@@ -287,7 +287,7 @@ class Machine:
         if role.stops or self.has(role.name.text, "recover"):
             state.put(node, PHASE, "down")
 
-    def _consume(self, state: State, step: Step) -> None:
+    def _consume(self, state: State, step: SpecStep) -> None:
         """Test that the event can occur, and take it out of its link or timer."""
         node = step.node
         if step.kind == "recover" and self.role_of(state.instance, node).stops:
@@ -316,7 +316,7 @@ class Machine:
     def _handle(
         self,
         state: State,
-        step: Step,
+        step: SpecStep,
         handler: tree.Handler,
         choose: Choose,
         answers: dict[object, Value] | None = None,
@@ -339,7 +339,7 @@ class Machine:
             raise Failed(error.span) from None
         return True
 
-    def _ignore(self, state: State, step: Step, choose: Choose) -> None:
+    def _ignore(self, state: State, step: SpecStep, choose: Choose) -> None:
         answers: dict[object, Value] = {}
         if self._is_sleep(state, step):
             if step[:4] in self.tasks.possible(state):

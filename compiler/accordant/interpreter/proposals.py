@@ -12,7 +12,7 @@ from itertools import count, islice
 from random import Random
 
 from accordant.interpreter import domains
-from accordant.interpreter.machine import Machine, Step, deliverable
+from accordant.interpreter.machine import Machine, SpecStep, deliverable
 from accordant.interpreter.scope import Scope
 from accordant.interpreter.spec import Spec, walk
 from accordant.interpreter.state import CLOCK, PHASE, SHARED, Frame, Holder, Instance, Meter, State
@@ -166,7 +166,7 @@ class Proposer:
             self.weights[key] = self.random.choice((0.1, 1, 1, 3))
         return self.weights[key]
 
-    def step(self, machine: Machine, state: State) -> Step | None:
+    def step(self, machine: Machine, state: State) -> SpecStep | None:
         """Return a step that may be possible, without its handler."""
         spec, random, instance = machine.spec, self.random, state.instance
         instance.meter.spend(6)
@@ -189,7 +189,7 @@ class Proposer:
                 weights = [
                     self.weight(kind) * (0.4 if kind in _FAULTS else 1) for kind, *_ in calls
                 ]
-                return Step(*random.choices(calls, weights)[0])
+                return SpecStep(*random.choices(calls, weights)[0])
             case "message":
                 return self._delivery(spec, state)
             case "input":
@@ -197,16 +197,18 @@ class Proposer:
                 return self._input(machine, state, *key)
             case "resume":
                 node = random.choice(waiting)
-                return Step("start" if state.variables[node][PHASE] == "new" else "recover", node)
+                return SpecStep(
+                    "start" if state.variables[node][PHASE] == "new" else "recover", node
+                )
             case "crash":
-                return Step("crash", random.choice(nodes))
+                return SpecStep("crash", random.choice(nodes))
             case "forge":
                 return self._forgery(machine, state)
             case "tick":
                 return self._tick(spec, state, nodes)
         return None
 
-    def _delivery(self, spec: Spec, state: State) -> Step | None:
+    def _delivery(self, spec: Spec, state: State) -> SpecStep | None:
         sent = [
             (name, event.row, event.step)
             for (kind, name), events in state.events.items()
@@ -222,23 +224,23 @@ class Proposer:
             return None
         name, (sender, receiver, *values), _ = message = self.random.choice(fresh)
         self.delivered.add(message)
-        return Step("message", receiver, name, tuple(values), sender)
+        return SpecStep("message", receiver, name, tuple(values), sender)
 
-    def _input(self, machine: Machine, state: State, role: str, kind: str, name: str) -> Step:
+    def _input(self, machine: Machine, state: State, role: str, kind: str, name: str) -> SpecStep:
         nodes = state.instance.elements[role]
         if kind == "timeout" and (machine.spec.drift is not None or self.random.random() < 0.6):
             timers = {n: state.variables[n][f"timer {name}"] for n in nodes}
             armed = [(n, key) for n in nodes for key in getattr(timers[n], "entries", ())]
             if armed:
                 node, arguments = self.random.choice(armed)
-                return Step(kind, node, name, arguments)
+                return SpecStep(kind, node, name, arguments)
         node = self.random.choices(nodes, list(map(self.weight, nodes)))[0]
         fields = machine.spec.event(role, kind, name).parts
-        return Step(
+        return SpecStep(
             kind, node, name, tuple(self._argument(machine, state, node, t) for t in fields)
         )
 
-    def _forgery(self, machine: Machine, state: State) -> Step | None:
+    def _forgery(self, machine: Machine, state: State) -> SpecStep | None:
         instance, random = state.instance, self.random
         channels = [
             (node, name, receiving)
@@ -252,9 +254,9 @@ class Proposer:
         peer = random.choice(instance.elements[receiving])
         fields = machine.spec.named(name).parts
         arguments = tuple(self._argument(machine, state, peer, t) for t in fields)
-        return Step("forge", node, name, arguments, peer)
+        return SpecStep("forge", node, name, arguments, peer)
 
-    def _tick(self, spec: Spec, state: State, nodes: Sequence[int]) -> Step:
+    def _tick(self, spec: Spec, state: State, nodes: Sequence[int]) -> SpecStep:
         """Return a tick that takes some clock to about a deadline, or to a number that it has."""
         random, drift = self.random, spec.drift or 0
         everyone = range(max(nodes) + 1)
@@ -276,7 +278,7 @@ class Proposer:
         nanoseconds = max(1, -(-gain * 10**6 // rates[node]))
         state.instance.meter.spend(3 * len(rates))
         time = Fraction(nanoseconds, 10**6)
-        return Step("tick", arguments=tuple(time * rate for rate in rates), time=time)
+        return SpecStep("tick", arguments=tuple(time * rate for rate in rates), time=time)
 
 
 def constant_type(spec: Spec, constant: tree.VariableDeclaration) -> Type:

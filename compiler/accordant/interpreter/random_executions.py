@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from random import Random
 
-from accordant.interpreter.machine import Claim, Machine, Step
+from accordant.interpreter.machine import Claim, Machine, SpecStep
 from accordant.interpreter.proposals import Proposer, literals
 from accordant.interpreter.spec import OF_CALLS
 from accordant.interpreter.state import Instance, Meter, OutOfWork, State
@@ -16,7 +16,7 @@ from accordant.interpreter.text import execution_text
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Type, Undecided, Undefined, Value
 
-_Taken = tuple[Step, list[Value]]
+_Taken = tuple[SpecStep, list[Value]]
 """A step with its choices."""
 
 
@@ -156,7 +156,7 @@ class _Searcher:
                     taken.pop()
         self._check(state, ("state",), always=self.executions % 4 == 1)
 
-    def _observed(self, step: Step) -> bool:
+    def _observed(self, step: SpecStep) -> bool:
         """Whether step properties are about a step."""
         if step.kind == "lands":
             return any(name == step.name for _, name in self.machine.tasks.writing)

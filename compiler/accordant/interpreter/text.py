@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from accordant.interpreter import domains
-from accordant.interpreter.machine import Machine, Step
+from accordant.interpreter.machine import Machine, SpecStep
 from accordant.interpreter.proposals import constant_type
 from accordant.interpreter.spec import Spec
 from accordant.interpreter.state import CLOCK, SHARED, STATE, Group, Holder, Instance, State
@@ -14,7 +14,7 @@ from accordant.syntax import tree
 
 
 def execution_text(
-    machine: Machine, instance: Instance, steps: Sequence[Step], states: Sequence[State]
+    machine: Machine, instance: Instance, steps: Sequence[SpecStep], states: Sequence[State]
 ) -> str:
     """Describe the instance, and each step with what it changes. A failed step has no state."""
     spec = machine.spec
@@ -41,7 +41,7 @@ def _node(instance: Instance, node: Value, machine: Machine) -> str:
     return f"{next(name for name in roles if node in instance.elements[name])}#{node}"
 
 
-def _step(machine: Machine, state: State, step: Step) -> str:
+def _step(machine: Machine, state: State, step: SpecStep) -> str:
     if step.node < 0:
         return "time passes" if step.kind == "tick" else step.kind
     instance, spec = state.instance, machine.spec_of(state, step)

@@ -22,7 +22,7 @@ from typing import NamedTuple
 
 from accordant.interpreter import domains
 from accordant.interpreter.conversion import Unconvertible, convert, converts, image
-from accordant.interpreter.machine import Claim, Machine, Step
+from accordant.interpreter.machine import Claim, Machine, SpecStep
 from accordant.interpreter.proposals import Proposer, constant_type
 from accordant.interpreter.scope import Run, Scope
 from accordant.interpreter.spec import Spec, named, walk
@@ -129,7 +129,7 @@ class Upgrade(Machine):
         roles = (name for name in self.spec.roles if name not in self._shared)
         return [node for role in roles for node in instance.elements[role]]
 
-    def _taker(self, state: State, step: Step) -> tuple[Machine, State]:
+    def _taker(self, state: State, step: SpecStep) -> tuple[Machine, State]:
         if step.kind == "lands":
             return (self.old, state.mixed.older) if step.old else (self.new, state)
         return self._version(state, step.node)
@@ -138,31 +138,31 @@ class Upgrade(Machine):
         is_new = node < 0 or node in state.mixed.upgraded
         return (self.new, state) if is_new else (self.old, state.mixed.older)
 
-    def spec_of(self, state: State, step: Step) -> Spec:
+    def spec_of(self, state: State, step: SpecStep) -> Spec:
         """Return the version that the node of a step runs."""
         return self._taker(state, step)[0].spec
 
-    def handlers_for(self, state: State, step: Step) -> list[tree.Handler]:
+    def handlers_for(self, state: State, step: SpecStep) -> list[tree.Handler]:
         """Return the handlers of that version for the step's event."""
         machine, view = self._version(state, step.node)
         return machine.handlers_for(view, step)
 
-    def propose(self, proposer: Proposer, state: State) -> Step | None:
+    def propose(self, proposer: Proposer, state: State) -> SpecStep | None:
         """Return a step that may be possible."""
         random, mixed = proposer.random, state.mixed
         node = random.choice(self._nodes(state.instance))
         if self.mode == "stop" and mixed.stop is None:
             if random.random() < 0.15 * proposer.weight("upgrade"):
-                return Step("stop")
+                return SpecStep("stop")
         elif (node not in mixed.upgraded or self.mode == "rollback") and random.random() < (
             0.8 if mixed.stop else 0.1 * proposer.weight("upgrade")
         ):
-            return Step("rollback" if node in mixed.upgraded else "upgrade", node)
+            return SpecStep("rollback" if node in mixed.upgraded else "upgrade", node)
         machine, view = self._version(state, node)
         other, hidden = (self.old, mixed.older) if machine is self.new else (self.new, state)
         late = [one for one in other.tasks.possible(hidden) if one[0] == "lands"]
         if late and random.random() < 0.2:  # perhaps no node runs that version any more
-            return Step(*random.choice(late), old=other is self.old)
+            return SpecStep(*random.choice(late), old=other is self.old)
         step = proposer.step(machine, view)
         if step is None or step.node < 0:
             return step if machine is self.new or machine.spec.drift == self.spec.drift else None
@@ -171,7 +171,7 @@ class Upgrade(Machine):
 
     # --- steps -------------------------------------------------------------------------
 
-    def take(self, state: State, step: Step, choose: Choose) -> State:
+    def take(self, state: State, step: SpecStep, choose: Choose) -> State:
         """Return the state after a step."""
         older, upgraded, stop = state.mixed
         if step.kind in ("stop", "upgrade", "rollback"):
@@ -221,14 +221,14 @@ class Upgrade(Machine):
             self._show(after, step.node)
         return after
 
-    def _called(self, state: State, step: Step, spec: Spec) -> tuple[str, str]:
+    def _called(self, state: State, step: SpecStep, spec: Spec) -> tuple[str, str]:
         """Return the service and the operation of a call that runs or lands."""
         role = self.role_of(state.instance, step.node).name.text
         if site := spec.sites[role].get(step.name):
             return site.service, site.operation.name.text if site.operation else ""
         return role, step.name
 
-    def _require_service_version(self, state: State, step: Step, spec: Spec) -> None:
+    def _require_service_version(self, state: State, step: SpecStep, spec: Spec) -> None:
         service, _ = self._called(state, step, spec)
         if service not in self._migrating:
             return
@@ -237,7 +237,7 @@ class Upgrade(Machine):
         if not step.old and state.instance.elements[service][0] not in state.mixed.upgraded:
             raise Impossible("the service is not migrated yet")
 
-    def _forget_differences(self, step: Step, spec: Spec, older: State, state: State) -> None:
+    def _forget_differences(self, step: SpecStep, spec: Spec, older: State, state: State) -> None:
         """Two versions of an operation can differ in ghosts, and in the `keys` of a bucket."""
         service, name = self._called(state, step, spec)
         both = [machine.tasks.operations.get((service, name)) for machine in (self.old, self.new)]
@@ -253,7 +253,7 @@ class Upgrade(Machine):
                     if one.kind == "ghost" or lacking:
                         view.put(holder, one.name.text, _UNKNOWN)
 
-    def _forget_ghosts(self, step: Step, older: State, state: State) -> None:
+    def _forget_ghosts(self, step: SpecStep, older: State, state: State) -> None:
         """It is open whose ghost code an old node runs, unless the handlers read the same."""
         assert step.handler is not None
         role = self.role_of(state.instance, step.node).name.text

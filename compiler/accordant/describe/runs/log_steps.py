@@ -14,7 +14,7 @@ from accordant.conformance.logs.execution_search import Search, path
 from accordant.conformance.logs.explain import describe, variable_texts
 from accordant.conformance.logs.moves import Move, State
 from accordant.conformance.logs.network import Packet
-from accordant.report.html.document import ABSENT, Change, Execution, Kind, Step
+from accordant.report.html.document import ABSENT, Change, Execution, Kind, PageStep
 
 SHOWN: Final = 400
 """How many moves a page shows: the last ones."""
@@ -31,7 +31,7 @@ class _Steps:
     """Turns moves into steps. A line that shows an effect is noted at the step that has it."""
 
     def __init__(self, search: Search, start: State) -> None:
-        self.steps: list[Step] = []
+        self.steps: list[PageStep] = []
         self._search, self._system = search, search.system
         self._sent: dict[Packet, int] = {}
         self._delivered: set[Packet] = set()
@@ -82,7 +82,7 @@ class _Steps:
         received = packet if event.kind == "receive" else None
         self._last[node] = len(self.steps)
         self.steps.append(
-            Step(
+            PageStep(
                 node=node,
                 kind=_KINDS.get(event.kind, "other"),
                 event=text,
@@ -134,7 +134,7 @@ def log_execution(verdict: LogVerdict) -> Execution | None:
         ending = "; ".join([f"{title}: {why.reason}", *(guard.remark for guard in why.guards)])
         remarks += ["This execution ends before that line is reached."] * (not found.first)
         notes = (str(line.source), "not explained")
-        log.steps.append(Step(line.node, "other", found.event, "not explained", choices=notes))
+        log.steps.append(PageStep(line.node, "other", found.event, "not explained", choices=notes))
     if not log.steps:
         return None
     return Execution(

@@ -9,7 +9,7 @@ from typing import Final
 
 from accordant_runtime.codec import Json
 
-from accordant.report.html.document import Execution, Kind, Step, Tone
+from accordant.report.html.document import Execution, Kind, PageStep, Tone
 from accordant.report.html.runs import ending_of, titled
 from accordant.testing.maelstrom import services
 from accordant.testing.maelstrom.run import Run
@@ -47,7 +47,7 @@ class _Steps:
     """Turns messages into steps. What a node sends in a row is one step, and a reply needs none."""
 
     def __init__(self, nodes: Sequence[str]) -> None:
-        self.steps: list[Step] = []
+        self.steps: list[PageStep] = []
         self._nodes = nodes
         self._sent: dict[int, int] = {}
         self._received: dict[tuple[str, str, str], int] = {}
@@ -56,7 +56,7 @@ class _Steps:
     def _lane(self, name: str) -> str:
         return name if name in self._nodes or name in services.NAMES else _CLIENTS
 
-    def add(self, at: float, step: Step) -> None:
+    def add(self, at: float, step: PageStep) -> None:
         self.steps.append(replace(step, choices=(f"at {at:.3f} s", *step.choices)))
 
     def send(self, at: float, index: int, envelope: Json, lost: bool) -> None:
@@ -70,7 +70,9 @@ class _Steps:
                 event = self.steps[last].event.replace(": ", f", {to}: ", 1)
                 self.steps[last] = replace(self.steps[last], event=event)
             else:
-                self.add(at, Step(src, "other", f"sends to {to}: {_short(text)}", type_of(body)))
+                self.add(
+                    at, PageStep(src, "other", f"sends to {to}: {_short(text)}", type_of(body))
+                )
             cause = len(self.steps) - 1
             self._sending = cause, at, text, lost
         records = (*self.steps[cause].records, f"sent {text} to {to}")
@@ -83,7 +85,7 @@ class _Steps:
         node, sender, text = self._lane(dest), self._lane(src), text_of(body)
         kind: Kind = "request" if sender == _CLIENTS else "message"
         event = f"{_short(text)} ({note})" if note else _short(text)
-        step = Step(node, kind, event, type_of(body), sender, self._sent.get(index))
+        step = PageStep(node, kind, event, type_of(body), sender, self._sent.get(index))
         self.add(at, replace(step, choices=(text,) * (text != _short(text))))
 
 
@@ -103,7 +105,7 @@ def maelstrom_execution(run: Run, role: str, nodes: Sequence[str]) -> Execution:
     moments += [(at, length, 0, n) for n, (at, length, _) in enumerate(run.partitions)]
     for at, _, kind, index in sorted(m for m in moments if m[1] < end or end == len(network.log)):
         if kind == 0:
-            steps.add(at, Step(_NETWORK, "other", run.partitions[index][2], "partition"))
+            steps.add(at, PageStep(_NETWORK, "other", run.partitions[index][2], "partition"))
             continue
         _, envelope, lost = network.log[index]
         if kind == 2:

@@ -38,9 +38,9 @@ from accordant_runtime.step import (
     Request,
     Restart,
     Start,
+    Step,
     Timeout,
 )
-from accordant_runtime.step import Step as Taken
 from accordant_runtime.types import (
     ClassShape,
     ListShape,
@@ -55,7 +55,16 @@ from accordant_runtime.types import (
 from accordant.conformance import Monitor
 from accordant.describe.counterexamples import calls
 from accordant.model.system import Model
-from accordant.report.html.document import ABSENT, Change, Execution, Kind, Lines, Send, Step, Tone
+from accordant.report.html.document import (
+    ABSENT,
+    Change,
+    Execution,
+    Kind,
+    Lines,
+    PageStep,
+    Send,
+    Tone,
+)
 from accordant.report.html.executions import with_call
 
 _LONGEST: Final = 240
@@ -80,7 +89,7 @@ class StepLog(Observer):
         self._model = model
         self._moments: list[calls.Moment] = []
         self._opaque = opaque
-        self.steps: list[Step] = []
+        self.steps: list[PageStep] = []
         self._monitor = monitor
         self._since = since
         self._most = most
@@ -106,14 +115,14 @@ class StepLog(Observer):
         self.steps.clear()
         self._moments.clear()
 
-    def before(self, step: Taken, code: Role) -> None:
+    def before(self, step: Step, code: Role) -> None:
         """Look at all nodes before the first step that is written down."""
         if self._index == self._since:
             self._code[step.node] = code
             self._now = {node: dict(self._places(node, one)) for node, one in self._code.items()}
             self._initial = {place: v for state in self._now.values() for place, v in state.items()}
 
-    def after(self, step: Taken, code: Role, effects: Effects | None) -> bool:
+    def after(self, step: Step, code: Role, effects: Effects | None) -> bool:
         """Write a step down, if it is one of those."""
         self._code[step.node] = code
         if self._since <= self._index < self._since + self._most:
@@ -128,7 +137,7 @@ class StepLog(Observer):
 
     def folded(
         self, cuts: Collection[int] = (), numbers: Sequence[int] | None = None
-    ) -> Iterator[tuple[calls.Entry, Step]]:
+    ) -> Iterator[tuple[calls.Entry, PageStep]]:
         """Yield the steps with each call as one; see `calls.folded`."""
         entries = calls.folded(self._moments, cuts, numbers)
         places = calls.numbers(entries)
@@ -168,7 +177,7 @@ class StepLog(Observer):
 
     # --- a step ------------------------------------------------------------------------------
 
-    def _described(self, step: Taken, code: Role, effects: Effects | None) -> Step:
+    def _described(self, step: Step, code: Role, effects: Effects | None) -> PageStep:
         number = len(self.steps)
         sender: NodeId | None = None
         sent: int | None = None
@@ -215,7 +224,7 @@ class StepLog(Observer):
             choices.append(f"now = {now}")
         if effects is None:
             choices.append("ignored: no handler accepts it in this state")
-        return Step(
+        return PageStep(
             node=self._name(step.node),
             kind=kind,
             event=event,
@@ -238,7 +247,7 @@ class StepLog(Observer):
     def _name(self, node: NodeId) -> str:
         return self._services.get(node, node)
 
-    def _event(self, step: Taken, effects: Effects) -> calls.CallEvent | None:
+    def _event(self, step: Step, effects: Effects) -> calls.CallEvent | None:
         """Return what a step does to a call."""
         if self._model is None or not isinstance(step, Request):
             return None
@@ -337,7 +346,7 @@ class Watched(Observer):
             self._monitor.begin(module, cluster, code)
         self._log.begin(module, cluster, code)
 
-    def before(self, step: Taken, code: Role) -> None:
+    def before(self, step: Step, code: Role) -> None:
         """Show the log which step comes next."""
         self._log.before(step, code)
 
@@ -345,7 +354,7 @@ class Watched(Observer):
         """Show the monitor the clocks; return whether it has seen enough."""
         return self._monitor is not None and self._monitor.clocks(readings)
 
-    def after(self, step: Taken, code: Role, effects: Effects | None) -> bool:
+    def after(self, step: Step, code: Role, effects: Effects | None) -> bool:
         """Show both what a step did; return whether the monitor has seen enough."""
         stops = self._monitor is not None and self._monitor.after(step, code, effects)
         self._log.after(step, code, effects)

@@ -62,7 +62,7 @@ class Graph:
         return zip(self.targets[state], self.by[state], strict=True)
 
 
-Step = tuple[int, int, int]
+Edge = tuple[int, int, int]
 """An edge: its source, its target, and the number of its kind."""
 
 
@@ -153,9 +153,9 @@ def _components(graph: Graph, states: Collection[int], unsent: int) -> Iterator[
                     yield part
 
 
-def loop(graph: Graph, part: Part, first: int, can: Sequence[int]) -> list[Step]:
+def loop(graph: Graph, part: Part, first: int, can: Sequence[int]) -> list[Edge]:
     """Return a short fair cycle through the state `first`; empty if it may stutter there."""
-    found: list[Step] = []
+    found: list[Edge] = []
     while True:
         always, took, sent = can[first], 0, 0
         for state, _, number in found:
@@ -170,7 +170,7 @@ def loop(graph: Graph, part: Part, first: int, can: Sequence[int]) -> list[Step]
             found += _shortest_path(graph, part, here, lambda step: step[1] == first)
             continue
 
-        def helps(step: Step, missed: int = missed, took: int = took) -> bool:
+        def helps(step: Edge, missed: int = missed, took: int = took) -> bool:
             kind = graph.kinds[step[2]]
             ends = (kind.took | ~can[step[1]]) & ~took | kind.sent & (graph.awaited | took)
             return bool(ends & missed)
@@ -179,10 +179,10 @@ def loop(graph: Graph, part: Part, first: int, can: Sequence[int]) -> list[Step]
 
 
 def _shortest_path(
-    graph: Graph, part: Part, first: int, ends: Callable[[Step], bool]
-) -> list[Step]:
+    graph: Graph, part: Part, first: int, ends: Callable[[Edge], bool]
+) -> list[Edge]:
     """Return a shortest path in a component whose last step satisfies `ends`."""
-    reached: dict[int, Step | None] = {first: None}
+    reached: dict[int, Edge | None] = {first: None}
     waiting = deque([first])
     while waiting:
         state = waiting.popleft()

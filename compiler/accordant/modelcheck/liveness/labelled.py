@@ -22,7 +22,7 @@ from accordant.model.term import TRUE, Sort, Symbol
 from accordant.modelcheck.handlers import handler_name
 from accordant.modelcheck.liveness.clocks.timed import Precision, zoned
 from accordant.modelcheck.liveness.draws import renewed
-from accordant.modelcheck.liveness.fair_cycles import Kind, Step
+from accordant.modelcheck.liveness.fair_cycles import Edge, Kind
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled, has_ranges, in_range
 from accordant.modelcheck.liveness.state_graph import CompiledGraph, StateGraph
 from accordant.modelcheck.replay import ReplayError, replay, with_positions
@@ -31,8 +31,7 @@ from accordant.native.layout import Layout
 from accordant.native.renewal import Renewals
 from accordant.native.source import Labels, check_size
 from accordant.native.symmetry import symmetric_sorts
-from accordant.verdict import Step as Taken
-from accordant.verdict import Trace
+from accordant.verdict import Step, Trace
 
 _FEW = 100
 """The states that the evaluator expands before the instance is compiled."""
@@ -43,7 +42,7 @@ STAGE = 16_000
 """The number of states in the first stage of a search."""
 
 Names = Mapping[tuple[Sort, Value], Value]
-Path = tuple[Structure, Sequence[tuple[Step, Names]]]
+Path = tuple[Structure, Sequence[tuple[Edge, Names]]]
 """An initial state, and edges. Each has the true names of the ordered values in its states."""
 
 
@@ -215,7 +214,7 @@ class Instance:
         cleared = dict.fromkeys(self.asked.labels, frozenset[Row]())
         return replace(state, relations={**state.relations, **cleared})
 
-    def stem(self, pending: Mapping[int, Step | None], state: int) -> tuple[list[Step], int]:
+    def stem(self, pending: Mapping[int, Edge | None], state: int) -> tuple[list[Edge], int]:
         """Return a path to a pending state, and after how many steps the premise holds."""
         later = []
         while (step := pending[state]) is not None:
@@ -224,7 +223,7 @@ class Instance:
         path = self.space.path_to(state)
         return [*path, *reversed(later)], len(path)
 
-    def trace(self, model: Model, steps: Iterable[Taken], start: Structure | None = None) -> Trace:
+    def trace(self, model: Model, steps: Iterable[Step], start: Structure | None = None) -> Trace:
         """Replay steps in the model without labels. Raises `ReplayError` if that fails."""
         own = {action.name: action for action in model.actions}
         taken = []
@@ -238,7 +237,7 @@ class Instance:
                 return trace
         raise ReplayError("an execution of an instance does not replay")
 
-    def step(self, edge: Step) -> Taken:
+    def step(self, edge: Edge) -> Step:
         """Return the evaluator's step for an edge. Raises `ReplayError` if it has none."""
         asked, space, width = self.asked, self.space, self.labels.events
         lasts = dict(zip(asked.model.actions, asked.lasts, strict=False))
@@ -253,7 +252,7 @@ class Instance:
                 and kind == space.graph.kinds[edge[2]]
                 and not self.priority.take(state, action, arguments)
             ):
-                return Taken(action, arguments)
+                return Step(action, arguments)
         raise ReplayError("the evaluator does not take a step of an execution")
 
     @cached_property

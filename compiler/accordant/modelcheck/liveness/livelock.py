@@ -60,12 +60,12 @@ from accordant.model.term import (
     free_variables,
     subterms,
 )
-from accordant.modelcheck.liveness.fair_cycles import Kind, Step, fair_part, loop
+from accordant.modelcheck.liveness.fair_cycles import Edge, Kind, fair_part, loop
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.state_graph import NODE
 from accordant.modelcheck.replay import take
-from accordant.verdict import Step as Taken
+from accordant.verdict import Step
 
 _SHIFTS = 32
 """The most shifts with one cut that are tried in an instance, and the most observed ones."""
@@ -82,8 +82,8 @@ class Livelock:
     """
 
     start: Structure
-    prefix: Sequence[Taken]
-    cycle: Sequence[Taken]
+    prefix: Sequence[Step]
+    cycle: Sequence[Step]
     due: int
     raised: tuple[str, ...]
 
@@ -123,7 +123,7 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
         if not rewinds:
             continue
         kinds, targets, by = list(graph.kinds), list(graph.targets), list(graph.by)
-        deliveries: dict[int, list[Step]] = {}  # by the kind of a rewind
+        deliveries: dict[int, list[Edge]] = {}  # by the kind of a rewind
         for state, target, steps in rewinds:
             took = sent = 0
             for _, _, number in steps:
@@ -137,7 +137,7 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
         if part is None:
             continue
         first = next(state for state in pending if state in part.states)
-        cycle, times, took = list[tuple[Taken, int]](), 0, 0
+        cycle, times, took = list[tuple[Step, int]](), 0, 0
         for edge in loop(rewound, part, first, graph.can):
             for step in deliveries.get(edge[2], [edge]):
                 if step == edge or kinds[step[2]].took & ~took:
@@ -256,7 +256,7 @@ def _shifts(instance: Instance, row: Row) -> Iterator[Shift]:
             yield Shift(moved, frozenset[Symbol]().union(*(sorts[sort] for sort in moved)))
 
 
-def _observed(instance: Instance, row: Row, pending: Mapping[int, Step | None]) -> Iterator[Shift]:
+def _observed(instance: Instance, row: Row, pending: Mapping[int, Edge | None]) -> Iterator[Shift]:
     """Yield the commonest shifts by which variables grow along paths, each at its own rate.
 
     The ends of such a path agree in all that has no value of a shiftable sort.
@@ -298,7 +298,7 @@ def _observed(instance: Instance, row: Row, pending: Mapping[int, Step | None]) 
 
 def _rewinds(
     instance: Instance, shift: Shift, numbers: Mapping[int, int]
-) -> Iterator[tuple[int, int, list[Step]]]:
+) -> Iterator[tuple[int, int, list[Edge]]]:
     """Yield each rewind among some states: from, to, and deliveries of what it would drop."""
     graph, lowered = instance.space.graph, lowering(instance, shift)
     dropped = events_where(instance, lambda sort, index: shift.down(sort, index) < 0)
@@ -408,7 +408,7 @@ class _Run:
             start = grown(model, start, sort, ((self._last + 1) * times + reach) * distance)
         self.start = start
 
-    def shifted(self, step: Taken, times: int) -> Taken:
+    def shifted(self, step: Step, times: int) -> Step:
         """Return a step with its arguments shifted so many times."""
         arguments = dict(step.arguments)
         for variable, value in arguments.items():
@@ -417,11 +417,9 @@ class _Run:
                 arguments[variable] = values[
                     self._shift.up(variable.sort, values.index(value), times)
                 ]
-        return Taken(step.action, arguments)
+        return Step(step.action, arguments)
 
-    def repeats(
-        self, prefix: Sequence[Taken], cycle: Sequence[tuple[Taken, int]], row: Row
-    ) -> bool:
+    def repeats(self, prefix: Sequence[Step], cycle: Sequence[tuple[Step, int]], row: Row) -> bool:
         """Whether the cycle, each step with its own number of shifts, is a livelock."""
         instance, asked = self._instance, self._instance.asked
         steps = list(prefix)

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple, TypeVar
 from accordant.deadline import Deadline
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import machine
-from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, Step, fair_part
+from accordant.modelcheck.liveness.fair_cycles import Edge, Graph, Kind, fair_part
 from accordant.modelcheck.liveness.fairness import GROUPS
 from accordant.native.graph import NativeGraph
 from accordant.native.layout import Layout
@@ -154,7 +154,7 @@ class StateGraph:
         """Return the number of a state, if it is known."""
         return self._numbers.get(bits)
 
-    def path_to(self, state: int) -> list[Step]:
+    def path_to(self, state: int) -> list[Edge]:
         """Return a shortest path from the initial state."""
         path = []
         while state:
@@ -163,21 +163,21 @@ class StateGraph:
             state = parent
         return path[::-1]
 
-    def pending(self, row: int) -> dict[int, Step | None]:
+    def pending(self, row: int) -> dict[int, Edge | None]:
         """Return the expanded states that follow the premise without the goal, nearest first.
 
         Each comes with the step that leads to it, or None if the premise holds there. A goal that
         has to last does not end them.
         """
-        reached: dict[int, Step | None] = {}
-        begins: dict[int, list[tuple[int, Step | None]]] = {}  # by depth
+        reached: dict[int, Edge | None] = {}
+        begins: dict[int, list[tuple[int, Edge | None]]] = {}  # by depth
         depths, waits = list[int](), bytearray(len(self.states))
         for state, mark in enumerate(self.marks):
             depths.append(depths[self.parents[state]] + 1 if state else 0)
             waits[state] = self._labels.always or not mark.after >> row & 1
             if waits[state] and mark.before >> row & 1:
                 begins.setdefault(depths[state], []).append((state, None))
-        depth, level = 0, list[tuple[int, Step | None]]()
+        depth, level = 0, list[tuple[int, Edge | None]]()
         while begins or level:
             present, level = (*level, *begins.pop(depth, ())), []
             for state, by in present:

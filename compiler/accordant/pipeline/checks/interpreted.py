@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Literal
 
 from accordant.frontend import Compiled
-from accordant.interpreter.machine import Machine, Step
+from accordant.interpreter.machine import Machine, SpecStep
 from accordant.interpreter.random_executions import Search, limited, search
 from accordant.interpreter.spec import Spec
 from accordant.interpreter.state import State
@@ -179,7 +179,7 @@ def _replay(reader: Reader, name: str | None, truncated: bool) -> Replayed:
     claim = next((one for one in machine.claims() if one.name == name), None)
     last = trace.steps[-1].action.assertions if trace.steps else ()
     asserts = claim is None and any(assertion.name == name for assertion in last)
-    steps: list[Step] = []
+    steps: list[SpecStep] = []
     with limited(instance.meter, _WORK):
         states = [machine.initial(instance)]  # several, where the model's choices are ambiguous
 
@@ -224,7 +224,7 @@ def _path(state: State) -> list[State]:
 
 
 def _outcomes(
-    machine: Machine, state: State, step: Step, given: partial[list[Value]]
+    machine: Machine, state: State, step: SpecStep, given: partial[list[Value]]
 ) -> Iterator[State | Exception]:
     """Yield what a step leads to, for each way to make its choices as the model did."""
     scripts: list[list[Value]] = [[]]

@@ -12,7 +12,7 @@ from accordant import verdict
 from accordant.finite.domains.integers import OTHER, lookup
 from accordant.finite.evaluate import carrier
 from accordant.finite.operations import rank
-from accordant.interpreter.machine import Claim, Machine, Step
+from accordant.interpreter.machine import Claim, Machine, SpecStep
 from accordant.interpreter.proposals import constant_type
 from accordant.interpreter.spec import OF_CALLS, Spec
 from accordant.interpreter.state import SHARED, Instance
@@ -198,7 +198,7 @@ class Reader:
                     found.append(self._given(step, choice.variables, type_))
         return list(dict.fromkeys(found))
 
-    def steps(self, index: int) -> list[Step]:
+    def steps(self, index: int) -> list[SpecStep]:
         """Return the interpreter's steps for one of the model: several for a forged broadcast."""
         step = self.trace.steps[index]
         action, trigger = step.action, step.action.trigger
@@ -206,7 +206,7 @@ class Reader:
             before, after = self._clocks(index), self._clocks(index + 1)
             gains = (after.get(n, 0) - before.get(n, 0) for n in range(max(after, default=-1) + 1))
             time = Fraction(cast("int", step.arguments[trigger.amount]), 10**6)
-            return [Step("tick", arguments=tuple(gains), time=time)]
+            return [SpecStep("tick", arguments=tuple(gains), time=time)]
         peers: list[int | None] = [None]
         match trigger:
             case system.Received(name, sender):
@@ -224,18 +224,18 @@ class Reader:
                 words = {system.Started: "start", system.Recovered: "recover"}
                 kind, name = words.get(type(trigger), "crash"), ""
         node = self._node(step, action.node)
-        return self._events(index, [Step(kind, node, name, (), peer) for peer in peers])
+        return self._events(index, [SpecStep(kind, node, name, (), peer) for peer in peers])
 
     def _call(
         self, index: int, kind: str, call: system.CallSite, fields: Sequence[system.FieldParameters]
-    ) -> Step:
+    ) -> SpecStep:
         """Return a step of a call. In the model, the service's steps begin with their caller."""
         step = self.trace.steps[index]
         role, name = (call.service, call.operation) if kind == "lands" else (call.role, call.label)
         node, skipped = step.action.node, {"runs": 1, "delayed": 2}.get(kind, 0)
         if skipped:
             (node,) = fields[skipped - 1].variables
-        event = Step(kind, self._node(step, node), name)
+        event = SpecStep(kind, self._node(step, node), name)
         spec = self._spec_of(index, role, event)
         pairs = zip(fields[skipped:], spec.event(role, kind, name).parts, strict=True)
         return event._replace(
@@ -244,7 +244,7 @@ class Reader:
             old=spec is not self.machine.spec,
         )
 
-    def _spec_of(self, index: int, role: str, event: Step) -> Spec:
+    def _spec_of(self, index: int, role: str, event: SpecStep) -> Spec:
         """Return the version in which a step of a call happens."""
         return self.machine.spec
 
@@ -253,7 +253,7 @@ class Reader:
     ) -> Value:
         return self._field(step, field, type_)
 
-    def _events(self, index: int, events: list[Step]) -> list[Step]:
+    def _events(self, index: int, events: list[SpecStep]) -> list[SpecStep]:
         """Return the events of a step of the model with their arguments and handler."""
         step, first = self.trace.steps[index], events[0]
         action = step.action
@@ -270,7 +270,7 @@ class Reader:
         spec: Spec,
         action: system.Action,
         handlers: Sequence[tree.Handler],
-        event: Step,
+        event: SpecStep,
         lines: Sequence[int | None],
     ) -> tree.Handler | None:
         """Return the handler in one of the `lines`, or that of the task which a timeout wakes."""
@@ -286,7 +286,7 @@ class Reader:
             return found if first.name == action.name else None
         return found
 
-    def _accepts_sender(self, handler: tree.Handler, event: Step) -> bool:
+    def _accepts_sender(self, handler: tree.Handler, event: SpecStep) -> bool:
         role = handler.event.sender_role
         return role is None or event.peer in self.numbers[role.text].values()
 

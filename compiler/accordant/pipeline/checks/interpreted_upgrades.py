@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from accordant import verdict
 from accordant.interpreter.conversion import Unconvertible, convert
-from accordant.interpreter.machine import Claim, Step
+from accordant.interpreter.machine import Claim, SpecStep
 from accordant.interpreter.spec import Spec
 from accordant.interpreter.state import Instance
 from accordant.interpreter.upgrades import Upgrade
@@ -55,7 +55,7 @@ class UpgradeReader(Reader):
             for (node,) in relations[symbol_of(role, flag)]
         )
 
-    def _spec_of(self, index: int, role: str, event: Step) -> Spec:
+    def _spec_of(self, index: int, role: str, event: SpecStep) -> Spec:
         if event.kind == "lands":
             return self._machines[self._is_new_call(index)].spec
         return self._machines[event.node in self._upgraded(index)].spec
@@ -89,11 +89,11 @@ class UpgradeReader(Reader):
         except Unconvertible:
             raise Undecided("a call has a value that its version does not have") from None
 
-    def _events(self, index: int, events: list[Step]) -> list[Step]:
+    def _events(self, index: int, events: list[SpecStep]) -> list[SpecStep]:
         step, first, change = self.trace.steps[index], events[0], self._composed.steps[0]
         words = {change.upgrade: "upgrade", change.rollback: "rollback", change.stop: "stop"}
         if first.kind == "request" and first.name in words:
-            return [Step(words[first.name], -1 if first.name == change.stop else first.node)]
+            return [SpecStep(words[first.name], -1 if first.name == change.stop else first.node)]
         side, role = int(first.node in self._upgraded(index)), step.action.role
         name, arguments = self._name(side, role, first), ()
         try:
@@ -124,13 +124,13 @@ class UpgradeReader(Reader):
             for event in events
         ]
 
-    def _name(self, side: int, role: str, event: Step) -> str:
+    def _name(self, side: int, role: str, event: SpecStep) -> str:
         """Return what a version calls an event of the composition; nothing if it lacks it."""
         wanted = _KINDS.get(event.kind), role if event.kind == "timeout" else "", event.name
         names = self._composed.versions[side].names.items()
         return next((key[2] for key, composed in names if (*key[:2], composed) == wanted), "")
 
-    def _arguments(self, side: int, step: verdict.Step, event: Step) -> tuple[Value, ...]:
+    def _arguments(self, side: int, step: verdict.Step, event: SpecStep) -> tuple[Value, ...]:
         """Return the fields that a version has. Raises `Unconvertible` if it discards the event."""
         whole, role, spec = self._composed.whole, step.action.role, self._machines[side].spec
         timers = (timer for one in whole.roles if one.type.name == role for timer in one.timers)

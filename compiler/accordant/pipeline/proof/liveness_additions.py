@@ -53,7 +53,7 @@ class _Failure(NamedTuple):
     obligation: Obligation
 
 
-class Search:
+class AdditionSearch:
     """The search for the additions with which the proof of one claim gets furthest."""
 
     def __init__(

@@ -91,11 +91,11 @@ def _with_additions(
     written = _Check(model, claim, Additions(), facts, tools, unproved)
     if (not written.unproved or not model.calls) and written.result.obligations:
         return written.result
-    from accordant.pipeline.proof.liveness_additions import Search
+    from accordant.pipeline.proof.liveness_additions import AdditionSearch
 
     cache = tools.cache or RunCache(None)
     deadline = Deadline(_ADDITIONS_SHARE * time_left())
-    search = Search(model, claim, facts, cache, tools.seed, deadline)
+    search = AdditionSearch(model, claim, facts, cache, tools.seed, deadline)
     added = search.run(written.unproved, derive=derive)
     if added == Additions():
         return written.result_with(search.likely)

@@ -102,7 +102,7 @@ class Send:
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class PageStep:
     """A step of one node.
 
     `event` is what happens (`Prepare(b1)`), `name` what it is called without its values, by which
@@ -144,7 +144,7 @@ class Execution:
     tone: Tone
     nodes: Mapping[str, tuple[str, ...]]
     initial: Mapping[str, str]
-    steps: tuple[Step, ...]
+    steps: tuple[PageStep, ...]
     remarks: tuple[str, ...] = ()
     facts: Mapping[str, str] | None = None
     ending: str = ""

@@ -15,7 +15,7 @@ from msgspec.structs import asdict
 
 from accordant.document import common
 from accordant.document.proofs import Counterexample, Lasso
-from accordant.report.html.document import Change, Execution, Kind, Lines, Send, Step, Tone
+from accordant.report.html.document import Change, Execution, Kind, Lines, PageStep, Send, Tone
 from accordant.report.text.calls import call_arrow, call_node, call_text
 
 Handlers: TypeAlias = Mapping[str, Lines | None]
@@ -67,7 +67,7 @@ def execution(
     witness: common.Witness | None = None,
 ) -> Execution:
     """Return an execution."""
-    steps: list[Step] = []
+    steps: list[PageStep] = []
     now = dict(data.initial)
     for step in data.steps:
         sends = tuple(_sends(step.changed.records, data.elements))
@@ -141,10 +141,10 @@ def _sends(records: Iterable[str], elements: Mapping[str, Iterable[str]]) -> Ite
 
 
 def _step(
-    data: common.Step, earlier: Sequence[Step], now: Mapping[str, str], handlers: Handlers
-) -> Step:
+    data: common.Step, earlier: Sequence[PageStep], now: Mapping[str, str], handlers: Handlers
+) -> PageStep:
     kind, event = _kind(data)
-    step = Step(
+    step = PageStep(
         node=data.node,
         kind=kind,
         event=event,
@@ -164,7 +164,7 @@ def _step(
     return with_call(step, data.call) if isinstance(data.call, common.Call) else step
 
 
-def with_call(step: Step, call: common.Call) -> Step:
+def with_call(step: PageStep, call: common.Call) -> PageStep:
     """Return a step as a part of a call."""
     drawn = call_arrow(call)
     return replace(
@@ -205,7 +205,7 @@ def _kind(data: common.Step) -> tuple[Kind, str]:
     return "other", event
 
 
-def _sent(sender: str, message: str, data: common.Step, earlier: Sequence[Step]) -> int | None:
+def _sent(sender: str, message: str, data: common.Step, earlier: Sequence[PageStep]) -> int | None:
     """Return the index of the step that sent what this one receives: the last that did."""
     sent = f"sent {message} from {sender}"
     everybody = f"{sent} to every "
@@ -217,7 +217,7 @@ def _sent(sender: str, message: str, data: common.Step, earlier: Sequence[Step])
 
 
 def _nodes(
-    data: common.Execution, steps: Sequence[Step], handlers: Handlers
+    data: common.Execution, steps: Sequence[PageStep], handlers: Handlers
 ) -> dict[str, tuple[str, ...]]:
     """Return by role, in the order of the spec, all nodes: a claim may speak of an idle one."""
     known = {step.node for step in steps} | {step.sender for step in steps}
@@ -245,7 +245,7 @@ def _facts(data: common.Execution) -> dict[str, str]:
     return facts | dict(data.constants)
 
 
-def interleaved(steps: Sequence[Step]) -> tuple[Step, ...]:
+def interleaved(steps: Sequence[PageStep]) -> tuple[PageStep, ...]:
     """Return the steps of an execution in an order in which nodes take turns; the last stays last.
 
     Each step is given a time later than that of its node's step before it, and than that of the

@@ -232,7 +232,7 @@ class _Times:
         first = initial_structure(self._asked.model, changed(first, functions=functions))
         return first, [list(map(own, group)) for group in self._coarse.exactly(steps)]
 
-    def can_repeat(self, cycle: Sequence[fair_cycles.Step], endless: Endless, exact: bool) -> bool:
+    def can_repeat(self, cycle: Sequence[fair_cycles.Edge], endless: Endless, exact: bool) -> bool:
         """Whether a cycle is fair, and repeats, if `solve` finds times for it."""
         instance = self._instance
         kinds = [instance.space.graph.kinds[number] for _, _, number in cycle]

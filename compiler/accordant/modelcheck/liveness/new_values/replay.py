@@ -46,7 +46,7 @@ from accordant.model.term import (
     free_variables,
     subterms,
 )
-from accordant.modelcheck.liveness.fair_cycles import Step as Edge
+from accordant.modelcheck.liveness.fair_cycles import Edge
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.livelock import grown
 from accordant.modelcheck.liveness.new_values.families import (

@@ -23,7 +23,7 @@ from typing import Final, NamedTuple
 from accordant.deadline import Deadline
 from accordant.model.clocks import Ticked, TimerLayout
 from accordant.model.term import symbols_of
-from accordant.modelcheck.liveness.fair_cycles import Graph, Kind, Step, fair_part, fair_parts, loop
+from accordant.modelcheck.liveness.fair_cycles import Edge, Graph, Kind, fair_part, fair_parts, loop
 from accordant.modelcheck.liveness.fairness import CHOICES, FULL, PASSING, TICK, Event
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.livelock import events_where
@@ -43,7 +43,7 @@ class Move(NamedTuple):
     """A `step` of the instance, and the `narrowings` from its end to the node `target`."""
 
     target: int
-    step: Step
+    step: Edge
     narrowings: tuple[Narrowing, ...]
 
 
@@ -88,7 +88,7 @@ class _Numbering:
         return Graph(own.awaited, list(self.kinds), self.can, self.targets, self.by, own.finite)
 
 
-def _places(graph: Graph, cycle: Sequence[Step]) -> Iterator[tuple[int, int]]:
+def _places(graph: Graph, cycle: Sequence[Edge]) -> Iterator[tuple[int, int]]:
     """Yield the source of each step of a cycle, and which of its edges the step is."""
     return ((source, list(graph.steps(source)).index((to, by))) for source, to, by in cycle)
 

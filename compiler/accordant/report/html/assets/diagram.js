@@ -180,7 +180,7 @@ function bend([x1, y1], [x2, y2], passed) {
 }
 
 /**
- * @param {Step["kind"]} kind
+ * @param {PageStep["kind"]} kind
  * @param {number} x
  * @param {number} y
  * @param {number} index

@@ -228,7 +228,7 @@ class ExecutionView {
 
   /**
    * What happens in a step, without its node.
-   * @param {Step} step
+   * @param {PageStep} step
    * @returns {Child[]}
    */
   said(step) {
@@ -308,7 +308,7 @@ class ExecutionView {
     return because.length > 0 && make("p", { class: "because" }, ...because.map((text) => make("span", {}, text)));
   }
 
-  /** @param {Step} step */
+  /** @param {PageStep} step */
   changes(step) {
     if (!step.changes.length) return make("p", { class: "hint" }, "No variable changes.");
     const rows = step.changes.map(({ place, before, after }) =>
@@ -317,7 +317,7 @@ class ExecutionView {
     return make("table", { class: "changes" }, make("caption", {}, "Changes"), make("tbody", {}, ...rows));
   }
 
-  /** @param {Step} step */
+  /** @param {PageStep} step */
   records(step) {
     if (!step.records.length) return null;
     return make("ul", { class: "records" }, ...step.records.map((record) => make("li", {}, record)));
@@ -402,7 +402,7 @@ class ExecutionView {
 
 /**
  * Return what a step chooses, changes and outputs. For a crash, that is what it erases.
- * @param {Step} step
+ * @param {PageStep} step
  */
 function effectsOf({ node, kind, event, choices, changes, records }) {
   const own = `${node}.`;

@@ -49,7 +49,7 @@
  */
 
 /**
- * @typedef {object} Step
+ * @typedef {object} PageStep
  * @property {string} node
  * @property {"message" | "request" | "timeout" | "crash" | "forge" | "call" | "unanswered" | "late" | "other"} kind
  * @property {string} event
@@ -72,7 +72,7 @@
  * @property {Tone} tone
  * @property {Record<string, string[]>} nodes
  * @property {Record<string, string>} initial
- * @property {Step[]} steps
+ * @property {PageStep[]} steps
  * @property {string[]} remarks
  * @property {Record<string, string> | null} facts
  * @property {string} ending
