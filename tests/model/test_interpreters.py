@@ -2,8 +2,8 @@
 
 To cover a new term class, draw it in `CollectionTerms`: a test here fails until then. To cover
 a new sort, add it, with some symbols, to `tests.finite.vocabulary` and to `MODEL`. To cover a new
-interpreter, add a function to `INTERPRETERS`. `prove.counting` reads only facts about quorums, and
-is checked in `tests/prove/test_facts.py`.
+interpreter, add a function to `INTERPRETERS`. `prove.quorums.counting` reads only facts about
+quorums, and is checked in `tests/prove/test_facts.py`.
 """
 
 from __future__ import annotations
@@ -23,6 +23,8 @@ from accordant.finite.fast.bounds import Span, spans
 from accordant.finite.fast.compiled import compile_formula, known_sizes
 from accordant.finite.structure import Structure, Value
 from accordant.inference.atoms.atom import Atom
+from accordant.inference.backward.samples import Samples
+from accordant.inference.denial.states import Compiler, numbering, state_of
 from accordant.inference.sampling.samples import sample_of
 from accordant.inference.sampling.table import CompiledTable, PlainTable, Table, Tables
 from accordant.model.formulas.forms import (
@@ -43,6 +45,8 @@ from accordant.model.term import (
     Element,
     Equal,
     Function,
+    Iff,
+    Ite,
     Number,
     Operation,
     Quantified,
@@ -280,6 +284,33 @@ def columns_in_c(case: Case) -> Iterator[Value]:
     return _columns(case, table)
 
 
+def numbered_states(case: Case) -> Iterator[Value]:
+    """This translator refuses `Iff` and `Ite`, so formulas with them are rewritten first."""
+    compiler = Compiler(MODEL)
+    names = {variable: f"x{i}" for i, variable in enumerate(case.variables)}
+    functions = []
+    for formula in case.formulas:
+        if any(isinstance(term, Iff | Ite) for term in subterms(formula)):
+            formula = negation_normal(lift_conditionals(formula))
+        distinct = rename(formula, numbered("bound "), {})  # as in a lowered model
+        body = f"return {compiler.text(distinct, names)}"
+        functions.append(compiler.function([*names.values()], [body]))
+    for structure in case.states:
+        numbers = numbering(MODEL, structure)
+        values = [numbers[variable.sort][value] for variable, value in case.values.items()]
+        state = state_of(MODEL, structure)
+        yield from (bool(function(state, *values)) for function in functions)
+
+
+def sample_queries(case: Case) -> Iterator[Value]:
+    """The formulas are the literals of a query, whose variables already have values."""
+    samples = Samples(case.model, Deadline(None), None)
+    truths = samples._growing(case.formulas)
+    for structure in case.states:
+        samples.states = [samples.state(structure)]
+        yield from truths(dict(case.values))
+
+
 def z3_terms(case: Case) -> Iterator[Value]:
     """Every carrier is an enumeration, so Z3 decides the quantifiers."""
     carriers = case.first.carriers
@@ -317,16 +348,18 @@ INTERPRETERS = {
     circuit: 100,
     columns_in_python: 100,
     columns_in_c: 100,
+    numbered_states: 60,
+    sample_queries: 60,
     z3_terms: 8,
     smt_rules: 4,
 }
 """Each with its number of cases, for a few seconds at most."""
 
 
-WITH_INTEGERS = {python: 150, native: 8, circuit_with_integers: 20}
+WITH_INTEGERS = {python: 150, native: 8, circuit_with_integers: 20, sample_queries: 30}
 """The same for formulas with integers."""
 
-WITH_LISTS = {python: 60, native: 3}
+WITH_LISTS = {python: 60, native: 3, sample_queries: 30}
 """The same for formulas with lists and maps."""
 
 

@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import count, product
-from typing import TypeAlias
+from typing import TypeAlias, assert_never
 
 from accordant.model import term as t
 from accordant.model.sorts import EnumSort, OpaqueSort, OrderedSort, RoleSort, SetSort
@@ -260,7 +260,10 @@ class _Counting:
                 return _any((_not(parts[0]), parts[1]))
             case t.Ite() if parts[0] in ("true", "false"):
                 return parts[1] if parts[0] == "true" else parts[2]
-        return (smtlib.head_of(term), *parts)
+            case t.Ite() | t.Iff() | t.Equal() | t.AtMost() | t.Arithmetic():
+                return (smtlib.head_of(term), *parts)
+            case _:
+                assert_never(term)
 
 
 def _some(region: _Region) -> Expr:

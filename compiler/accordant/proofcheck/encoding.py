@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from typing import assert_never
 
 from accordant.model import term as t
 from accordant.model.formulas.forms import uniqueness
@@ -215,8 +216,20 @@ class Encoder:
                 name = smtlib.name_of(type(term).__name__.lower(), repr(binder))
                 self.binders[name] = binder
                 return self._call(name, free, term.sort)
-            case _:
+            case (
+                t.Not()
+                | t.And()
+                | t.Or()
+                | t.Implies()
+                | t.Iff()
+                | t.Ite()
+                | t.Equal()
+                | t.AtMost()
+                | t.Arithmetic()
+            ):
                 return (smtlib.head_of(term), *[self._term(part) for part in t.children(term)])
+            case _:
+                assert_never(term)
 
 
 def _sort_name(sort: Sort) -> str:

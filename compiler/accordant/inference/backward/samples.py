@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
 from itertools import count
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, assert_never
 
 from pysat.examples.rc2 import RC2
 from pysat.formula import WCNF
@@ -39,10 +39,15 @@ from accordant.model.term import (
     Element,
     Equal,
     Iff,
+    Implies,
+    Ite,
+    Join,
     Not,
     Number,
     Operation,
     Or,
+    Quantified,
+    Sum,
     Symbol,
     Term,
     Truth,
@@ -232,10 +237,12 @@ class Samples:
             case _ if (atom := present(term)) is not None:
                 keys = atom.arguments[: -atom.symbol.unique]
                 return f"({self._row(keys)} in s[{self._keys[atom.symbol]}])"
-            case _:
+            case Apply() | Implies() | Ite() | Quantified() | Sum() | Join() | Operation():
                 variables = variables_of([term])
                 compiled = self._constant(machine(self._model).compile(term, variables))
                 return f"(spend({_CALL}) or {compiled}(s[0], *{self._row(variables)}))"
+            case _:
+                assert_never(term)
 
     def _loops(self, literals: Sequence[Term], bound: list[Var]) -> Iterator[str]:
         """Yield the clauses of a comprehension, and note the variables that they bind."""

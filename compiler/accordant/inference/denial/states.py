@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, assert_never
 
 from accordant.finite.structure import Structure
 from accordant.model.sorts import OrderedSort
@@ -17,13 +17,21 @@ from accordant.model.term import (
     BOOL,
     And,
     Apply,
+    Arithmetic,
+    AtMost,
     Element,
     Equal,
+    Iff,
     Implies,
+    Ite,
+    Join,
     Not,
+    Number,
+    Operation,
     Or,
     Quantified,
     Sort,
+    Sum,
     Term,
     Truth,
     Var,
@@ -115,8 +123,20 @@ class Compiler:
                 inner.update((v, f"b{len(names)}_{i}") for i, v in enumerate(variables))
                 loops = " ".join(f"for {inner[v]} in {self.range(v)}" for v in variables)
                 return f"{'any' if kind == 'exists' else 'all'}({self.text(body, inner)} {loops})"
-            case _:
+            case (
+                Var()
+                | Iff()
+                | Ite()
+                | Number()
+                | Arithmetic()
+                | AtMost()
+                | Sum()
+                | Join()
+                | Operation()
+            ):
                 raise ValueError("records have no such terms")
+            case _:
+                assert_never(term)
 
     def range(self, variable: Var) -> str:
         """Return an expression for the elements that a variable may stand for."""

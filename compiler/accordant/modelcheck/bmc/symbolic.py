@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial, reduce
 from itertools import combinations, product
-from typing import Any, Self, TypeAlias
+from typing import Any, Self, TypeAlias, assert_never
 
 from accordant.deadline import Deadline, spend
 from accordant.finite.domains.collections import with_ranges
@@ -31,19 +31,26 @@ from accordant.model.term import (
     BOOL,
     FALSE,
     INT,
+    And,
     Apply,
     Arithmetic,
     AtMost,
+    Element,
+    Equal,
+    Iff,
     Implies,
     Ite,
     Join,
+    Not,
     Number,
     Operation,
+    Or,
     Quantified,
     Sort,
     Sum,
     Symbol,
     Term,
+    Truth,
     Var,
     symbols_of,
 )
@@ -393,8 +400,21 @@ class SymbolicGrounder(CellGrounder):
                 return self._remembered(self.free(term), operate)
             case Sum() | Join():
                 return self._remembered(self.free(term), self._fold(term))
-            case _:
+            case (
+                Truth()
+                | Element()
+                | Equal()
+                | AtMost()
+                | Not()
+                | And()
+                | Or()
+                | Implies()
+                | Iff()
+                | Quantified()
+            ):
                 raise TypeError(f"not an integer, list or map: {term}")
+            case _:
+                assert_never(term)
 
     def _fold(self, term: Sum | Join) -> Callable[[], int]:
         """Compile a sum or join, one variable after another; computed ones come last."""

@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from itertools import count, product
 from math import prod
-from typing import Final
+from typing import Final, assert_never
 
 from accordant.model.formulas.forms import instantiate, numbered, rebuild, rename
 from accordant.model.formulas.operations import at, empty, is_empty, length
@@ -36,6 +36,7 @@ from accordant.model.term import (
     And,
     Apply,
     Arithmetic,
+    AtMost,
     Element,
     Equal,
     Iff,
@@ -43,6 +44,7 @@ from accordant.model.term import (
     Ite,
     Join,
     Not,
+    Number,
     Operation,
     Or,
     Quantified,
@@ -50,6 +52,7 @@ from accordant.model.term import (
     Sum,
     Symbol,
     Term,
+    Truth,
     Var,
     arithmetic,
     at_most,
@@ -270,8 +273,22 @@ class Encoder:
                 index = self._index()
                 there = (in_range(whole, index), *map(equal, self._row(whole, index), row))
                 return self._normal(exists((index,), conjunction(there)), truth)
-            case _:
+            case (
+                Var()
+                | Truth()
+                | Element()
+                | Number()
+                | Arithmetic()
+                | Apply()
+                | Equal()
+                | AtMost()
+                | Sum()
+                | Join()
+                | Operation()
+            ):
                 return self._term(term) if truth else negation(self._term(term))
+            case _:
+                assert_never(term)
 
     def _row(self, whole: Term, index: Term) -> list[Term]:
         sorts = leaves(self.lists[whole.sort].element)
@@ -347,8 +364,24 @@ class Encoder:
                 return _function(name, [*map(self._argument, arguments)], term.sort)
             case Sum() | Join():
                 return self._name(term, "uninterpreted")[0]
-            case _:
+            case (
+                Var()
+                | Truth()
+                | Element()
+                | Number()
+                | Arithmetic()
+                | Equal()
+                | AtMost()
+                | Not()
+                | And()
+                | Or()
+                | Implies()
+                | Iff()
+                | Quantified()
+            ):
                 return rebuild(term, self._argument)
+            case _:
+                assert_never(term)
 
     def _constant(self, term: Term) -> Term:
         """Return a name for a closed conditional or sum, so that it can be part of a trigger."""
