@@ -8,7 +8,6 @@ import pytest
 from accordant.model.system import Model
 from accordant.modelcheck.background import Question, answers
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.explicit import deep
 from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.explicit.starts import begin
@@ -136,5 +135,5 @@ def test_without_a_compiler_it_ends_at_once(monkeypatch: pytest.MonkeyPatch) -> 
     def refuse(*given: object) -> None:
         raise NoCompiler
 
-    monkeypatch.setattr(deep, "Novelty", refuse)
+    monkeypatch.setattr("accordant.native.novelty.Novelty", refuse)
     assert DeepSearch(lock()[0]).violation(["closed"], LONG) is None
