@@ -41,9 +41,21 @@ def full(room: str) -> str:
     return found[0]
 
 
+def _section(heading: str) -> str:
+    """Return the text of ARCHITECTURE.md from a heading to the next one of its level."""
+    after = (ROOT / "ARCHITECTURE.md").read_text("utf-8").split(f"\n{heading}\n")[1]
+    return after.split(f"\n{heading.split()[0]} ")[0]
+
+
+TIERS = [
+    {full(name) for name in re.findall(r"(?m)^\| `(\w+)`", _section(f"### The {tier}"))}
+    for tier in ("core", "searches", "tools")
+]
+
+
 def rooms() -> dict[str, frozenset[str]]:
     """Return what each room may import of the house besides itself, as the map has it."""
-    section = (ROOT / "ARCHITECTURE.md").read_text("utf-8").split("\n## ")[1]
+    section = _section("## Packages")
     rows = [line.strip("|").split("|") for line in section.splitlines() if line.startswith("| `")]
     cells = {full(first.strip(" `")): last.strip() for first, *_, last in rows}
     clients = {full(name) for name in ("command", "editor", "mcp_server", "pytest_plugin")}

@@ -19,6 +19,7 @@ from tests.packages import (
     NAMES,
     PACKAGES,
     ROOT,
+    TIERS,
     dotted,
     full,
     room,
@@ -85,6 +86,35 @@ def test_the_map_names_files_that_are_there(page: str) -> None:
     named = re.findall(r"`([\w/.]+\.(?:py|lark|accord|toml))`", text)
     assert named
     assert [name for name in named if not any(f.endswith("/" + name) for f in files)] == []
+
+
+def test_the_map_names_folders_that_are_there() -> None:
+    named = re.findall(r"`([\w/]+/)`", (ROOT / "ARCHITECTURE.md").read_text("utf-8"))
+    files = "\n".join(f"/{path.relative_to(ROOT)}" for path in tracked())
+    assert named
+    assert [name for name in named if f"/{name}" not in files] == []
+
+
+def test_every_package_is_in_one_tier() -> None:
+    listed = [package for tier in TIERS for package in tier]
+    assert sorted(listed) == sorted(MAY_IMPORT.keys() - {"accordant", "generated"})
+
+
+def test_only_one_package_may_import_from_a_later_tier() -> None:
+    core, searches, tools = TIERS
+    upward = {
+        (package, other)
+        for tier, later in ((core, searches | tools), (searches, tools))
+        for package in tier
+        for other in MAY_IMPORT[package] & later
+    }
+    assert upward == {("accordant.searches", "accordant.modelcheck")}
+
+
+def test_the_core_uses_few_names_of_the_searches() -> None:
+    listed = imports(NAMES["accordant.searches"].with_suffix(".pyi"))
+    assert {room(name) for _, name in listed} == MAY_IMPORT["accordant.searches"]
+    assert len(listed) <= 30
 
 
 def test_arrows_run_one_way() -> None:

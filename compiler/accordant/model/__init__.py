@@ -1,1 +1,4 @@
-"""The language of the middle: a protocol as a transition system of first-order terms."""
+"""The language of the middle: a protocol as a transition system of first-order terms.
+
+Read `system` first, and then `term`.
+"""

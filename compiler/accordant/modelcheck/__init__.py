@@ -1,4 +1,7 @@
-"""Model checking of finite instances: bounded, explicit-state, liveness and scenarios."""
+"""Model checking of finite instances: bounded, explicit-state, liveness and scenarios.
+
+Read `portfolio` first: it runs the searches for a violation of safety.
+"""
 
 LIVENESS_STATES = 500_000
 """The default limit on the states of one instance for `possible` and `eventually`."""

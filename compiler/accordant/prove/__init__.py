@@ -1,1 +1,4 @@
-"""The prover: inductiveness for instances of any size, by weakest preconditions and Z3."""
+"""The prover: inductiveness for instances of any size, by weakest preconditions and Z3.
+
+Read `obligations` first, for what has to be shown, and then `solve`.
+"""

@@ -31,20 +31,29 @@ from accordant.model.formulas.forms import transform
 from accordant.model.formulas.tags import padding_invariants
 from accordant.model.system import Action, Axiom, Model, Property
 from accordant.model.term import BOOL, FALSE, INT, TRUE, Symbol, Term, conjunction, symbols_of
-from accordant.modelcheck.bmc.sat import FALSE_LITERAL, Literal
-from accordant.modelcheck.bmc.transition import State, Transition
-from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
-from accordant.modelcheck.instances.enumeration import (
-    induction_scopes,
-    resized_scopes,
-    uneven_scopes,
-)
-from accordant.modelcheck.instances.needs import claim_needs
-from accordant.modelcheck.instances.scope import Scope, is_single, uniform_scopes, with_parameters
-from accordant.modelcheck.replay import ReplayError, is_initial, take
 from accordant.prove.encoding.columns import Columns
 from accordant.prove.hypotheses.relevance import Relevance, Relevant
 from accordant.prove.obligations import uses_sums
+from accordant.searches import (
+    FALSE_LITERAL,
+    Literal,
+    ReplayError,
+    Scope,
+    State,
+    Transition,
+    claim_needs,
+    confirm,
+    confirm_initial,
+    confirm_step,
+    induction_scopes,
+    is_initial,
+    is_single,
+    resized_scopes,
+    take,
+    uneven_scopes,
+    uniform_scopes,
+    with_parameters,
+)
 from accordant.verdict import Counterexample, Obligation, Step
 
 _Start: TypeAlias = typing.Literal["initial", "step", "state"]
@@ -328,7 +337,7 @@ class CounterexampleFinder:
         model = self.context.model
         facts = [fact.formula for fact in self.context.facts if scope.free_quorums]
         if self._integers:
-            from accordant.modelcheck.bmc.symbolic_unrolling import with_free_parameters  # loads Z3
+            from accordant.searches import with_free_parameters  # loads Z3
 
             scope = with_free_parameters(model, scope)
         only = None if self._columns is None else action
@@ -481,7 +490,7 @@ class _Symbolic:
         deadline: Deadline,
         only: Action | None,
     ) -> None:
-        from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling
+        from accordant.searches import SymbolicUnrolling
 
         unrolling = self.unrolling = SymbolicUnrolling(model, scope, start == "initial", deadline)
         unrolling.circuit.require([unrolling.rigid.closed(fact)] for fact in facts)
@@ -519,7 +528,7 @@ class _Symbolic:
         self, obligation: Obligation, assumptions: Sequence[Literal], deadline: Deadline
     ) -> tuple[Structure, Step | None]:
         """Return a state that is near the initial one and has small integers, and its step."""
-        from accordant.modelcheck.bmc.symbolic_clocks import round_clocks
+        from accordant.searches import round_clocks
 
         unrolling, kept = self.unrolling, list(assumptions)
         first, layers = unrolling.first, [unrolling.layer(0)] if obligation.action else []

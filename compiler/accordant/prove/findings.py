@@ -12,9 +12,7 @@ from accordant.verdict import Key, Reachable
 
 if TYPE_CHECKING:
     from accordant.model.system import Property
-    from accordant.modelcheck.evaluated import EvaluatedSearch
-    from accordant.modelcheck.liveness.instances import Survey
-    from accordant.modelcheck.portfolio import Search
+    from accordant.searches import EvaluatedSearch, Search, Survey
     from accordant.verdict import ScenarioResult
 
 

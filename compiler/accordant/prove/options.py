@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from accordant.cache import Cache
-from accordant.modelcheck import LIVENESS_STATES
 from accordant.prove.effort.policy import FULL, Policy
+from accordant.searches import LIVENESS_STATES
 
 if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool

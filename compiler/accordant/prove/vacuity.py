@@ -27,8 +27,8 @@ from accordant.prove.theory import Effort
 from accordant.verdict import Finding, Proved
 
 if TYPE_CHECKING:
-    from accordant.modelcheck.portfolio import Search
     from accordant.prove.counterexample import CounterexampleFinder
+    from accordant.searches import Search
 
 _WORK = 3.0  # for executions of every action; one that is not seen by then is a note
 _WALK_WORK = 0.5  # for random executions that spare the solver the actions they take
@@ -88,7 +88,7 @@ def findings(
 
 def _initial_states(model: Model, search: Search, deadline: Deadline) -> list[Finding]:
     """Look for a scope with an initial state. One is enough: the others differ in size only."""
-    from accordant.modelcheck.bmc.symbolic_search import BeyondLimits  # loads Z3
+    from accordant.searches import BeyondLimits  # loads Z3
 
     reason = ""
     for scope in search.scopes:

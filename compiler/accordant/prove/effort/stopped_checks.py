@@ -7,7 +7,7 @@ from typing import Final, TypeVar
 from msgspec.structs import replace
 
 from accordant.deadline import time_left
-from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
+from accordant.searches import LATE, MORE_TIME, RAISE_LIMITS
 from accordant.verdict import Unknown
 
 AFTER_FIRST_LOOK: Final = "stopped after a first look"
