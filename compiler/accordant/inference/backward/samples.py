@@ -9,18 +9,18 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
 from itertools import count
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, assert_never
 
 from pysat.examples.rc2 import RC2
 from pysat.formula import WCNF
 
 from accordant.deadline import Deadline, spend
+from accordant.finite.domains.collections import computed_sorts
+from accordant.finite.domains.integers import is_keyed
 from accordant.finite.evaluate import carrier
-from accordant.finite.integers import is_keyed
 from accordant.finite.operations import get
-from accordant.finite.ranges import computed_sorts
+from accordant.finite.steps.successors import machine
 from accordant.finite.structure import OTHER, Row, Structure, Value
-from accordant.finite.successors import machine
 from accordant.inference.atoms.atom import FORMALS, occurrences
 from accordant.inference.backward.formulas import definitions, elements, is_inequality, is_row
 from accordant.inference.lemma import Lemma, Part
@@ -39,10 +39,15 @@ from accordant.model.term import (
     Element,
     Equal,
     Iff,
+    Implies,
+    Ite,
+    Join,
     Not,
     Number,
     Operation,
     Or,
+    Quantified,
+    Sum,
     Symbol,
     Term,
     Truth,
@@ -54,7 +59,7 @@ from accordant.model.term import (
     python_operation,
     subterms,
 )
-from accordant.prove.ematching import present
+from accordant.prove.solvers.ematching import present
 
 State: TypeAlias = tuple[Any, ...]
 """A structure, then a table for each symbol, then the keys of each option that have a content."""
@@ -232,10 +237,12 @@ class Samples:
             case _ if (atom := present(term)) is not None:
                 keys = atom.arguments[: -atom.symbol.unique]
                 return f"({self._row(keys)} in s[{self._keys[atom.symbol]}])"
-            case _:
+            case Apply() | Implies() | Ite() | Quantified() | Sum() | Join() | Operation():
                 variables = variables_of([term])
                 compiled = self._constant(machine(self._model).compile(term, variables))
                 return f"(spend({_CALL}) or {compiled}(s[0], *{self._row(variables)}))"
+            case _:
+                assert_never(term)
 
     def _loops(self, literals: Sequence[Term], bound: list[Var]) -> Iterator[str]:
         """Yield the clauses of a comprehension, and note the variables that they bind."""

@@ -11,14 +11,14 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache, RunCache
 from accordant.deadline import Deadline, time_left
-from accordant.finite.integers import has_computed_values
+from accordant.finite.domains.integers import has_computed_values
 from accordant.model.added_steps import Addition, Additions
 from accordant.model.fairness import row_of
 from accordant.model.liveness.additions import Extended, extended
 from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Axiom, Eventuality, Model, Property, Update
 from accordant.model.term import FALSE, Term, conjunction, forall, negation
-from accordant.prove.assumed import assumptions, work_of
+from accordant.prove.hypotheses.used_assumptions import assumptions, work_of
 from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer
 from accordant.prove.theory import Effort
@@ -91,11 +91,11 @@ def _with_additions(
     written = _Check(model, claim, Additions(), facts, tools, unproved)
     if (not written.unproved or not model.calls) and written.result.obligations:
         return written.result
-    from accordant.pipeline.proof.liveness_additions import Search
+    from accordant.pipeline.proof.liveness_additions import AdditionSearch
 
     cache = tools.cache or RunCache(None)
     deadline = Deadline(_ADDITIONS_SHARE * time_left())
-    search = Search(model, claim, facts, cache, tools.seed, deadline)
+    search = AdditionSearch(model, claim, facts, cache, tools.seed, deadline)
     added = search.run(written.unproved, derive=derive)
     if added == Additions():
         return written.result_with(search.likely)
@@ -222,7 +222,7 @@ def _cases(claim: Eventuality) -> tuple[Term, ...]:
 
 def _occurs(model: Model, claim: Eventuality, formula: Term, deadline: Deadline) -> bool:
     """Whether a formula holds in some execution, in which only armed timers fire."""
-    from accordant.modelcheck.search import Search
+    from accordant.modelcheck.portfolio import Search
     from accordant.modelcheck.untimed import with_arming
 
     armed = [timer.armed for timer in model.timers]

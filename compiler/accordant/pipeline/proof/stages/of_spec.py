@@ -14,7 +14,7 @@ from typing import Final
 from msgspec import structs
 
 from accordant.cache import RunCache
-from accordant.describe.infer import postponed_notes
+from accordant.describe.proofs.infer import postponed_notes
 from accordant.frontend import Compiled
 from accordant.model.claims import selects_all
 from accordant.model.system import Model
@@ -23,7 +23,6 @@ from accordant.pipeline.proof.linearizable import with_objects
 from accordant.pipeline.proof.stages import guesses, inference, last_run, searches, written
 from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.state import SpecState, Verdicts, run
-from accordant.pipeline.proof.unfinished import beside_derived
 from accordant.prove.findings import Findings
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
@@ -76,6 +75,8 @@ def final_report(state: SpecState) -> Report:
     assert report is not None  # the stage of the verdicts cannot be skipped
     last_run.record_failures(state.one, state.options.cache, report)
     if not state.is_decided and report.status == "refuted":
+        from accordant.pipeline.proof.unfinished import beside_derived
+
         # What inference has to say about the other claims would only distract from the bug.
         notes = postponed_notes(report) if state.uses_inferred else ()
         inferred = beside_derived(Inferred(notes=notes), state.derived)
@@ -112,7 +113,7 @@ def prove_without_inference(
 def advice(
     model: Model, obligations: Sequence[Obligation], seconds: float
 ) -> Mapping[Obligation, set[str]]:
-    """Suggest hypotheses for some obligations; see `prove.advice`."""
+    """Suggest hypotheses for some obligations; see `prove.hypotheses.advice`."""
     from accordant.inference.advisor import needs
 
     return needs(model, obligations, seconds)
