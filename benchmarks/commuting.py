@@ -68,7 +68,7 @@ class Instance:
         self.start = instance(model, sizes)
         program = write(model, self.start, symmetric=symmetric_sorts(model, self.start))
         self.layout = program.layout
-        self.engine = Engine(program, Limits(quick=True))
+        self.engine = Engine(program, Limits(unoptimized=True))
         self._priority = HandlerPriority(model)
         self._actions = {action.name: action for action in model.actions}
         # The same handlers, which wait for nothing but their own node.

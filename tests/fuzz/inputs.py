@@ -132,7 +132,7 @@ def examine(seed: int) -> Outcome:
     try:
         built = compiled(spec.text)
         model = built.model
-        with patch.object(graph, "load", partial(build.load, quick=True)):
+        with patch.object(graph, "load", partial(build.load, unoptimized=True)):
             result = decide(model, model.eventualities[0], 600, states=_STATES)
         verdict = confirmed(model, result.verdict)
         module = loaded_text(emit(built.protocol, spec_path="p.accord", proved=False), "inputs")

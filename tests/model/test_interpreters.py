@@ -199,7 +199,7 @@ def native(case: Case) -> Iterator[Value]:
     program = write(
         replace(case.model, symbols=(*symbols, *flags), actions=actions), states[0], priority=False
     )
-    with Engine(program, Limits(threads=1, quick=True)) as engine:
+    with Engine(program, Limits(threads=1, unoptimized=True)) as engine:
         for state in states:
             (after,) = {bits for _, bits in engine.successors(program.layout.pack(state))}
             yield from (bool(program.layout.unpack(after).relations[flag]) for flag in flags)

@@ -101,7 +101,7 @@ def test_one_job_has_one_thread_and_one_compiler_at_a_time(
 
     def explored(*given: object) -> None:
         assert engine.Limits().threads == 1
-        build.load(["int a;", "int b;"], quick=True)
+        build.load(["int a;", "int b;"], unoptimized=True)
         raise accordant.UsageError("enough")
 
     monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path))

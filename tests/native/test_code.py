@@ -136,7 +136,9 @@ def states_of_code(module: Module, sizes: Mapping[str, int], crashing: Collectio
 
 
 def states_of_model(model: Model, sizes: Mapping[str, int]) -> int:
-    with Engine(write(model, instance(model, sizes), claims=()), Limits(quick=True)) as engine:
+    with Engine(
+        write(model, instance(model, sizes), claims=()), Limits(unoptimized=True)
+    ) as engine:
         assert engine.run(60) is Stop.DONE
         return engine.progress.states
 

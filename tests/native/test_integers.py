@@ -85,7 +85,7 @@ def test_both_engines_take_the_same_steps_in_random_specs() -> None:
             continue
         program, rivals, rng = write(model, state), HandlerPriority(model), Random(seed)
         layout = program.layout
-        with Engine(program, Limits(threads=1, quick=True)) as engine:
+        with Engine(program, Limits(threads=1, unoptimized=True)) as engine:
             for _ in range(8):
                 steps = [(n, s) for n, s in taken(model, state, rivals) if layout.fits(s)]
                 expected = {(number, layout.pack(after)) for number, after in steps}

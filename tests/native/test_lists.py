@@ -78,7 +78,7 @@ def test_both_engines_take_the_same_steps(path: Path, sizes: dict) -> None:
     start, rivals, rng = instance(model, sizes), HandlerPriority(model), Random(0)
     program = write(model, start)
     layout = program.layout
-    with Engine(program, Limits(threads=1, quick=True)) as engine:
+    with Engine(program, Limits(threads=1, unoptimized=True)) as engine:
         for _ in range(3):
             state = start
             for _ in range(15):
@@ -102,7 +102,7 @@ role N single:
     (state,) = (after for _, after in taken(model, start, priority) if after != start)
     expected = {(number, layout.pack(after)) for number, after in taken(model, state, priority)}
     assert sum(bits == layout.pack(start) for _, bits in expected) == 2
-    with Engine(program, Limits(threads=1, quick=True)) as engine:
+    with Engine(program, Limits(threads=1, unoptimized=True)) as engine:
         assert set(engine.successors(layout.pack(state))) == expected
 
 

@@ -31,7 +31,7 @@ def test_the_state_counts_are_those_of_dense_states(
     model = model_of(name)
     start = instance(model, sizes_of(sizes))
     program = write(model, start, claims=(), symmetric=symmetric_sorts(model, start), sparse=True)
-    with Engine(program, Limits(quick=True)) as engine:
+    with Engine(program, Limits(unoptimized=True)) as engine:
         assert engine.run(60) is Stop.DONE
         assert (engine.progress.all_states, engine.progress.states) == (int(states), int(distinct))
 

@@ -36,7 +36,7 @@ MANY = 100_000
 SMALLER = {"sharded_store": "Router=1,Mover=1,Slot=1,Page=1,Name=1,Id=1,Call=1,int=1"}
 """Sizes for a spec whose default instance is too large for C."""
 
-ONE = Limits(threads=1, quick=True)
+ONE = Limits(threads=1, unoptimized=True)
 
 Names = dict[tuple[Sort, Value], Value]
 
@@ -90,7 +90,7 @@ def test_instances_have_so_many_states(name: str, sizes: str, states: str) -> No
     found = []
     for sorts in ((), symmetric_sorts(model, start)):
         program = write(model, start, claims=(), symmetric=sorts)
-        with Engine(program, Limits(quick=int(states) < MANY)) as engine:
+        with Engine(program, Limits(unoptimized=int(states) < MANY)) as engine:
             assert engine.run(60) is Stop.DONE
             found.append(engine.progress.states)
     if os.environ.get("ACCORDANT_UPDATE_GOLDENS"):
@@ -162,7 +162,7 @@ def test_a_full_disk_ends_a_visit_that_needs_it() -> None:
     model = model_of("paxos")
     start = instance(model, {"Acceptor": 3, "Learner": 1, "Ballot": 3})
     limit, most = resource.getrlimit(resource.RLIMIT_FSIZE)
-    with Engine(write(model, start), Limits(memory=8 << 20, threads=1, quick=True)) as engine:
+    with Engine(write(model, start), Limits(memory=8 << 20, threads=1, unoptimized=True)) as engine:
         resource.setrlimit(resource.RLIMIT_FSIZE, (1 << 16, most))
         try:
             assert engine.run(60) is Stop.DISK

@@ -79,16 +79,16 @@ def _works(command: Sequence[str]) -> bool:
     return True
 
 
-def load(texts: Sequence[str], quick: bool = False, level: str = "-O1") -> ctypes.CDLL:
+def load(texts: Sequence[str], unoptimized: bool = False, level: str = "-O1") -> ctypes.CDLL:
     """Return the library of C texts, a new one each time. Raises `NoCompiler`.
 
-    `quick`: compile in a third of the time what then takes several times as long. Otherwise
+    `unoptimized`: compile in a third of the time what then takes several times as long. Otherwise
     `level` says how much to optimize.
     """
     command = compiler()
     if command is None:
         raise NoCompiler("there is no C compiler")
-    command = (*command, "-O0" if quick else level, *_FLAGS)
+    command = (*command, "-O0" if unoptimized else level, *_FLAGS)
     key, store = "\0".join((platform_name(), *command, *texts)), Store()
     with tempfile.TemporaryDirectory(prefix="accordant-") as own:
         # A search keeps its states in the library's globals, so each needs a copy.

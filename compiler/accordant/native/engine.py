@@ -32,7 +32,7 @@ _STATE_TICKS = 3
 """The ticks that expanding a state counts, besides those of its steps."""
 
 _UNOPTIMIZED = 3.5
-"""A `quick` program is slower by this factor, and compiles in half the time."""
+"""An unoptimized program is slower by this factor, and compiles in half the time."""
 
 _AGAIN = 0.06
 """The share of a compilation's work that it takes to write and load the same program again."""
@@ -56,15 +56,16 @@ class Stop(Enum):
 class Limits:
     """What a search may use: bytes of `memory`, number of `states`, `threads`.
 
-    `kept`: whether the states are still there afterwards. `quick`: see `build.load`. `compiled`:
-    the programs of the searches that share these limits, whose compilation has been counted.
+    `kept`: whether the states are still there afterwards. `unoptimized`: see `build.load`.
+    `compiled`: the programs of the searches that share these limits, whose compilation has been
+    counted.
     """
 
     memory: int = 4 * _GIGABYTE
     states: int = 1 << 62
     threads: int = field(default_factory=cores)
     kept: bool = False
-    quick: bool = False
+    unoptimized: bool = False
     width: int = 0
     compiled: set[tuple[tuple[str, ...], bool]] = field(default_factory=set, compare=False)
 
@@ -119,7 +120,7 @@ class Engine:
         self.work = 0.0
         """The work of all runs so far."""
         self._words = program.layout.words
-        self._library = _typed(load(program.files, self.limits.quick))
+        self._library = _typed(load(program.files, self.limits.unoptimized))
         # Open as long as the engine is: `_finish` closes it.
         self._file = tempfile.TemporaryFile(prefix="accordant-states-")  # noqa: SIM115  outlives this call
         memory = self.limits.memory
@@ -137,8 +138,8 @@ class Engine:
         if not begun:
             self._finish()
             raise MemoryError
-        key = (program.files, self.limits.quick)
-        share = _AGAIN if key in self.limits.compiled else 1 / (1 + self.limits.quick)
+        key = (program.files, self.limits.unoptimized)
+        share = _AGAIN if key in self.limits.compiled else 1 / (1 + self.limits.unoptimized)
         self.limits.compiled.add(key)
         spend(share * program.compilation)
 
@@ -162,7 +163,7 @@ class Engine:
 
         After a violation the level is finished, unless `hurry` is set.
         """
-        tick = self.program.tick * (_UNOPTIMIZED if self.limits.quick else 1.0)
+        tick = self.program.tick * (_UNOPTIMIZED if self.limits.unoptimized else 1.0)
         ticks = 1 + int(min(work / tick, 2.0**60))
         stop = Stop(self._library.run(ticks, _STATE_TICKS, int(hurry)))
         done = tick * (ticks + self._library.overrun())

@@ -63,7 +63,7 @@ class NativeGraph:
             "kinds": (events, events, 4, 4),
             "marks": (events, events, rows, rows),
         }
-        self._use(load([NO_INLINING + text for text in program.files], quick=True))
+        self._use(load([NO_INLINING + text for text in program.files], unoptimized=True))
         spend(program.compilation)
 
     def _use(self, library: ctypes.CDLL) -> None:

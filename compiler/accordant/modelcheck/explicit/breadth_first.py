@@ -191,13 +191,13 @@ class NativeVisit(Visit):
         kept: Collection[Symbol] | None = None,
         priority: HandlerPriority | None = None,
         counted: bool = True,
-        quick: bool = True,
+        unoptimized: bool = True,
         zones: Zones | None = None,
     ) -> None:
         """`symmetric`: whether to use symmetry reduction.
 
-        `kept`, `priority`: see `write`. `counted`: see `symmetric_sorts`. `quick`: whether to begin
-        with a program that compiles sooner, in case there are few states. `zones`: what is
+        `kept`, `priority`: see `write`. `counted`: see `symmetric_sorts`. `unoptimized`: whether to
+        begin with a program that compiles sooner, in case there are few states. `zones`: what is
         compiled in place of the model.
         """
         super().__init__(model, start, claims, priority)
@@ -215,7 +215,7 @@ class NativeVisit(Visit):
             zones=zones,
         )
         self._limits = limits or Limits()
-        self.engine = Engine(self.program, replace(self._limits, quick=quick))
+        self.engine = Engine(self.program, replace(self._limits, unoptimized=unoptimized))
 
     @property
     def progress(self) -> Progress:
@@ -233,7 +233,7 @@ class NativeVisit(Visit):
 
     def save(self, folder: Path) -> bool:
         """Write a checkpoint, if there is space for it."""
-        if self.engine.limits.quick:
+        if self.engine.limits.unoptimized:
             return False  # it takes less time to begin again
         return Store(folder).save("states", self._key, self.engine.save)
 
@@ -257,13 +257,13 @@ class NativeVisit(Visit):
     def _advance(self, work: float) -> Stop:
         until, stop = self.work + work, Stop.TIME
         while stop is Stop.TIME and self.work < until and self.deadline.seconds_left > 0:
-            if self.engine.limits.quick and self._has_many_states():  # begin again, faster
+            if self.engine.limits.unoptimized and self._has_many_states():  # begin again, faster
                 self.engine.close()
                 self.engine = Engine(self.program, self._limits)
                 self._forget()
             engine, before = self.engine, self.engine.work
             engine.set_deadline(self.deadline.seconds_left)
-            stop = engine.run(min(until - self.work, _EARLY if engine.limits.quick else work))
+            stop = engine.run(min(until - self.work, _EARLY if engine.limits.unoptimized else work))
             self.work += engine.work - before
         return stop
 

@@ -249,7 +249,7 @@ class Sweep:
             if not (number or own.zoned) or isinstance(visits[i], NativeVisit):
                 stop = self._run(instance, visits[i], work)
             if stop is Stop.LIMIT and isinstance(visits[i], EvaluatedVisit):
-                visits[i] = self._ready(own.native(start, self.limits, quick=number == 0))
+                visits[i] = self._ready(own.native(start, self.limits, unoptimized=number == 0))
                 stop = self._run(instance, visits[i], work)
             stops.add(stop)
             instance.count()

@@ -82,14 +82,16 @@ class Searched:
         return safety_zones(self.model, start, self.claims, self.instants)
 
     def native(
-        self, start: Structure, limits: Limits, symmetric: bool = True, quick: bool = True
+        self, start: Structure, limits: Limits, symmetric: bool = True, unoptimized: bool = True
     ) -> NativeVisit:
         """Return a visit by the native engine. Raises `NoCompiler`."""
         if self.without is not None:
             raise TooLarge(self.without)
         if self.zoned:
-            return _ZoneVisit(self, start, limits, symmetric, quick)
-        return NativeVisit(self.model, start, self.claims, limits, symmetric, quick=quick)
+            return _ZoneVisit(self, start, limits, symmetric, unoptimized)
+        return NativeVisit(
+            self.model, start, self.claims, limits, symmetric, unoptimized=unoptimized
+        )
 
     def timed(
         self, layout: Layout, steps: Sequence[tuple[int, int]], last: int | None, claim: str
@@ -155,11 +157,22 @@ class _ZoneVisit(NativeVisit):
     """A visit of symbolic states. A violation for which there are no real times is only a doubt."""
 
     def __init__(
-        self, instance: Searched, start: Structure, limits: Limits, symmetric: bool, quick: bool
+        self,
+        instance: Searched,
+        start: Structure,
+        limits: Limits,
+        symmetric: bool,
+        unoptimized: bool,
     ) -> None:
         self._instance, zones = instance, instance.zones(start)
         super().__init__(
-            instance.model, start, instance.claims, limits, symmetric, quick=quick, zones=zones
+            instance.model,
+            start,
+            instance.claims,
+            limits,
+            symmetric,
+            unoptimized=unoptimized,
+            zones=zones,
         )
 
     def _traces(self, found: Collection[str]) -> Iterator[tuple[str, Trace | None]]:
