@@ -8,7 +8,7 @@ mutant is applied to a temporary copy of the source, where `verify` must exit wi
 cache. Then `verify --check` runs. A NAME is that of a mutant or of a file, and may have wildcards.
 
 The exit code is 1 if an edit no longer applies or no longer gives a proof. Survivors are only
-listed: docs/certificates.md explains them.
+listed.
 """
 
 from __future__ import annotations

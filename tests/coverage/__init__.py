@@ -1,0 +1,1 @@
+"""Tests of `coverage`, and of the checks of claims in `verify`."""

@@ -1,3 +1,5 @@
+"""Fixtures for the tests of `coverage`."""
+
 import pytest
 
 
