@@ -78,7 +78,8 @@ def verify(
     """Prove the claims of a spec for any number of nodes, inferring invariants where needed.
 
     `spec` is a path or a bundled name. The options are those of `accordant verify`, and times are
-    in seconds. `previous` is `--from`: the versions to upgrade from, oldest first.
+    in seconds. `previous` is `--from`: the versions to upgrade from, oldest first. `check` is
+    `--recheck`.
 
     A refuted claim is reported in the result, and raises nothing. These are raised:
 

@@ -187,10 +187,10 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="verify specs and generate their Python modules",
         description=(
             "Verify each spec, recheck the proof independently, generate its Python module, and "
-            "prove that the module implements the spec. A spec that is not proved is refused. In "
-            "two cases the module is written but the exit code is 3: if only model-checked claims "
-            "are undecided, which the module's header then names, and if the time limit stops the "
-            "proof checker or the validator."
+            "prove that the module implements the spec. A spec that is not proved is refused. If "
+            "only model-checked claims are undecided, the module is written and its header names "
+            "them. It is also written if the time limit stops the proof checker or the validator. "
+            "In both cases the exit code is 3."
         ),
         kinds=[settings.BuildSettings],
         html=False,
@@ -432,8 +432,8 @@ def _step_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "--size",
         default="",
         metavar="NAME=N,…",
-        help="numbers of nodes and values, parameter values, int=N for integers from -N to N, and "
-        "list=N for lists of up to N elements",
+        help="numbers of nodes and values, parameter values, int=N for integers within N of zero "
+        "or of a literal or parameter, and list=N for lists of up to N elements",
     )
     parser.add_argument(
         "--counterexample",

@@ -103,7 +103,8 @@ class Monitor:
       be faulty.
     - `unsure` counts the steps that may have changed the code's state unnoticed. That can happen
       only if the monitor cannot see that state.
-    - `hidden_delay` is the number of milliseconds for which such code may wait without a sign.
+    - `hidden_delay` is the number of milliseconds for which a liveness test lets such code appear
+      idle, since it may be waiting for a timer of its own.
     """
 
     hidden_delay = 0

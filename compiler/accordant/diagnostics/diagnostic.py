@@ -61,7 +61,8 @@ class Diagnostic:
 
     `message` says what is wrong, `span` says where, and `help` says what to do.
 
-    If `help` is given as a `Fix`, it is split into its text and an `edit`.
+    `edit` is a change to the spec's text that follows this advice, if one is known. To set both
+    `help` and `edit`, pass a `Fix` as `help`.
     """
 
     code: Code

@@ -243,9 +243,9 @@ class ExploreSettings(Settings):
 
     size: tuple[tuple[str, int], ...] = option(
         kinds.SIZES,
-        "numbers of nodes and values, values of parameters, int=N for integers from -N to N, and "
-        "list=N for lists of up to N elements; the sizes that you leave out grow during the "
-        "search",
+        "numbers of nodes and values, values of parameters, int=N for integers within N of zero "
+        "or of a literal or parameter, and list=N for lists of up to N elements; the sizes that "
+        "you leave out grow during the search",
         (),
     )
     time: float | None = option(

@@ -42,9 +42,10 @@ class Databases:
       `sweep` or `sweeping`.
     - `retention` is the number of seconds for which a sweeper keeps a decision, counted from the
       start of its block. A block that takes longer may be aborted.
-    - `create=False` refuses to create the tables of the decisions.
+    - With `create=False`, the tables of the decisions must already exist, or using the object
+      raises `UsageError`. By default they are created.
 
-    It connects when it is first used. `close`, or the end of a `with`, closes its connections.
+    The object connects at its first use. `close`, or the end of a `with`, closes its connections.
     """
 
     def __init__(
@@ -75,7 +76,8 @@ class Databases:
     def outcome(self, id: str) -> Outcome:
         """Return the final outcome of a transaction. If it is still undecided, this aborts it.
 
-        Raises `Unavailable`, and `UsageError` for an id that is not from these databases.
+        Raises `Unavailable` if the decisions cannot be reached, and `UsageError` for an id that is
+        not from these databases.
         """
         parts = names.read_id(id) if isinstance(id, str) else None
         if parts is None:

@@ -27,4 +27,7 @@ class Aborted(_OfTransaction):
 
 
 class OutcomeUnknown(_OfTransaction):
-    """The transaction `id` commits in all databases or in none. `Databases.outcome` says which."""
+    """It is not known whether the transaction `id` commits in all databases or in none.
+
+    Ask `Databases.outcome` before you run its block again.
+    """

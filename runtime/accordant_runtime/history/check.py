@@ -35,7 +35,7 @@ class Bounds:
     steps: int = 10_000_000
     """The most steps of the model, for all parts of the history together."""
     stored: int = 2_000_000
-    """The most configurations in memory. Each takes 100 to 200 bytes."""
+    """The most states of the search that are kept in memory. Each takes 100 to 200 bytes."""
 
 
 @dataclass(frozen=True, slots=True)

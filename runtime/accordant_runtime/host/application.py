@@ -134,10 +134,10 @@ class Application(Protocol):
 
     `peers_changed()` is called after nodes have joined or left.
 
-    `prepare(peer, message)` is called before the node handles a message that is named in the
-    application's attribute `awaited`, so that the application can first fetch data that it refers
-    to. It returns None if nothing is missing, or else a future. If the future's result is false,
-    the message is dropped. A fifo or reliable message is offered again instead.
+    `prepare(peer, message)` lets the application fetch data that a message refers to, before the
+    node handles that message. List the names of such messages in the attribute `awaited`. Return
+    None if no data is missing, or else a future for the node to wait for. If the future's result is
+    false, the message is dropped. A fifo or reliable message is offered again instead.
 
     `operations` adds operations to the client protocol.
     """

@@ -641,7 +641,7 @@ class Host:
         return self._failure
 
     def link_counts(self) -> dict[NodeId, tuple[int, int]]:
-        """Return how many fifo and reliable messages each peer has acknowledged, and was sent."""
+        """Count the fifo and reliable messages to each peer, as a pair (acknowledged, sent)."""
         channels = {} if self._links is None else self._links.channels
         return {id: (c.outgoing.acknowledged, c.outgoing.end) for id, c in channels.items()}
 

@@ -65,7 +65,7 @@ def start(
     calls until it is added. `module` is the Raft module. docs/embedding.md#replicated-classes
     explains `repair_from`, `skip_calls` and `drop_attributes`.
 
-    Raises `ClassError`, `ConfigError` and `LoadError`, and `StorageError` on entry.
+    Raises `ClassError`, `ConfigError` or `LoadError`. Entering the block can raise `StorageError`.
     """
     skip = {} if skip_calls is None else skip_calls
     if not isinstance(skip, Mapping) or any(

@@ -9,8 +9,9 @@ from dataclasses import dataclass
 class Tuning:
     """Timeouts and sizes of a state machine on Raft. Times are in seconds.
 
-    Commands are sent in batches. With `gathering` and `spacing`, a fast disk gets a few large
-    batches, and the node does not wait for a slow one.
+    Commands are sent in batches, because one large batch costs less than many small ones.
+    `gathering` lets a batch wait for more commands. `spacing` limits how long it waits for the
+    previous batch, which matters on a slow disk.
 
     A node takes a snapshot when its log has grown by both `log_bytes` and `log_factor` times the
     size of the state.

@@ -123,9 +123,10 @@ class Statistics:
         yield _filled(
             CounterMetricFamily(
                 "accordant_refused",
-                "Frames and connections refused. The reasons are frame, role, ahead, hello, "
-                "cluster, certificate, tls, handshake, strangers (too many pending handshakes), "
-                "client, disk, removed and link.",
+                "Frames and connections refused. The reasons are frame, role (the sender's role "
+                "cannot send that message), ahead (a ballot or term is too high), hello, cluster, "
+                "certificate, tls, handshake, strangers (too many pending handshakes), client, "
+                "disk, removed and link. The node's log has the details.",
                 labels=["reason"],
             ),
             self.refused,
