@@ -6,8 +6,7 @@ import ast
 
 import pytest
 from accordant.diagnostics import Source
-from accordant.interpreter import Machine, Spec, Upgrade
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, Spec, Upgrade, search
 from msgspec.structs import replace
 
 from benchmarks.soundness.__main__ import edited, mutants, outcome

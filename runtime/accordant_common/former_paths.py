@@ -205,7 +205,6 @@ _MOVES = {
     ("accordant.inference.liveness", "accordant.inference.liveness"): "search=proof_search",
     ("accordant.inference.denial", "accordant.inference.denial"): "search=ic3",
     ("accordant.inference.numeric", "accordant.inference.numeric"): "search=invariant_search",
-    ("accordant.interpreter", "accordant.interpreter"): "search=random_executions",
     ("accordant.conformance.logs", "accordant.conformance.logs"): "search=execution_search",
     ("accordant.modelcheck", "accordant.modelcheck.instances"): (
         "scope enumeration needs instance=scenario_carriers initial_states "

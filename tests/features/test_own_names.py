@@ -7,8 +7,7 @@ import re
 import accordant
 import pytest
 from accordant.conformance import Monitor
-from accordant.interpreter import Machine
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, search
 from accordant.pipeline.checks.interpreted import spec_of
 from accordant.pipeline.files.modules import module_of
 from accordant.syntax.words import RESERVED as KEYWORDS

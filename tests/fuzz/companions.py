@@ -23,8 +23,7 @@ from typing import ClassVar
 from accordant.emit.identity import spec_hash
 from accordant.finite.steps import successors
 from accordant.frontend import Compiled, compile_file, demanding
-from accordant.interpreter import Machine
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, search
 from accordant.model.system import Model
 from accordant.modelcheck.linearizability.slots import with_slots
 from accordant.modelcheck.liveness import eventually, possible

@@ -17,8 +17,7 @@ from accordant.certify.evidence import Finder
 from accordant.certify.writing import certify
 from accordant.finite.evaluate import evaluate
 from accordant.frontend import Compiled
-from accordant.interpreter import Machine
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, search
 from accordant.interpreter.upgrades import Upgrade
 from accordant.interpreter.values import Undecided
 from accordant.model.system import Model, Requested

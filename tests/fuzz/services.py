@@ -39,8 +39,7 @@ from accordant.conformance import Monitor
 from accordant.diagnostics import SpecError
 from accordant.emit import emit
 from accordant.frontend import Compiled
-from accordant.interpreter import Machine
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, search
 from accordant.interpreter.state import State
 from accordant.interpreter.statements import Failed
 from accordant.interpreter.values import Undecided

@@ -5,8 +5,7 @@ from __future__ import annotations
 import pytest
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
-from accordant.interpreter import Machine, Spec
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, Spec, search
 from accordant.pipeline.checks.interpreted import interpret, replay, spec_of
 from accordant.pipeline.proof.claims import decide_claims
 from accordant.prove.options import VerifyOptions

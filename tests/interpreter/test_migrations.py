@@ -5,8 +5,7 @@ from collections import Counter
 import accordant
 import pytest
 from accordant.errors import InternalError
-from accordant.interpreter import Upgrade
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Upgrade, search
 from accordant.interpreter.values import Undecided
 from accordant.model.system import Requested
 from accordant.pipeline.checks.interpreted import replay_upgrade, spec_of

@@ -5,8 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from accordant.interpreter import Machine, Spec, Upgrade
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, Spec, Upgrade, search
 from accordant.interpreter.values import Undecided
 from accordant.syntax import load
 

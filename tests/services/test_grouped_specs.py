@@ -17,8 +17,7 @@ from accordant.editor.text import Text
 from accordant.emit.identity import spec_hash
 from accordant.emit.indexing.scans import scans
 from accordant.frontend import compile_source
-from accordant.interpreter import Machine
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, search
 from accordant.pipeline.checks.interpreted import spec_of
 from accordant.syntax.format import formatted
 from accordant.upgrade import compose

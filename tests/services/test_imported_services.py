@@ -16,8 +16,7 @@ from accordant.editor.text import Text
 from accordant.emit import emit
 from accordant.emit.identity import spec_hash
 from accordant.frontend import compile_file
-from accordant.interpreter import Machine
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, search
 from accordant.pipeline.checks.interpreted import spec_of
 
 from tests.compiling import ROOT

@@ -6,8 +6,7 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.interpreter import Machine, Spec, Upgrade
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, Spec, Upgrade, search
 from accordant.pipeline.checks.interpreted import interpret
 from accordant.syntax import load
 

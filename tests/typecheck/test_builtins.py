@@ -12,8 +12,7 @@ from accordant.editor.documents import View
 from accordant.editor.names import hover
 from accordant.editor.text import Text
 from accordant.frontend import compile_source
-from accordant.interpreter import Machine, Spec
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, Spec, search
 from accordant.pipeline.proof.claims import decide_claims
 from accordant.prove.options import VerifyOptions
 from accordant.typecheck.values.builtins import BUILTINS, NAMES

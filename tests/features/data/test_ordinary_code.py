@@ -7,8 +7,7 @@ from __future__ import annotations
 from textwrap import indent
 
 import pytest
-from accordant.interpreter import Machine, Spec
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, Spec, search
 
 from tests.compiling import compile_text
 from tests.features.data.tools import code_of, error_of, validation, verified

@@ -5,8 +5,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.editor.verdicts import claims, verdicts
-from accordant.interpreter import Machine
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, search
 from accordant.pipeline.checks.interpreted import spec_of
 from accordant.upgrade.texts import Spec
 

@@ -9,8 +9,7 @@ from accordant.diagnostics import Source
 from accordant.emit.identity import spec_hash
 from accordant.errors import UsageError
 from accordant.finite.steps.successors import machine
-from accordant.interpreter import Machine, Spec
-from accordant.interpreter import random_executions as search
+from accordant.interpreter import Machine, Spec, search
 from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Crashed, Requested, Ticked
 from accordant.modelcheck.explicit.starts import begin

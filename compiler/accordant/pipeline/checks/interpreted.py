@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Literal
 
 from accordant.frontend import Compiled
 from accordant.interpreter.machine import Machine, SpecStep
-from accordant.interpreter.random_executions import Search, limited, search
+from accordant.interpreter.search import Search, limited, search
 from accordant.interpreter.spec import Spec
 from accordant.interpreter.state import State
 from accordant.interpreter.statements import Failed, Impossible
