@@ -56,10 +56,12 @@ _MOVES = {
     ("accordant.editor", "accordant.editor"): "glance=incremental",
     ("accordant.command", "accordant"): "front=frontend mistakes=errors interrupts limits=frontend",
     ("accordant.command", "accordant.api"): "recall=result_cache",
+    ("accordant.command", "accordant.pipeline.proof"): (
+        "delays contradictions=delay_conflicts others=alternatives"
+    ),
     ("accordant.command", "accordant.pipeline"): (
-        "delays contradictions=delay_conflicts others=alternatives schedules "
         "searched=model_search executions=saved_executions overwriting write=spec_file modules "
-        "replaying=replay members=constants"
+        "schedules replaying=replay members=constants"
     ),
     ("accordant.command", "accordant.pipeline.proof.stages"): "found=of_spec",
     ("accordant.pipeline", "accordant.pipeline.proof.stages"): "lemmas=of_spec",
