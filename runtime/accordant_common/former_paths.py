@@ -56,10 +56,12 @@ _MOVES = {
     ("accordant.editor", "accordant.editor"): "glance=incremental",
     ("accordant.command", "accordant"): "front=frontend mistakes=errors interrupts limits=frontend",
     ("accordant.command", "accordant.api"): "recall=result_cache",
+    ("accordant.command", "accordant.pipeline.proof"): (
+        "delays contradictions=delay_conflicts others=alternatives"
+    ),
     ("accordant.command", "accordant.pipeline"): (
-        "delays contradictions=delay_conflicts others=alternatives schedules "
         "searched=model_search executions=saved_executions overwriting write=spec_file modules "
-        "replaying=replay members=constants"
+        "schedules replaying=replay members=constants"
     ),
     ("accordant.command", "accordant.pipeline.proof.stages"): "found=of_spec",
     ("accordant.pipeline", "accordant.pipeline.proof.stages"): "lemmas=of_spec",
@@ -205,7 +207,6 @@ _MOVES = {
     ("accordant.inference.liveness", "accordant.inference.liveness"): "search=proof_search",
     ("accordant.inference.denial", "accordant.inference.denial"): "search=ic3",
     ("accordant.inference.numeric", "accordant.inference.numeric"): "search=invariant_search",
-    ("accordant.interpreter", "accordant.interpreter"): "search=random_executions",
     ("accordant.conformance.logs", "accordant.conformance.logs"): "search=execution_search",
     ("accordant.modelcheck", "accordant.modelcheck.instances"): (
         "scope enumeration needs instance=scenario_carriers initial_states "
