@@ -79,7 +79,7 @@ def test_a_refuted_claim_does_not_make_another_lack_an_invariant(tmp_path: Path)
     spec.write_text(RELAY + "safety idle: not requested Go\n")
     output = run("verify", spec, "--jobs", "1").out
     assert "idle is violated by this execution" in output
-    assert "so caused may still be provable" in output
+    assert "so caused may be true or false" in output
     assert "needs another invariant" not in output
     assert "does not preserve caused" not in output
 

@@ -66,7 +66,7 @@ def test_the_search_for_an_execution_takes_as_long_as_it_may() -> None:
     result = run("verify", "forgetful.accord", "--search", "0.000001", "--no-infer")
     assert result.code == 1
     assert "one_value is violated by this execution" not in result.out
-    assert "No execution was found: nothing was searched within the time limit" in result.out
+    assert "No violation was found: nothing was searched within the time limit" in result.out
 
 
 def test_out_of_time_is_unknown_and_never_proved(monkeypatch: pytest.MonkeyPatch) -> None:

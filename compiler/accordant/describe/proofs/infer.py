@@ -60,7 +60,7 @@ def postponed_notes(report: Report) -> tuple[str, ...]:
         return ()
     listed = ", ".join(names) if len(names) <= _LISTED else "the open claims"
     text = (
-        f"Inference stops when a claim is refuted, so {listed} may still be provable. "
+        f"Inference stops when a claim is refuted, so {listed} may be true or false. "
         "Fix or remove what is refuted, and verify again."
     )
     return tuple(wrapped(text, 96))

@@ -298,7 +298,7 @@ def _checked(failure: Failure) -> Iterator[str]:
         if search.partial:
             yield f"no instance completely; no violation in the explored parts of {partly}"
         else:
-            text = f"No execution was found: {failure.searched}"
+            text = f"No violation was found: {failure.searched}"
             yield text if len(text) <= 160 else cut(text, 160)
         return
     names = failure.not_violated

@@ -550,7 +550,7 @@ def _reachability(document: Verification, one: Obligation, state: Counterexample
         return
     searched = None if claim is None else claim.searched
     if searched is not None:
-        yield f"{asked} No execution was found: {searched}."
+        yield f"{asked} No violation was found: {searched}."
     if not state.real:
         yield (
             "  No invariant is missing: no small state like this exists with quorums that meet the"
