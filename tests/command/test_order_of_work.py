@@ -45,8 +45,7 @@ def verify(tmp_path):
 
 
 def shorten_patience(monkeypatch):
-    for module in (budget, inference):
-        monkeypatch.setattr(module, "patience_for", lambda seconds: 0.01)
+    monkeypatch.setattr("accordant.inference.patience.patience_for", lambda seconds: 0.01)
 
 
 def forbidden(*arguments, **keywords):

@@ -12,5 +12,6 @@ def without_derived_lemmas(monkeypatch):
     monkeypatch.setattr(selection, "first_candidates", lambda *arguments: [])
     monkeypatch.setattr(selection, "further", lambda *arguments: [])
     monkeypatch.setattr(selection, "supporting", lambda *arguments: [])
+    monkeypatch.setattr(selection, "lasting_outlines", lambda flow: ())
     monkeypatch.setattr(written, "remembered", lambda *arguments, **options: ())
     monkeypatch.setattr(source, "seeds", lambda *arguments: [])
