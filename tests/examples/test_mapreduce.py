@@ -203,7 +203,8 @@ def test_the_memory_of_tasks_does_not_grow_with_the_input(monkeypatch):
         finally:
             tracemalloc.stop()
 
-    assert peak(50) < 2 * peak(5)
+    # The input has 5 MB. A small run is no yardstick, since it opens fewer runs at once.
+    assert peak(50) < 5 * tasks.BUFFER_BYTES
 
 
 @pytest.mark.parametrize(

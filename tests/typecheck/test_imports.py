@@ -180,7 +180,7 @@ role Node:
     on timeout late: done := true
     on timeout early:
         assume may_fire(done)
-safety ok: true
+invariant ok: true
 """
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import accordant
@@ -23,10 +24,11 @@ def pair(name: str) -> tuple[str, str]:
 
 
 def migrating(text: str, *lines: str) -> str:
-    """Add lines to the role that precedes the first safety property, and make it a new version."""
+    """Add lines to the role that precedes the first property, and make it a new version."""
     if "spare" not in text:
         lines = (*lines, SPARE)
-    return text.replace("safety", "".join(f"    {line}\n" for line in lines) + "safety", 1)
+    start = re.search(r"(?m)^(safety|invariant) ", text).start()
+    return text[:start] + "".join(f"    {line}\n" for line in lines) + text[start:]
 
 
 @pytest.mark.default_cases("stop_old_output-agree", "upgrade_resets_counter-s")
