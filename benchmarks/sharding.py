@@ -139,6 +139,12 @@ async def waiting(folder: Path, keys: int) -> None:
         print(f"a slot with {keys} keys moves in {time.monotonic() - began:.1f} s")
         print(f"the slowest of {len(waits)} writes to it takes {max(waits):.2f} s")
         print(f"the process uses at most {max(work):.2f} s of CPU during one")
+        async with client.store() as store:
+            began = time.monotonic()
+            used = time.process_time()
+            await store.backup(folder / "backup.jsonl")
+        print(f"its backup takes {time.monotonic() - began:.1f} s")
+        print(f"the process uses {time.process_time() - used:.1f} s of CPU for that")
 
 
 def main() -> None:

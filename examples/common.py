@@ -18,20 +18,17 @@ from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from random import Random
-from typing import Any, Final, NamedTuple, NoReturn, TypeAlias, TypeVar, get_type_hints
+from typing import Any, Final, NamedTuple, TypeAlias, TypeVar, get_type_hints
 
-ROOT: Final = Path(__file__).resolve().parents[1]
-"""The checkout."""
+from examples.programs.starting import INTERRUPTED as INTERRUPTED
+from examples.programs.starting import ROOT as ROOT
+from examples.programs.starting import not_installed
+from examples.programs.starting import start as start
 
 try:
     from accordant_runtime.cluster import Cluster, ClusterFailure
 except ModuleNotFoundError as missing:
-    sys.stderr.write(
-        f"{missing}: this Python lacks what Accordant needs. To install it, in {ROOT}:\n"
-        "  python3 -m venv .venv && .venv/bin/pip install .\n"
-        "and run the example with .venv/bin/python\n"
-    )
-    sys.exit(2)
+    not_installed(missing)
 
 DIRECTORY: Final = "ACCORDANT_EXAMPLE_DIRECTORY"
 """The variable of the environment by which the processes know the directory of the run."""
@@ -41,9 +38,6 @@ Points: TypeAlias = Mapping[str, Sequence[str]]
 ANYWHERE: Final = "anywhere"
 
 PATIENCE: Final = 3.0
-
-INTERRUPTED: Final = 130
-"""The exit code after Ctrl-C."""
 
 T = TypeVar("T")
 
@@ -96,18 +90,6 @@ def check_data(parser: argparse.ArgumentParser, data: Path | None) -> None:
         pass  # it will be created
     except OSError as error:
         parser.error(f"--data: cannot use {data}: {error.strerror}")
-
-
-def start(main: Callable[[], int]) -> NoReturn:
-    """Run an example as a program, which Ctrl-C ends in good order, and SIGTERM too."""
-    # In the background of a script it would be ignored, and with it SIGTERM, which becomes it here.
-    signal.signal(signal.SIGINT, signal.default_int_handler)
-    signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
-    try:
-        sys.exit(main())
-    except KeyboardInterrupt:
-        sys.stderr.write("interrupted\n")
-        sys.exit(INTERRUPTED)
 
 
 def finish(work: Coroutine[Any, Any, T]) -> T:

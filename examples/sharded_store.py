@@ -1,7 +1,7 @@
-"""A store of balances that is spread over groups, which you can add and remove while it is in use.
+"""A store of JSON values and balances on groups, which you can add and remove while it is in use.
 
-It runs the spec `sharded_store`; see docs/sharding.md. Any number of these processes can use one
-store at the same time.
+It is the command line of `accordant_runtime.sharded`; see docs/sharding.md. Any number of these
+processes can use one store at the same time.
 
     python examples/sharded_store.py put ada 100
     python examples/sharded_store.py add b
@@ -11,226 +11,113 @@ store at the same time.
 from __future__ import annotations
 
 import asyncio
-import os
-import shlex
+import gc
+import io
 import sys
-import unicodedata
-from argparse import ArgumentParser, ArgumentTypeError, Namespace
-from collections import Counter
+from argparse import Namespace
 from collections.abc import Sequence
-from contextlib import aclosing, closing
 from pathlib import Path
-from select import select
-from typing import Final, NoReturn
+from typing import Final
 
 # A checkout will do in place of an installed Accordant.
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from examples.common import start
+if __name__ == "__main__":
+    gc.disable()  # the imports make many objects and no garbage
 
-# isort: split
-from accordant_common.errors import without_passwords
-from accordant_runtime import ConfigError, HostError, RequestError, StorageError
-from accordant_runtime.cluster.services import absolute
-from accordant_runtime.storage.directory import DirectoryLock
+from examples.programs.starting import not_installed, start
 
-from examples.sharding import rebalancing
-from examples.sharding.client import Client, Unfinished, has_ended
-from examples.sharding.layout import FILE, MOST_SLOTS, new_layout, read_layout
-from examples.sharding.placement import SLOTS
+try:
+    from accordant_common.errors import AccordantError, without_passwords
+    from accordant_runtime.sharded.errors import (
+        Damaged,
+        DataLoss,
+        OutcomeUnknown,
+        Unavailable,
+        UsageError,
+    )
+    from accordant_runtime.sharded.membership import FIRST_GROUP as FIRST_GROUP
+    from accordant_runtime.sharded.urls import absolute
+except ModuleNotFoundError as missing:
+    not_installed(missing)
 
-DONE: Final = 0
-DECLINED: Final = 1
+from examples.sharding.arguments import parser
+from examples.sharding.commands import DECLINED as DECLINED
+from examples.sharding.commands import DONE, answer
+from examples.sharding.folder import FolderStore
+from examples.sharding.layout import new_layout, read_layout
+from examples.sharding.lines import lines, words
+
 WRONG_INPUT: Final = 2
 UNKNOWN: Final = 3
-FIRST_GROUP: Final = "a"
-_REBINDING: Final = "To replace it on purpose"
-"""How a node's advice to rebind a service begins. Here that would lose the group's balances."""
 
 
-class _Parser(ArgumentParser):
-    def error(self, message: str) -> NoReturn:
-        raise ConfigError(f"{message}; see --help")
+def _report(error: Exception, place: str = "") -> int:
+    message = without_passwords(str(error))
+    if isinstance(error, Unavailable):
+        sys.stderr.write(f"unknown: {message}\n")
+        return UNKNOWN
+    if isinstance(error, DataLoss):
+        message += "\nTo accept that, repeat the command with --accept-loss"
+    sys.stderr.write(f"error: {place}{message}\n")
+    return WRONG_INPUT
 
 
-def _name(text: str) -> str:
-    """Return a name in one form, however its accents were typed."""
-    if not text or not text.isprintable():
-        raise ArgumentTypeError("a name must be printable text in UTF-8")
-    return unicodedata.normalize("NFC", text)
-
-
-def _positive(text: str) -> int:
-    if not text.isdecimal() or int(text) < 1:
-        raise ArgumentTypeError(f"{text!r} is not a whole number, 1 or more")
-    return int(text)
-
-
-def _url(text: str) -> str:
-    return absolute({"url": text}, Path())["url"]
-
-
-def _parser(*, for_batch: bool) -> ArgumentParser:
-    parser = _Parser(prog="accordant example sharded_store", description=__doc__.split("\n")[0])
-    command = parser.add_subparsers(dest="command", required=True).add_parser
-    put = command("put", help="set a balance")
-    put.add_argument("name", type=_name)
-    put.add_argument("value", type=int)
-    command("get", help="print a balance").add_argument("name", type=_name)
-    transfer = command("transfer", help="move an amount between two balances")
-    transfer.add_argument("payer", type=_name)
-    transfer.add_argument("payee", type=_name)
-    transfer.add_argument("amount", type=_positive)
-    add = command("add", help="add a group, and move its share of the slots to it")
-    add.add_argument("group")
-    add.add_argument("url", nargs="?", type=_url, help="default: a SQLite file")
-    command("remove", help="move all slots out of a group").add_argument("group")
-    command("rebalance", help="finish an `add` or `remove` that was interrupted")
-    command("status", help="print how many slots each group has")
-    if for_batch:
-        return parser
-    command("batch", help="run a command for each line of standard input")
-    option = parser.add_argument
-    option("--data", type=Path, default="sharded-store", help="its folder (default %(default)s)")
-    option("--directory", type=_url, metavar="URL", help="where a new store's directory runs")
-    option("--slots", type=_positive, help=f"how many slots a new store has (default {SLOTS})")
-    option("--timeout", type=_positive, default=30, help="seconds without progress (default 30)")
-    return parser
-
-
-def _client(options: Namespace) -> Client:
-    layout = read_layout(options.data)
-    if layout is None:
-        layout = new_layout(options.directory, options.slots)
-        if layout.slots > MOST_SLOTS:
-            raise ConfigError(f"--slots must be at most {MOST_SLOTS}")
-    for name in ("directory", "slots"):
-        if getattr(options, name) not in (None, getattr(layout, name)):
-            raise ConfigError(f"the store in {options.data} exists, so --{name} cannot change")
-    return Client(options.data, layout, options.timeout)
-
-
-async def _change_groups(client: Client, order: Namespace) -> int:
-    """Add or remove a group, or else finish what was begun; return how many slots have moved."""
-    with closing(DirectoryLock(client.folder)):
-        await client.reload()
-        if order.command == "add":
-            return await rebalancing.add(client, order.group, order.url)
-        if order.command == "remove":
-            return await rebalancing.remove(client, order.group)
-        if not client.layout.groups:
-            return await rebalancing.add(client, FIRST_GROUP)
-        return await rebalancing.rebalance(client)
-
-
-async def _status(client: Client) -> str:
-    await client.reload()
-    routes = [route for route in await client.routes() if route]
-    slots = Counter(str(route.target) for route in routes)
-    arriving = Counter(str(route.target) for route in routes if not has_ended(route))
-    lines = []
-    for group in sorted({*client.layout.groups, *slots}):
-        line = f"{group}: {slots[group]} slots"
-        if arriving[group]:
-            line += f", {arriving[group]} of them still arriving"
-        if group in client.layout.leaving:
-            line += ", being removed"
-        if group not in client.layout.groups:
-            line += f", but {FILE} has no URL for it; get a current copy of that file"
-        lines.append(line)
-    if arriving or client.layout.leaving:
-        lines.append("if no `add` or `remove` is running, `rebalance` finishes the move")
-    return "\n".join(lines)
-
-
-async def _answer(client: Client, order: Namespace) -> tuple[int, str]:
-    """Run a command; return its exit code, and what to print."""
-    if not client.layout.groups and order.command not in ("put", "add"):
-        raise ConfigError(f"there is no store in {client.folder}; `put` or `add` creates one")
-    if order.command in ("add", "remove", "rebalance"):
-        return DONE, f"moved {await _change_groups(client, order)} of {client.layout.slots} slots"
-    if not client.layout.is_ready:
-        await _change_groups(client, order)
-    if order.command == "status":
-        return DONE, await _status(client)
-    if order.command == "get":
-        return DONE, str(await client.get(order.name))
-    if order.command == "put":
-        await client.put(order.name, order.value)
-        return DONE, "stored"
-    if order.payer == order.payee:
-        raise ConfigError("the payer and the payee must differ")
-    if await client.transfer(order.payer, order.payee, order.amount):
-        return DONE, "transferred"
-    return DECLINED, f"declined: {order.payer} has less than {order.amount}"
-
-
-async def _execute(client: Client, order: Namespace) -> int:
+async def _execute(store: FolderStore, order: Namespace) -> int:
     try:
-        code, text = await _answer(client, order)
-    except Unfinished as error:
+        code, text = await answer(store, order)
+    except (Unavailable, OutcomeUnknown) as error:
         code = UNKNOWN
-        text = f"unknown: {error}"
-    print(text, flush=True)
+        text = f"unknown: {without_passwords(str(error))}"
+    if text:
+        print(text, flush=True)
     return code
 
 
-async def _batch(client: Client) -> int:
+async def _batch(store: FolderStore) -> int:
     """Run the lines of standard input up to the first wrong one; return the highest exit code."""
-    parser = _parser(for_batch=True)
+    of_line = parser(for_batch=True)
     code = DONE
-    number = 0
-    while line := await _next_line():
-        number += 1
-        try:
-            if words := shlex.split(line.decode("utf-8-sig")):
-                code = max(code, await _execute(client, parser.parse_args(words)))
-        except (ConfigError, ValueError) as error:
-            raise ConfigError(f"line {number}: {error}") from None
+    number = 1
+    try:
+        async for line in lines():
+            if given := list(words(line)):
+                try:
+                    code = max(code, await _execute(store, of_line.parse_args(given)))
+                except Damaged as error:  # the line is right, and other groups may still serve
+                    print("error:", *without_passwords(str(error)).splitlines(), flush=True)
+                    code = max(code, WRONG_INPUT)
+            number += 1
+    except (AccordantError, OSError) as error:
+        return max(code, _report(error, f"line {number}: "))
     return code
-
-
-async def _next_line() -> bytes:
-    """Read a line while the nodes keep running. A thread would hold up the exit after Ctrl-C."""
-    loop = asyncio.get_running_loop()
-    line = bytearray()
-    while not line.endswith(b"\n"):
-        if not select([sys.stdin], [], [], 0)[0]:
-            is_readable = asyncio.Event()
-            loop.add_reader(sys.stdin, is_readable.set)
-            try:
-                await is_readable.wait()
-            finally:
-                loop.remove_reader(sys.stdin)
-        if not (byte := os.read(sys.stdin.fileno(), 1)):
-            break
-        line += byte
-    return bytes(line)
 
 
 async def _run(options: Namespace) -> int:
-    # The check needs a mover. It gets a client of its own, so that a reader keeps none running.
-    async with aclosing(_client(options)) as checking:
-        if checking.layout.groups:
-            await checking.check_slots()
-    async with aclosing(_client(options)) as client:
-        return await (_batch(client) if options.command == "batch" else _execute(client, options))
+    directory = None if options.directory is None else absolute(options.directory, Path())
+    layout = read_layout(options.data) or new_layout(directory, options.slots)
+    if directory not in (None, absolute(layout.directory, options.data)):
+        raise UsageError(
+            f"the store in {options.data} exists, so --directory cannot change; give another "
+            "--data, or edit the URL in its layout.json"
+        )
+    async with FolderStore(options.data, layout, options.timeout) as store:
+        if await store.exists() and options.slots not in (None, store.session.layout.slots):
+            raise UsageError("the store exists, so --slots cannot change")
+        return await (_batch(store) if options.command == "batch" else _execute(store, options))
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command line, and return its exit code."""
     try:
-        return asyncio.run(_run(_parser(for_batch=False).parse_args(arguments)))
-    except (ConfigError, StorageError, RequestError, OSError) as error:
-        message, rebinding, _ = without_passwords(str(error)).partition(_REBINDING)
-        if rebinding:
-            message += f"Restore its database, or correct its URL in {FILE}"
-        sys.stderr.write(f"error: {message}\n")
-        return WRONG_INPUT
-    except (HostError, Unfinished) as error:
-        sys.stderr.write(f"unknown: {without_passwords(str(error))}\n")
-        return UNKNOWN
+        return asyncio.run(_run(parser(for_batch=False).parse_args(arguments)))
+    except (AccordantError, OSError) as error:
+        return _report(error)
 
 
 if __name__ == "__main__":
+    gc.freeze()
+    gc.enable()
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(encoding="utf-8")  # as `batch` reads, whatever the locale
     start(main)

@@ -84,6 +84,7 @@ CLAIMS = {
     "tests/emit/test_documentation.py": {"docs/generated-code.md": "python=1"},
     "tests/examples/test_documentation.py": {"docs/embedding.md#examples": "console"},
     "tests/examples/test_sharded_store.py": {"docs/sharding.md": "console"},
+    "tests/sharded/test_keys.py": {"docs/sharding.md": "python=1"},
     "tests/examples/test_mapreduce.py": {"docs/mapreduce.md": "console=1 python=1"},
     "tests/atomic/test_documentation.py": {"docs/atomic-commit.md": "python=1 sh=1"},
     "tests/conformance/test_command.py": {"docs/existing-code.md#logs": "console"},

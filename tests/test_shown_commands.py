@@ -74,6 +74,7 @@ ARGUMENTS = {
     "python -m benchmarks.validation_mutants --quick": "--count 10 pn_counter",
     "python -m benchmarks.edits": "election",
     "python -m benchmarks.sharding": "--keys 100",
+    "python -m benchmarks.sharded_rates": "--rounds 1 --seconds 0.1 --callers 2 --keys 16",
     "python -m benchmarks.editor": "--names 2",
     "python -m benchmarks.ablation": "livelocks",
     "python -m benchmarks.ablation.rows": "tests/prove/integers/ledger.accord",

@@ -1,4 +1,8 @@
-"""The file that says where a store's directory and groups run."""
+"""The file that says where a store's directory runs, and that has this machine's passwords.
+
+The directory has the list of groups. The one here is a copy, which counts only for a store of the
+spec's first version, and only once.
+"""
 
 from __future__ import annotations
 
@@ -6,15 +10,14 @@ import json
 from pathlib import Path
 from typing import Annotated, Final
 
+import accordant_runtime
 import msgspec
 from accordant_common.files import write_atomically
 from accordant_common.text_files import TextError, read_data
-from accordant_runtime import ConfigError
-
-from examples.sharding.placement import SLOTS
+from accordant_runtime.sharded.layout import MOST_SLOTS as MOST_SLOTS
+from accordant_runtime.sharded.placement import SLOTS
 
 FILE: Final = "layout.json"
-MOST_SLOTS: Final = 16_384
 
 
 class Layout(msgspec.Struct, forbid_unknown_fields=True):
@@ -48,7 +51,7 @@ def read_layout(folder: Path) -> Layout | None:
     except FileNotFoundError:
         return None
     except (OSError, TextError, ValueError, RecursionError, msgspec.MsgspecError) as error:
-        raise ConfigError(f"cannot read {folder / FILE}: {error}") from None
+        raise accordant_runtime.ConfigError(f"cannot read {folder / FILE}: {error}") from None
 
 
 def write_layout(folder: Path, layout: Layout) -> None:

@@ -3,18 +3,22 @@
 import asyncio
 import json
 import shlex
-import socket
+import shutil
 import sys
 from collections import Counter
-from contextlib import AsyncExitStack, suppress
+from contextlib import AsyncExitStack, aclosing, suppress
 from itertools import count
 from random import Random
 from subprocess import PIPE
 
 import psycopg
 import pytest
+from accordant_runtime import ConfigError
 
 from examples import sharded_store
+from examples.sharding import rebalancing
+from examples.sharding.client import Client
+from examples.sharding.layout import Layout, new_layout
 from examples.sharding.placement import SLOTS, moves
 from tests.command.running import run
 from tests.manual import blocks, session
@@ -74,9 +78,10 @@ def test_commands_and_mistakes_lose_nothing(store, tmp_path):
         "add a sqlite:///empty.db": "leads to no state",
         "add b sqlite:///other.db": "another URL",
         "--slots 5 get bob": "cannot change",
-        "--data other --directory sqlite:///sharded-store/directory.db add c": "existing store",
+        "--data other --slots 1 add b sqlite:///sharded-store/group-b.db": "another store",
         "transfer bob zoë -1": "1 or more",
-        "put bob 1.5": "invalid int value",
+        "put bob 1,5": "neither an integer nor JSON",
+        "put bob 0.10000000000000000001": "does not fit a float",
     }.items():
         assert message in store(line, 2)
     (tmp_path / "sharded-store/group-a.db").unlink()
@@ -107,16 +112,98 @@ def test_an_edited_layout_hides_no_balance(store, tmp_path):
     assert store("get ada") == "1"
 
 
-def test_a_write_to_a_group_that_is_down_is_unknown(store, tmp_path):
-    store("--slots 1 put ada 1")
-    file = tmp_path / "sharded-store/layout.json"
-    with socket.socket() as closed:
-        closed.bind(("127.0.0.1", 0))
-        url = f"postgresql://u@127.0.0.1:{closed.getsockname()[1]}/d"
-        file.write_text(file.read_text().replace("sqlite:///group-a.db", url))
-        assert (
-            store("put ada 2", 3) == "unknown: cannot reach the group a; it may still take effect"
-        )
+@pytest.mark.ci
+def test_a_write_to_a_group_that_is_down_has_no_effect(store):
+    with postgresql.PostgreSQL() as server:
+        store(f"--slots 1 add a {server.url()}")
+        store("put ada 1")
+        server.stop()
+        message = store("--timeout 1 put ada 2", 3)
+        assert message.startswith("unknown: cannot reach the group a")
+        assert message.endswith("it had no effect")
+        assert "a: 1 slots, unreachable" in store("status")
+        server.start()
+        assert store("get ada") == "1"
+
+
+@pytest.mark.ci
+def test_an_old_copy_of_the_layout_brings_no_group_back(store):
+    store("--slots 4 --directory sqlite:///d.db add a sqlite:///a.db")
+    store("add b sqlite:///b.db")
+    shutil.copytree("sharded-store", "stale")
+    store("remove b")
+    store("--data stale add c sqlite:///c.db")
+    assert store("--data none --directory sqlite:///d.db status") == "a: 2 slots\nc: 2 slots"
+
+
+@pytest.fixture
+def batch(store, tmp_path, monkeypatch):
+    def run_lines(data, code=0):
+        (tmp_path / "input").write_bytes(data)
+        with (tmp_path / "input").open() as file:
+            monkeypatch.setattr(sys, "stdin", file)
+            return store("--slots 1 batch", code)
+
+    return run_lines
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_batch_reads_names_and_values_as_written(batch, store, encoding):
+    lines = [
+        r"put CORP\ada 7",
+        "put O'Brien 5",
+        "transfer O'Brien D'Arcy 2",
+        """put 'zoë b' {"a": "it's \\" so"}""",
+    ]
+    batch("\r\n".join(lines).encode(encoding))
+    assert {key: store(shlex.join(["get", key])) for key in store("keys").splitlines()} == {
+        r"CORP\ada": "7",
+        "O'Brien": "3",
+        "D'Arcy": "2",
+        "zoë b": """{"a": "it's \\" so"}""",
+    }
+
+
+@pytest.mark.parametrize("line", [b"get -h", b"-h", rb"put O\'B 1", b"put 'a 1", b"put \xe9 1"])
+def test_batch_fails_at_a_line_that_it_cannot_run(batch, store, line):
+    assert "error: line 2: " in batch(b"put ada 1\n%s\nput ada 2\n" % line, 2)
+    assert (store("keys"), store("get ada")) == ("ada", "1")
+
+
+def test_batch_answers_each_line_for_a_lost_group(batch, tmp_path):
+    batch(b"put ada 1")
+    (tmp_path / "sharded-store/group-a.db").unlink()
+    assert batch(b"get ada\nget bob", 2).count("error: the group a is missing") == 2
+
+
+def test_the_earlier_client_still_works(store, tmp_path):
+    async def use():
+        async with aclosing(Client(tmp_path, new_layout(slots=2))) as client:
+            assert [await rebalancing.add(client, group) for group in "ab"] == [2, 1]
+            await client.put("ada", 5)
+            assert await client.transfer("ada", "bob", 2)
+            assert not await client.transfer("ada", "ada", 2)
+            with pytest.raises(ConfigError, match="no such group"):
+                await rebalancing.remove(client, "c")
+            mover = await client.node("Mover")
+            located = await mover.call(mover.module.Locate(0), mover.module.Located)
+            assert located.route.target == (await client.routes())[0].target
+            return [await client.get(name) for name in ("ada", "nobody")]
+
+    assert asyncio.run(use()) == [3, 0]
+    assert store("--data . get bob") == "2"
+
+
+def test_the_earlier_client_takes_groups_from_its_layout_and_from_connect(tmp_path):
+    async def use():
+        layout = Layout("sqlite:///directory.db", 2, {"a": "sqlite:///a.db"})
+        async with aclosing(Client(tmp_path, layout)) as client:
+            await rebalancing.rebalance(client)
+            await client.connect("b", "sqlite:///b.db")
+            await client.move(0, "b")
+            return [route.target for route in await client.routes()]
+
+    assert asyncio.run(use()) == ["b", "a"]
 
 
 # --- under crashes -------------------------------------------------------------------------------
@@ -170,12 +257,15 @@ class Trial:
         return (await self.routers[router].stdout.readline()).decode()
 
     async def operate(self, router, name, *values):
-        """Run and record an operation; return its event."""
+        """Run and record an operation; return its event. A transfer is repeated, as one."""
         event = {"process": next(self.numbers), "f": name}
         self.history.append(
             event | {"type": "invoke", "value": values if values[1:] else values[0]}
         )
-        word, *_ = (await self.say(router, name, *values)).split() or ["unknown:"]
+        if name == "transfer":
+            word = await self.transfer(router, *values, "--id", event["process"])
+        else:
+            word, *_ = (await self.say(router, name, *values)).split()
         if word == "unknown:":
             event["type"] = "info"
         else:
@@ -184,17 +274,29 @@ class Trial:
         self.history.append(event)
         return event
 
+    async def transfer(self, router, *words):
+        if self.is_router_doomed:
+            self.is_router_doomed = False
+            cut_short = asyncio.create_task(self.say(router, "transfer", *words))
+            await asyncio.sleep(Random(words[-1]).uniform(0.003, 0.03))
+            await kill(self.routers[router])
+            await cut_short
+            self.routers[router] = await self.spawn("batch")
+        word, *_ = (await self.say(router, "transfer", *words)).split()
+        if word == "transferred":
+            assert await self.say(router, "transfer", *words) == "transferred\n"
+        return word
+
+    async def command(self, *words, code=0):
+        process = await self.spawn(*words)
+        printed, _ = await process.communicate()
+        assert process.returncode == code, printed
+        return printed.decode()
+
     async def load(self, router):
         random = Random(next(self.numbers))
         while self.is_loaded:
             transfer = "transfer", *random.sample(ACCOUNTS, 2), random.randint(1, 60)
-            if self.is_router_doomed:
-                self.is_router_doomed = False
-                cut_short = asyncio.create_task(self.operate(router, *transfer))
-                await asyncio.sleep(random.uniform(0.003, 0.03))
-                await kill(self.routers[router])
-                await cut_short
-                self.routers[router] = await self.spawn("batch")
             for operation in (
                 transfer,
                 ("get", random.choice(ACCOUNTS)),
@@ -211,7 +313,7 @@ class Trial:
             await asyncio.sleep(0.02)
 
     async def change_under_load(self, change, is_moving, fault):
-        """Kill a mover during its change, and a router; have another process finish the change."""
+        """Kill a mover during its change, and a router; then finish the change, and back up."""
         self.is_loaded = True
         async with asyncio.TaskGroup() as clients:
             for router in range(len(self.routers)):
@@ -224,7 +326,9 @@ class Trial:
             await kill(mover)
             self.is_router_doomed = True
             await fault()
-            assert await (await self.spawn("rebalance")).wait() == 0
+            await self.command("rebalance")
+            self.is_router_doomed = True
+            await self.command("backup", f"after-{change[0]}.jsonl")
             await self.more_transfers()
             self.is_loaded = False
 
@@ -241,8 +345,8 @@ def test_it_stays_linearizable_while_groups_change_and_processes_die(tmp_path):
 
     async def exercise(cleanup):
         trial = Trial(cleanup)
-        three = RaftServers("sharded_store", "Store", tmp_path / "three")
-        one = RaftServers("sharded_store", "Store", tmp_path / "one", 1)
+        three = RaftServers("sharded_documents", "Store", tmp_path / "three")
+        one = RaftServers("sharded_documents", "Store", tmp_path / "one", 1)
         for servers in (three, one):
             await cleanup.enter_async_context(servers)
             await servers.leader()
@@ -270,10 +374,22 @@ def test_it_stays_linearizable_while_groups_change_and_processes_die(tmp_path):
         await one.kill(one.members[0])  # nobody needs the removed group, even with a stale route
         for number, name in enumerate(ACCOUNTS + REGISTERS):
             assert (await trial.operate(number % 3, "get", name))["type"] == "ok"
-        return trial.history
+        history = trial.history.copy()  # a loss and a restore are not operations of one database
+
+        for member in three.members:
+            await three.kill(member)
+        assert "abandon d" in await trial.command("check", code=1)
+        await trial.command("abandon", "d", code=2)
+        await trial.command("abandon", "d", "--accept-loss")
+        assert 0 < len((await trial.command("keys")).split()) < len(ACCOUNTS + REGISTERS)
+        await trial.command("restore", "after-remove.jsonl", "--accept-loss")
+        await trial.command("check")
+        assert sorted((await trial.command("keys")).split()) == sorted(ACCOUNTS + REGISTERS)
+        assert await trial.total() == 100 * len(ACCOUNTS)
+        return history
 
     async def bounded():
-        async with AsyncExitStack() as cleanup, asyncio.timeout(400):
+        async with AsyncExitStack() as cleanup, asyncio.timeout(900):
             return await exercise(cleanup)
 
     def check(history):

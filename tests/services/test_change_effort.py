@@ -6,6 +6,7 @@ from accordant.pipeline.proof.stages import of_upgrade
 from accordant.prove.counterexample import CounterexampleFinder
 from accordant.prove.lemmas import houdini
 from accordant.prove.options import VerifyOptions
+from accordant.upgrade import Incompatible
 
 from tests.services.test_change_proofs import violation
 from tests.upgrade.test_composition import is_proved
@@ -107,3 +108,36 @@ def test_old_data_is_searched_before_the_slower_attempts_of_the_solver(monkeypat
     assert [action.name for action in steps[1:]] == ["Box.book_of_web_runs_old", "Web.stop"]
     assert all(action in system.model.actions for action in steps[:-1])
     assert "only upgrades were tried after the full stop" in found.execution.bound
+
+
+@pytest.mark.ci
+def test_an_old_call_passes_exactly_the_maps_whose_entries_are_old():
+    old = """\
+protocol Pages
+opaque Key
+record Row(flag: bool)
+request Go(page: map Key to Row)
+service S:
+    rows: map Key to Row
+    operation install(page: map Key to Row): rows := page
+role N:
+    async on request Go(page): await S.install(page)
+"""
+    new = edited(old, (": bool)", ": bool, added: bool = false)"), ("rows := page", "rows := {}"))
+    claim = "safety unset: forall k: Key: not S.rows[k]."
+    assert is_proved(composed("stop", old, f"{new}{claim}added\n"))
+    assert violation(composed("stop", old, f"{new}{claim}flag\n"))[0] == "unset"
+
+
+def test_an_old_map_is_refused_if_its_absent_entries_would_be_new():
+    old = """\
+protocol Saved
+opaque Key
+record Row(flag: bool)
+request Load(page: map Key to Row)
+role N:
+    durable saved: option (map Key to Row)
+    on request Load(page): saved := some page
+"""
+    with pytest.raises(Incompatible, match="a type within the map changed"):
+        composed("stop", old, edited(old, (": bool)", ": bool, added: bool = true)")))

@@ -403,6 +403,33 @@ def test_the_cost_of_a_call_does_not_grow_with_the_state(url):
     assert max(one["trips"] for one in large.values()) < 10
 
 
+def test_keys_inside_an_argument_are_read_in_advance(url):
+    service = of_text("""\
+protocol Grid
+record Place(x: int, y: int)
+request Go(place: option Place)
+service Store:
+    cells: map (int, int) to int
+    operation bump(place: option Place): int:
+        if place is none: return 0
+        cells[place.x, place.y] += 1
+        return cells[place.x, place.y]
+role Client:
+    async on request Go(place): await Store.bump(place)
+""")
+    place = service.module.Place
+
+    async def main():
+        async with opened(service, url) as connection:
+            await connection.call("bump", (place(1, 2),))
+            with patch.object(connection._database, "run", wraps=connection._database.run) as run:
+                assert await connection.call("bump", (place(3, 4),)) == 1
+            assert run.call_count == 2
+            return [await connection.call("bump", (one,)) for one in (None, place(1, 2))]
+
+    assert asyncio.run(main()) == [0, 2]
+
+
 # --- several processes ---
 
 

@@ -1,4 +1,4 @@
-"""A router or mover of `sharded_store` that dies at any call blocks nobody.
+"""A router or mover of `sharded_documents` that dies at any call blocks nobody.
 
 Random executions seldom get this far. These reach every `await`, so the proof is not vacuous.
 """
@@ -9,7 +9,7 @@ import pytest
 
 from tests.compiling import ROOT
 
-MODULE = ROOT / "generated" / "sharded_store.py"
+MODULE = ROOT / "generated" / "sharded_documents.py"
 NODES = {"Router": 2, "Mover": 2}
 
 
@@ -24,13 +24,13 @@ class Client:
     async def ask(self, router, request, *fields):
         """Repeat a request until it has a result."""
         for _ in range(8):
-            answer = await self._answer(router, request(f"i{next(self.numbers)}", *fields))
+            answer = await self.answer(router, request(f"i{next(self.numbers)}", *fields))
             if not isinstance(answer, self.module.Retry):
                 return answer
             await self.cluster.sleep(0.5)
         pytest.fail("the key stays blocked")
 
-    async def _answer(self, router, request):
+    async def answer(self, router, request):
         before = len(self.cluster.outputs)
         await self.cluster.request(router, request)
         await self.cluster.until(lambda: self.cluster.outputs[before:])
@@ -104,3 +104,28 @@ def test_a_move_is_finished_after_its_mover_has_died(operation, accordant_simula
         assert await client.balances("r2") == [11, 0]
 
     accordant_simulator(MODULE, body, nodes=NODES, check=False)
+
+
+@pytest.mark.ci
+def test_documents_receipts_pauses_and_the_layout(accordant_simulator):
+    async def body(cluster):
+        client = Client(cluster)
+        spec = cluster.module
+        await client.open_accounts()
+        key = spec.Key("s", spec.Page(0), "receipt")
+        transfer = spec.Transfer, client.payer, client.payee, 3, spec.Receipt(key, "note")
+        assert isinstance(await client.ask("r1", *transfer), spec.Transferred)
+        assert (await client.ask("r2", *transfer)).note == "note"
+        assert list((await client.answer("m1", spec.Scan("a", "s", key.page))).rows) == ["receipt"]
+        assert (await client.answer("m1", spec.Survey("a", "s"))).holding.epoch == 1
+
+        await client.answer("m1", spec.Pause("a", None, "backup"))
+        assert await client.answer("r1", spec.Put("put", key, 1)) == spec.Retry("put")
+        await client.ask("r1", spec.Swap, key, spec.Text("note"), spec.Missing(), "backup")
+        assert (await client.ask("r1", spec.Fetch, key)).content == spec.Missing()
+
+        await client.answer("m1", spec.Configure(None, "layout", frozenset({"c"})))
+        assert (await client.answer("m1", spec.Describe())).layout == "layout"
+        assert (await client.answer("m1", spec.Move("s", "c"))).route.target == "a"
+
+    accordant_simulator(MODULE, body, nodes=NODES)

@@ -129,6 +129,8 @@ class Finder:
             yield replace(core, columns=True)
         if self.solver == "cvc5":  # it seldom needs instances, and with them any solver will do
             yield core
+        if is_plain and self._wide_options and self._wide_options.isdisjoint(core.uses):
+            yield replace(core, columns=True)  # in such a model, it also helps with narrow options
         has_lists = any(isinstance(of, ListSort) for of in encoder.collections.values())
         general = [
             a if has_lists else a._replace(lists="all")

@@ -34,8 +34,16 @@ _QUANTIFIED: Final = {
     ),
     "Z3": (_Attempt({"rlimit": 5_000_000}), _Attempt({"rlimit": 20_000_000, "random_seed": 1})),
 }
+_AS_WRITTEN: Final = {"miniscope-quant": "off", "prenex-quant": "none", "var-elim-quant": "false"}
+"""Rewriting the quantifiers of a long conjunction loses its triggers, as in a large upgrade."""
+
 _BY_COLUMNS: Final = {
-    "cvc5": (_Attempt({"enum-inst": "true", "rlimit": 300_000}, 10.0),),
+    "cvc5": (
+        _Attempt({**_AS_WRITTEN, "rlimit": 300_000}, 3.0),
+        _Attempt({"enum-inst": "true", "rlimit": 300_000}, 10.0),
+        # An equation between two options is a quantifier without a trigger, which this removes.
+        _Attempt({"cond-var-split-quant": "agg", "rlimit": 300_000}, 10.0),
+    ),
     "Z3": (_Attempt({"rlimit": 5_000_000}),),
 }
 """Such a script has an equation for each column, so even an easy one takes many steps."""

@@ -255,6 +255,12 @@ class Extension:
 
     def is_old(self, value: Expression, old: Type) -> Expression:
         """Return the condition that a composed value is the image of one of an old type."""
+        maps = (part for part in types.components(old) if isinstance(part, types.MapType))
+        if any(map(self.changes, maps)):  # no expression narrows all entries of a map
+            return self.has_old_parts(value, old)
+        return self._equals_narrowed(value, old)
+
+    def _equals_narrowed(self, value: Expression, old: Type) -> Expression:
         fits, narrowed = self.narrowed(value, old)
         same = None if narrowed is value else terms.equals(value, narrowed)
         return terms.all_of((fits, same), value.span)
@@ -291,8 +297,33 @@ class Extension:
                 if terms.is_true(fits):
                     return fits
                 return checked.QuantifiedIn("forall", each, None, value, fits, span)
+            case types.MapType(), types.MapType() if self._keeps_absent_entries(old, span):
+                key = self.binding("key", type_.key, span)
+                entry = terms.looked_up(value, [checked.Local(key, span)])
+                return terms.for_all((key,), self.has_old_parts(entry, old.value))
             case _:
-                return self.is_old(value, old)
+                return self._equals_narrowed(value, old)
+
+    def _keeps_absent_entries(self, old: types.MapType, span: Span) -> bool:
+        """Whether a map gains no keys, and an entry that it lacks still reads as an old value.
+
+        Such an entry has its type's default, which ignores the defaults that added fields declare.
+        """
+        return not self.changes(old.key) and self._keeps_default(old.value, span)
+
+    def _keeps_default(self, old: Type, span: Span) -> bool:
+        new = self.image(old)
+        if not types.has_default(new):
+            return False
+        if not isinstance(old, types.RecordType | types.TupleType):
+            return True  # it is empty or has not changed; an inner map is tested in its turn
+        before = dict(terms.fields_of(old))
+        if isinstance(new, types.RecordType):
+            for name, part in new.fields:
+                declared = self.default(new.name, name, part, span)
+                if name not in before and declared != terms.default_of(part, span):
+                    return False
+        return all(self._keeps_default(part, span) for part in before.values())
 
     def _has_old_fields(
         self, value: Expression, old: types.RecordType | types.TupleType, union: str = ""

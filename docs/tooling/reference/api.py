@@ -22,12 +22,14 @@ _PACKAGES = {
     "accordant_runtime": "runtime/accordant_runtime",
     "accordant_runtime.replicated": "runtime/accordant_runtime/replicated",
     "accordant_runtime.atomic": "runtime/accordant_runtime/atomic",
+    "accordant_runtime.sharded": "runtime/accordant_runtime/sharded",
 }
 PAGES = {
     "accordant": "api.md",
     "accordant_runtime": "api-runtime.md",
     "accordant_runtime.replicated": "api-replicated.md",
     "accordant_runtime.atomic": "api-atomic.md",
+    "accordant_runtime.sharded": "api-sharded.md",
 }
 _WIDTH = 80
 _Function = ast.FunctionDef | ast.AsyncFunctionDef

@@ -274,6 +274,18 @@ _SECTIONS = (
             _Limit("databases", "accordant_runtime.kv.keyspace.DATABASES"),
         ),
     ),
+    _Section(
+        "The sharded store",
+        "[The sharded store](../sharding.md#limits) has the limits of scale.",
+        (
+            _Limit(
+                "a value as JSON", "accordant_runtime.sharded.values.LARGEST_VALUE", in_bytes=True
+            ),
+            _Limit("levels of nesting in a value", "accordant_runtime.sharded.values.DEEPEST"),
+            _Limit("digits of an integer", "accordant_runtime.sharded.values.MOST_DIGITS"),
+            _Limit("slots", "accordant_runtime.sharded.layout.MOST_SLOTS"),
+        ),
+    ),
 )
 
 

@@ -266,4 +266,10 @@ def test_only_a_loop_of_calls_speaks_of_an_answer_under_way():
     paths = (*STARTERS.glob("*.accord"), *(ROOT / "specs").rglob("*.accord"))
     words = re.compile(r"\.\w+\.(answered|delayed|\w+_answer)\b")
     found = [path.stem for path in paths if words.search(path.read_text("utf-8"))]
-    assert sorted(found) == ["job_queue", "job_queue_2", "prepared_commit", "sharded_store"]
+    assert sorted(found) == [
+        "job_queue",
+        "job_queue_2",
+        "prepared_commit",
+        "sharded_documents",
+        "sharded_store",
+    ]

@@ -56,6 +56,7 @@ from accordant_runtime.services.lazy_variables import Loader
 from accordant_runtime.services.progress_log import ProgressLog
 from accordant_runtime.services.sql import call_records as records
 from accordant_runtime.services.sql import field_orders
+from accordant_runtime.services.sql.argument_parts import ArgumentParts
 from accordant_runtime.services.sql.migration import has_migration, migrate
 from accordant_runtime.services.sql.outcomes import Committed, Draft, MaybeCommitted, commit
 from accordant_runtime.services.sql.restore_marks import Marks, Seen
@@ -639,12 +640,7 @@ class DatabaseConnection:
         by_operation = defaultdict[str, list[Values]](list)
         for call in calls:
             by_operation[call.operation].append(call.arguments)
-        reads = (
-            Read(table, tuple(arguments[at] for at in positions), along, ends)
-            for name, several in by_operation.items()
-            for table, positions, along, ends in self._habits.get(name, ())
-            for arguments in several
-        )
+        reads = self._usual_reads(calls)
         operations = self._declaration.operations
         timed = not self._timed.isdisjoint(by_operation)
         own = ["clock"] if timed else []
@@ -695,6 +691,15 @@ class DatabaseConnection:
             last.append(self._sql("confirm"))
         answers = [(call.future, one) for call, one in zip(calls, effects.results, strict=True)]
         return Draft((answers, seen), [*stores, *entries, *compare, *last])
+
+    def _usual_reads(self, calls: Sequence[_Call]) -> Iterator[Read]:
+        for call in calls:
+            parts = ArgumentParts(call.arguments)
+            for table, positions, along, ends in self._habits.get(call.operation, ()):
+                try:
+                    yield Read(table, parts.keys(positions), along, ends)
+                except IndexError:  # an option or a union has fewer fields this time
+                    continue
 
     def _notification(self, begun: _Begun) -> list[Statement]:
         """Return the statement that wakes idle nodes, if this connection's changes have paused."""

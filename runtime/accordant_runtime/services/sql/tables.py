@@ -46,8 +46,9 @@ from __future__ import annotations
 import dataclasses
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from functools import lru_cache
 from hashlib import sha256
 from json.encoder import encode_basestring
 from typing import Any, Final, TypeAlias
@@ -74,6 +75,11 @@ _dumps: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).enco
 _SURROGATE: Final = re.compile("[\ud800-\udfff]")
 _ESCAPED: Final = re.compile(r"\\\\|\\u(d[89a-f]..)")
 _REGULAR: Final = re.compile(r"(([A-Z][a-z0-9]*)+\.){2}(_?[a-z][a-z0-9_]*)?")
+
+_RECENT: Final = 512
+_SHORT: Final = 256
+"""A table remembers so many ids, keys and values of so many characters. Calls meet the same ones
+again and again, and converting them is most of the cost of a simple call."""
 
 
 def variable_table(declaration: Declaration, variable: str, *, prefixed: bool) -> str:
@@ -128,6 +134,18 @@ def loads(text: str) -> Json:
     return json.loads(text)
 
 
+class _Column:
+    """The texts of keys or of values, which have a `shape` and are immutable."""
+
+    def __init__(self, codec: StoredCodec, shape: Shape) -> None:
+        self.shape = shape
+        self._decode: Callable[[str], Any] = lambda text: codec.decode(shape, loads(text))
+        self._recent = lru_cache(_RECENT)(self._decode)
+
+    def read(self, text: str) -> Any:
+        return self._recent(text) if len(text) <= _SHORT else self._decode(text)
+
+
 class Table:
     """The table of a variable: `depth` maps around a `leaf`. A row has `keys` and a `value`."""
 
@@ -149,7 +167,9 @@ class Table:
         elif isinstance(leaf, ListShape):
             keys = [*keys, IntShape()]
         self.keys = tuple(keys)
-        self._key = keys[0] if len(keys) == 1 else TupleShape(self.keys)
+        self._key = _Column(self._plain, keys[0] if len(keys) == 1 else TupleShape(self.keys))
+        self._value = _Column(self._plain, self.value)
+        self._ids: dict[Keys, str] = {}
 
     def id(self, keys: Keys) -> str:
         """Return a short text that is equal exactly for equal keys.
@@ -159,14 +179,21 @@ class Table:
         """
         if len(keys) == 1 and type(keys[0]) is str and not self.is_list:  # the usual case
             return _id_part(dumps(keys[0]))
+        if known := self._ids.get(keys):
+            return known
         parts = [dumps(k if type(k) is str else self._codec.encode(normal(k))) for k in keys]
         if self.is_list and len(keys) > self.depth:
             parts[-1] = parts[-1].zfill(19)
-        return "".join(map(_id_part, parts))
+        found = "".join(map(_id_part, parts))
+        if len(self._ids) >= _RECENT:
+            self._ids.clear()
+        if sum(map(len, parts)) <= _SHORT:
+            self._ids[keys] = found
+        return found
 
     def encode(self, keys: Keys, value: object) -> tuple[str, str]:
         """Return the columns `key` and `value`. Raises `CodecError`."""
-        return self.encode_keys(keys), self._text(self.value, value)
+        return self.encode_keys(keys), self._text(self._value, value)
 
     def encode_keys(self, keys: Keys) -> str:
         """Return the column `key`. Raises `CodecError`."""
@@ -174,20 +201,21 @@ class Table:
 
     def decode(self, key: str, value: str) -> tuple[Keys, Any]:
         """Undo `encode`. Raises `CodecError` or `ValueError`."""
-        return self.decode_keys(key), self._plain.decode(self.value, loads(value))
+        return self.decode_keys(key), self._value.read(value)
 
     def decode_keys(self, key: str) -> Keys:
         """Undo `encode_keys`. Raises `CodecError` or `ValueError`."""
-        keys = self._plain.decode(self._key, loads(key))
+        keys = self._key.read(key)
         return (keys,) if len(self.keys) == 1 else keys
 
-    def _text(self, shape: Shape, value: object) -> str:
+    def _text(self, column: _Column, value: object) -> str:
         """Nothing is stored that would not be read back. Few values need the positional form."""
+        shape = column.shape
         if type(value) is str and isinstance(shape, OpaqueShape):
             return dumps(value)
         with suppress(CodecError):
-            if self._plain.decode(shape, data := self._plain.encode(shape, value)) == value:
-                return dumps(data)
+            if column.read(text := dumps(self._plain.encode(shape, value))) == value:
+                return text
         if self._plain.decode(shape, data := self._codec.encode(value)) != value:
             raise CodecError(f"a value of `{self.variable}` cannot be stored")
         return dumps(data)

@@ -17,6 +17,7 @@ from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError
 from accordant_runtime.services.indexing.index_positions import beginning_with
 from accordant_runtime.services.lazy_variables import ABSENT
+from accordant_runtime.services.sql.argument_parts import ArgumentParts
 from accordant_runtime.services.sql.tables import Keys, Table
 from accordant_runtime.types import Shape, components, inside
 
@@ -197,15 +198,16 @@ class Transaction:
     def habits(self, arguments: Values) -> set[Read]:
         """Return what to read at once for the next such call, and forget what this one has used.
 
-        The keys are positions in its arguments.
+        The keys are positions in its `ArgumentParts`.
         """
         used, self._used = self._used, set()
         self._used_earlier.append(used)
         scanned = [one.table for one in used if not one.keys and len(one.table.keys) == 1]
         found = set()
+        parts = ArgumentParts(arguments)
         for table, keys, _, ends in used:
-            if all(key in arguments for key in keys):
-                found.add(Read(table, tuple(map(arguments.index, keys)), ends=ends))
+            if (positions := parts.positions(keys)) is not None:
+                found.add(Read(table, positions, ends=ends))
             elif not table.is_list:
                 alike = (one for one in scanned if one.keys == table.keys and not one.is_list)
                 found.update(Read(table, (), t) for t in alike if keys in self._caches[t].values)

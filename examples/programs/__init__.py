@@ -1,0 +1,1 @@
+"""What any example needs to run as a program."""

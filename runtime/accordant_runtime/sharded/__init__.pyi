@@ -1,0 +1,26 @@
+from accordant_runtime.sharded.blocking import Store
+from accordant_runtime.sharded.errors import (
+    Damaged,
+    DataLoss,
+    OutcomeUnknown,
+    StoreError,
+    Unavailable,
+    UsageError,
+)
+from accordant_runtime.sharded.results import MISSING, GroupStatus, Receipt, Totals
+from accordant_runtime.sharded.store import AsyncStore
+
+__all__ = [
+    "MISSING",
+    "AsyncStore",
+    "Damaged",
+    "DataLoss",
+    "GroupStatus",
+    "OutcomeUnknown",
+    "Receipt",
+    "Store",
+    "StoreError",
+    "Totals",
+    "Unavailable",
+    "UsageError",
+]

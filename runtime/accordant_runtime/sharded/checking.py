@@ -1,0 +1,123 @@
+"""Comparing the groups with the directory."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from typing import Any, Final
+
+from accordant_runtime.sharded import health
+from accordant_runtime.sharded.errors import Damaged, Unavailable
+from accordant_runtime.sharded.holdings import SlotState
+from accordant_runtime.sharded.layout import NOWHERE, Layout
+from accordant_runtime.sharded.session import Session
+from accordant_runtime.sharded.waiting import each
+
+_SHOWN: Final = 8
+
+
+async def survey(
+    session: Session, groups: Collection[str], ask: Callable[..., Awaitable[Any]] | None = None
+) -> list[SlotState]:
+    """Return the state of each slot in some groups. `ask` stands in for `Session.ask`."""
+
+    async def stable(slot: int) -> SlotState:
+        # A move may be under way. No state recurs, so two equal readings show one moment.
+        before = None
+        state = await look(session, groups, slot, ask)
+        while state.dissenters and state != before:
+            before = state
+            state = await look(session, groups, slot, ask)
+        return state
+
+    return await each(stable, range(session.layout.slots))
+
+
+async def look(
+    session: Session,
+    groups: Collection[str],
+    slot: int,
+    ask: Callable[..., Awaitable[Any]] | None = None,
+) -> SlotState:
+    """Read the route of a slot, and then what each group has of it."""
+    route = await session.route(slot)
+    holdings = {}
+    pages = {}
+    for group in groups:
+        holdings[group], pages[group] = await (ask or session.ask)(group, "survey", slot)
+    return SlotState(slot, route, holdings, pages)
+
+
+async def check(session: Session) -> list[str]:
+    """Return all problems of a store, each with advice."""
+    await session.reconnect()
+    groups = await health.status(session)
+    usable = [group.name for group in groups if group.state in ("ok", "paused")]
+    problems = []
+    for group in groups:
+        if group.state == "damaged":
+            problems.append(group.reason)
+        elif group.name not in usable:
+            problems.append(
+                f"{group.reason}. Bring it back, or give its new URL to `set-url`. If it is lost "
+                f"for good, run `abandon {group.name}`"
+            )
+    states = await survey(session, usable)
+    layout = await session.read()
+    if layout.unfinished and not layout.is_locked:
+        problems.append(f"a `{layout.unfinished}` was interrupted; run it again")
+    return [*problems, *contradictions(layout, states)]
+
+
+async def require_agreement(session: Session) -> list[SlotState]:
+    """Return the state of each slot. Raises `Damaged` if a group contradicts the directory."""
+    if session.layout.is_repairing:
+        raise Damaged("a `repair` was interrupted; run it again")
+    try:
+        states = await survey(session, list(session.layout.groups))
+    except Unavailable as error:
+        raise Unavailable(f"{error}. Bring it back; `abandon` gives up a lost group") from None
+    if problems := list(contradictions(session.layout, states)):
+        raise Damaged("\n".join(problems))
+    return states
+
+
+def contradictions(layout: Layout, states: Sequence[SlotState]) -> Iterator[str]:
+    """Yield what no run of the protocol can lead to."""
+    yield from unlisted(layout, states)
+    disputed = defaultdict[tuple[str, bool], list[int]](list)
+    for state in states:
+        for group in state.dissenters:
+            own = state.holdings[group]
+            known = own.epoch if own.limit is None else own.epoch + 1
+            disputed[group, state.route is None or known > state.route.epoch].append(state.slot)
+    for (group, is_ahead), slots in sorted(disputed.items()):
+        older = "the directory" if is_ahead else "one of them, or the other end of a move,"
+        yield (
+            f"the group {group} and the directory disagree about {listed(slots)}, so {older} has "
+            "gone back to an older state. Bring the later state back. Or give any group that "
+            "`status` lacks to `set-url`, and run `repair`, which first says whether data is lost"
+        )
+
+
+def unlisted(layout: Layout, states: Sequence[SlotState]) -> Iterator[str]:
+    """Yield the groups that have got slots, but that the directory does not know."""
+    known = {*layout.groups, *layout.abandoned, *NOWHERE}
+    slots = defaultdict[str, list[int]](list)
+    for state in states if not layout.is_repairing else ():
+        heirs = {one.heir for one in state.holdings.values() if one.epoch == state.newest}
+        for group in (heirs | state.needed) - known - {None}:
+            slots[group].append(state.slot)
+    for group, own in sorted(slots.items()):
+        yield (
+            f"the group {group} has got {listed(own)}, but the directory does not list it. Run "
+            f"`set-url {group} URL`, and then `repair`"
+        )
+
+
+def listed(slots: Sequence[int]) -> str:
+    """Return some slots in words."""
+    if len(slots) == 1:
+        return f"slot {slots[0]}"
+    more = ", …" if len(slots) > _SHOWN else ""
+    return f"{len(slots)} slots ({', '.join(map(str, slots[:_SHOWN]))}{more})"

@@ -1,0 +1,36 @@
+"""The exceptions of the sharded store. No message has a password."""
+
+from __future__ import annotations
+
+from accordant_common.errors import AccordantError
+
+
+class StoreError(AccordantError):
+    """The base class of the store's exceptions."""
+
+
+class UsageError(StoreError, ValueError):
+    """An argument is invalid, or does not fit the store. No value has changed."""
+
+
+class Unavailable(StoreError):
+    """Something has not answered in time. An operation on a key has had no effect."""
+
+
+class OutcomeUnknown(StoreError):
+    """A write has taken effect, or may still do so, or never will.
+
+    For a transfer, `id` is the one with which to repeat it.
+    """
+
+    def __init__(self, message: str, id: str | None = None) -> None:
+        super().__init__(message)
+        self.id = id
+
+
+class Damaged(StoreError):
+    """An operator has to act, as the message says. An operation on a key has had no effect."""
+
+
+class DataLoss(StoreError):
+    """Nothing was done, since data would be given up. The message says which."""

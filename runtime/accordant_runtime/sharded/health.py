@@ -1,0 +1,57 @@
+"""Whether each group takes reads and writes."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections import Counter
+from typing import Final, Literal, TypeAlias
+
+from accordant_runtime.sharded import links
+from accordant_runtime.sharded.errors import Damaged, StoreError
+from accordant_runtime.sharded.locking import is_paused
+from accordant_runtime.sharded.placement import PAGES
+from accordant_runtime.sharded.protocol import has_ended, spec
+from accordant_runtime.sharded.results import GroupStatus
+from accordant_runtime.sharded.session import Session
+from accordant_runtime.sharded.waiting import each
+
+State: TypeAlias = Literal["ok", "paused", "read-only", "hanging", "unreachable", "damaged"]
+
+_READ_ONLY: Final = re.compile(r"read.?only|standby", re.IGNORECASE)
+
+
+async def probe(session: Session, group: str) -> tuple[State, str]:
+    """Try a read and a write that change nothing; return the group's state, with the reason."""
+    try:
+        async with asyncio.timeout(2 * links.CALL_SECONDS):
+            paused = await is_paused(session, group)
+        async with asyncio.timeout(links.CALL_SECONDS):
+            await session.call("scan", (group, 0, spec.Page(PAGES)))
+    except TimeoutError:
+        return "hanging", f"the group {group} {links.SILENT}"
+    except StoreError as error:
+        reason = str(error)
+        if reason.endswith(links.SILENT):
+            return "hanging", reason
+        if _READ_ONLY.search(reason.replace(f"the group {group}", "")):
+            return "read-only", reason
+        return "damaged" if isinstance(error, Damaged) else "unreachable", reason
+    return ("paused", "a command has paused its writes") if paused else ("ok", "")
+
+
+async def status(session: Session) -> list[GroupStatus]:
+    """Return the groups in the order of their names."""
+    layout = await session.read()
+    routes = [route for route in await session.routes() if route is not None]
+    slots = Counter(route.target for route in routes)
+    arriving = Counter(route.target for route in routes if not has_ended(route))
+
+    async def of_group(name: str) -> GroupStatus:
+        member = layout.groups[name]
+        state, reason = await probe(session, name)
+        return GroupStatus(
+            name, member.url, slots[name], arriving[name], member.is_leaving, state, reason
+        )
+
+    return await each(of_group, sorted(layout.groups))

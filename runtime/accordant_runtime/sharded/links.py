@@ -1,0 +1,184 @@
+"""The connection to the directory or to one group, which opens when a call needs it."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import replace
+from typing import Any, Final
+
+from accordant_runtime.calls import Values
+from accordant_runtime.services import places
+from accordant_runtime.services.connection import (
+    Caller,
+    CallTooLarge,
+    Connection,
+    ServiceError,
+    Unknown,
+    Unreachable,
+)
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.identity import Identity, OtherState, described
+from accordant_runtime.sharded.errors import Damaged, OutcomeUnknown, StoreError, Unavailable
+from accordant_runtime.sharded.protocol import CLUSTER, spec
+
+log: Final = logging.getLogger("accordant_runtime.sharded")
+
+CALL_SECONDS = 5.0
+SILENT: Final = "does not answer"
+
+
+class _Events:
+    """Passes the structured events of a place on to `log`."""
+
+    def __getattr__(self, level: str) -> Callable[..., None]:
+        return lambda event, **fields: getattr(log, level)("%s %s", event, fields)
+
+
+class Link:
+    """The service with a `label` at a `url`, which must have the `instance` if that is given.
+
+    `went_back` says how it was found to lack a write, such as the one that `seen` marks. A group
+    then gets no more calls. `written` marks this link's own last write.
+    """
+
+    def __init__(
+        self,
+        label: str,
+        url: Callable[[], str],
+        instance: str | None = None,
+        seen: str | None = None,
+        founding: Mapping[str, str] | None = None,
+    ) -> None:
+        self.declaration = Declaration(spec, label, CLUSTER, founding)
+        group = self.declaration.group
+        self.title = "the directory" if group is None else f"the group {group}"
+        self._url = url  # a password may change between two attempts
+        self.instance = instance
+        self._seen = seen
+        self.written: str | None = None
+        self.went_back: str | None = None
+        self._caller = Caller("client", _Events(), went_back=self._alarm, is_patient=False)
+        self._connection: Connection | None = None
+        self._opening: asyncio.Task[None] | None = None
+        self._is_closed = False
+        self.open_calls = 0
+
+    @property
+    def shown(self) -> str:
+        """The URL for a message, if it is one that cannot have a password."""
+        url = self._url()
+        return "the URL" if url.startswith("postgres") else url
+
+    @property
+    def seen(self) -> str | None:
+        """A mark of the latest state that this link knows of."""
+        return self._seen if self._connection is None else self._connection.seen
+
+    def _alarm(self, reason: str) -> None:
+        reason = reason.replace("this node", "a client")
+        if self.declaration.group is None:  # it has no values, and groups refuse its wrong routes
+            log.error("the directory has gone back to an older state: %s; run `check`", reason)
+            return
+        self.went_back = reason
+        raise ServiceError(reason)
+
+    async def stored_identity(self) -> Identity | None:
+        """Return what the place has, without creating or upgrading anything."""
+        try:
+            async with asyncio.timeout(3 * CALL_SECONDS):
+                return await places.stored_identity(self.declaration, self._url(), self._caller)
+        except (ServiceError, Unknown, TimeoutError) as error:
+            raise self._refusal(error) from None
+
+    async def open(self) -> Connection:
+        """Return the connection. Raises `Unavailable` and `Damaged`."""
+        if self._connection is None and not self._is_closed:
+            if self._opening is None or self._opening.done():
+                self._opening = asyncio.create_task(self._connect())
+                self._opening.add_done_callback(lambda task: task.cancelled() or task.exception())
+            opening = self._opening
+            await asyncio.wait([opening], timeout=CALL_SECONDS)
+            if opening.done() and not opening.cancelled():
+                opening.result()
+        if self._connection is None:
+            raise Unavailable(f"{self.title} {SILENT}")
+        return self._connection
+
+    async def _connect(self) -> None:
+        caller = replace(self._caller, instance=self.instance, seen=self.seen)
+        try:
+            self._connection = await places.connect(self.declaration, self._url(), caller)
+        except (ServiceError, Unknown) as error:
+            raise self._refusal(error) from None
+        self.instance = self._connection.instance
+
+    def _refusal(self, error: Exception) -> StoreError:
+        if self.went_back is not None:
+            return Damaged(went_back(self.title, self.went_back))
+        if isinstance(error, TimeoutError):
+            return Unavailable(f"{self.title} {SILENT}")
+        if isinstance(error, Unreachable | Unknown):
+            return Unavailable(f"cannot reach {self.title} ({self._reason(error)})")
+        if isinstance(error, OtherState):
+            found = described(error.found.instance if error.found else None)
+            advice = "Restore its database from a dump"
+            if self.declaration.group is not None:
+                advice += ", correct its URL with `set-url`, or give it up with `abandon`"
+            return Damaged(f"{self.title} is missing: {self.shown} leads to {found}. {advice}")
+        return Damaged(f"cannot use {self.title}: {self._reason(error)}")
+
+    def _reason(self, error: Exception) -> str:
+        return " ".join(str(error).removeprefix(f"{self.declaration.name}: ").split())
+
+    async def call(self, operation: str, arguments: Values, seconds: float = 0.0) -> Any:
+        """Run an operation at most once. It has not run if the error is no `OutcomeUnknown`."""
+        connection = self._connection or await self.open()
+        result = await self._answer(connection, connection.call(operation, arguments), seconds)
+        if self.declaration.operations[operation].changes:
+            self.written = connection.seen
+        return result
+
+    async def update_identity(self, change: Callable[[Identity], Identity]) -> None:
+        """Replace the stored identity atomically. Raises like `call`."""
+        connection = await self.open()
+        await self._answer(connection, connection.update_identity(change), 0.0)
+
+    async def _answer(self, connection: Connection, work: Awaitable[Any], seconds: float) -> Any:
+        self.open_calls += 1
+        try:
+            async with asyncio.timeout(max(seconds, CALL_SECONDS)):
+                return await work
+        except TimeoutError:
+            raise OutcomeUnknown(f"{self.title} {SILENT}") from None
+        except (Unknown, CallTooLarge) as error:
+            raise OutcomeUnknown(f"{self.title} has failed ({self._reason(error)})") from None
+        except ServiceError as error:
+            self._seen = connection.seen
+            if str(error) == self.went_back:  # the alarm comes before any call runs
+                raise self._refusal(error) from None
+            if self._connection is connection:
+                self._connection = None
+                await connection.close()
+            raise OutcomeUnknown(str(self._refusal(error))) from None
+        finally:
+            self.open_calls -= 1
+
+    async def aclose(self) -> None:
+        """Disconnect. Open calls become unknown."""
+        self._is_closed = True
+        if self._opening is not None and self._opening.cancel():
+            await asyncio.wait([self._opening])
+        connection = self._connection
+        self._connection = None
+        if connection is not None:
+            await connection.close()
+
+
+def went_back(title: str, reason: str) -> str:
+    """Return the report on a group that has lost writes."""
+    return (
+        f"{title} has gone back to an older state: {reason}. If you have its later state, run "
+        "`set-url` with that URL; otherwise `repair` accepts the loss"
+    )

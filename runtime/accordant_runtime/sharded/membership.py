@@ -1,0 +1,245 @@
+"""Creating a store, and changing its list of groups.
+
+The layout changes before any slot moves. So clients can find a new group, and after an interruption
+`rebalance` knows what remains to be done.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from contextlib import aclosing, suppress
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from accordant_runtime.groups import NAME_RULE, group_label
+from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.services.identity import INSTANCE_OF, Identity, check_group, described
+from accordant_runtime.services.sql.database_urls import scheme
+from accordant_runtime.sharded import health
+from accordant_runtime.sharded.checking import require_agreement
+from accordant_runtime.sharded.errors import Damaged, DataLoss, StoreError, UsageError
+from accordant_runtime.sharded.layout import FORMAT, MOST_SLOTS, Layout, Member
+from accordant_runtime.sharded.links import Link, log
+from accordant_runtime.sharded.locking import Lock
+from accordant_runtime.sharded.placement import SLOTS
+from accordant_runtime.sharded.protocol import has_ended, require_assertions
+from accordant_runtime.sharded.rebalancing import Progress, rebalance
+from accordant_runtime.sharded.repairing import repair
+from accordant_runtime.sharded.session import NoLayout, Session
+from accordant_runtime.sharded.urls import absolute
+from accordant_runtime.sharded.waiting import answered, each
+
+FIRST_GROUP: Final = "a"
+
+
+async def found(session: Session, slots: int | None, *, is_beside: bool = False) -> None:
+    """Give the directory a layout, unless it has one. `is_beside`: groups are in its folder."""
+    if slots is not None and (type(slots) is not int or not 1 <= slots <= MOST_SLOTS):
+        raise UsageError(f"the number of slots must be at least 1 and at most {MOST_SLOTS}")
+    try:
+        await session.read()
+    except NoLayout:
+        if session.urls.folder is not None:
+            if session.directory.instance is None and is_beside:
+                _require_no_groups(session.urls.folder)
+            session.urls.folder.mkdir(parents=True, exist_ok=True)
+        if await session.route(0) is None:
+            await session.found(Layout(FORMAT, slots or SLOTS))
+        await session.read()
+    if slots not in (None, session.layout.slots):
+        raise UsageError(f"the store has {session.layout.slots} slots, and that cannot change")
+
+
+def _require_no_groups(folder: Path) -> None:
+    for file in folder.glob("group-*.db"):
+        raise Damaged(
+            f"the directory has no state, but {file} is a store's group. Bring the directory's "
+            "file back, or use another folder"
+        )
+
+
+async def take_over(
+    session: Session, slots: int, urls: Mapping[str, str], leaving: Collection[str]
+) -> None:
+    """Give a layout to a store of the spec's first version, whose groups were listed in a file.
+
+    The file may be old, so only the groups that have slots are taken from it.
+    """
+    routes = await each(session.route, range(slots))
+    used = {route.target for route in routes if route}
+    used |= {route.source for route in routes if route and not has_ended(route)}
+    if lacking := sorted(used - urls.keys()):
+        raise UsageError(f"layout.json lacks the group {lacking[0]}; get a current copy of it")
+    identity = await answered(session.directory.stored_identity, session.timeout)
+    assert identity is not None
+    layout = Layout(FORMAT, slots, is_ready=all(routes))
+    for name, url in urls.items():
+        if name in used or not layout.is_ready or used <= set(leaving):
+            instance = identity.founding.get(f"{INSTANCE_OF}Store.{name}")
+            layout.groups[name] = Member(session.urls.public(url), instance, name in leaving)
+        else:
+            layout.removed.add(name)
+            log.warning("the group %s has no slots and is left out; `add` lists it again", name)
+    await session.found(layout)
+    # Opening a group upgrades it, and so keeps any old client out.
+    await each(lambda name: health.probe(session, name), session.layout.groups)
+
+
+async def add(lock: Lock, name: str, url: object, progress: Progress | None) -> int:
+    """Add a group, and move its share to it; return how many slots have moved."""
+    require_assertions()
+    await enlist(lock, name, url)
+    return await rebalance(lock, progress)
+
+
+async def enlist(lock: Lock, name: str, url: object) -> None:
+    """List a group as one that stays."""
+    session = lock.session
+    _check_name(session.layout, name)
+    member = session.layout.groups.get(name)
+    place = None if url is None else absolute(url, Path())
+    if member is not None and place is not None and session.urls.public(place) != member.url:
+        raise UsageError(
+            f"the group {name} has another URL; give a new group a new name, or use `set-url`"
+        )
+    await require_agreement(session)
+    if member is None:
+        member = await _enrol(session, name, place or _default_url(session, name), may_create=True)
+
+    def change(layout: Layout) -> None:
+        layout.groups.setdefault(name, member).is_leaving = False
+        layout.removed.discard(name)
+
+    await lock.update(change)
+
+
+def _check_name(layout: Layout, name: str) -> None:
+    if group_label("Store", name) is None:
+        raise UsageError(NAME_RULE)
+    if name in layout.abandoned:
+        raise UsageError(f"the group {name} was abandoned; give a new group a new name")
+
+
+def _default_url(session: Session, name: str) -> str:
+    urls = session.urls
+    if urls.folder is not None:
+        return absolute(f"sqlite:///group-{name}.db", urls.folder)
+    if not session.layout.groups and scheme(urls.directory) != "raft":
+        return urls.directory
+    raise UsageError(f"the directory is no SQLite file, so give a URL: `add {name} URL`")
+
+
+async def _enrol(session: Session, name: str, url: str, *, may_create: bool) -> Member:
+    """Open a group, and record its instance in the directory as a node would."""
+    entry = f"{INSTANCE_OF}Store.{name}"
+    directory = await answered(session.directory.stored_identity, session.timeout)
+    recorded = directory.founding.get(entry) if directory else None
+    async with aclosing(session.new_link(name, url, recorded)) as link:
+        instance = await _instance(session, link)
+        if recorded not in (None, instance):
+            raise UsageError(
+                f"the name {name} stands for {described(recorded)}, but the URL leads to "
+                f"{described(instance)}; give a new group a new name"
+            )
+        if instance is None and not may_create:
+            raise UsageError(f"the store has no group {name}, and {link.shown} leads to no state")
+        await answered(link.open, session.timeout)
+
+    def record(identity: Identity) -> Identity:
+        return replace(identity, founding={entry: str(link.instance)} | dict(identity.founding))
+
+    await answered(lambda: session.directory.update_identity(record), session.timeout)
+    session.urls.remember(name, url)
+    return Member(session.urls.public(url), link.instance)
+
+
+async def _instance(session: Session, link: Link) -> str | None:
+    """Return the instance at a URL that an operator has given, and refuse another's state."""
+    try:
+        identity = await link.stored_identity()
+        if identity is None:
+            return None
+        check_group(link.declaration, identity)
+    except (StoreError, ServiceError) as error:
+        raise UsageError(f"{error}; check its URL and its servers") from None
+    if identity.founding.get(f"{INSTANCE_OF}Directory") not in (None, session.directory.instance):
+        raise UsageError(f"the URL of {link.title} leads to a group of another store")
+    return identity.instance
+
+
+async def remove(lock: Lock, name: str, progress: Progress | None) -> int:
+    """Move all slots out of a group, and forget it; return how many slots have moved."""
+    session = lock.session
+    require_assertions()
+    session.layout.member(name)
+    if list(session.layout.groups) == [name]:
+        raise UsageError(f"{name} is the last group; add another one first")
+    state, reason = await health.probe(session, name)
+    if state not in ("ok", "paused"):
+        with suppress(DataLoss, UsageError):
+            moved = await repair(lock, [name], accept_loss=False)
+            log.warning("the group %s is %s, but had no data, so it was abandoned", name, state)
+            return moved
+        if state == "damaged":
+            raise Damaged(reason)
+    if session.layout.staying == [name]:
+        raise UsageError(f"{name} is the last group that stays; add another one first")
+    await require_agreement(session)
+
+    def change(layout: Layout) -> None:
+        layout.groups[name].is_leaving = True
+
+    await lock.update(change)
+    return await rebalance(lock, progress)
+
+
+async def set_url(lock: Lock, name: str, url: object, *, accept_loss: bool) -> None:
+    """Have all clients reach a group at another URL, or list one that the directory has lost."""
+    session = lock.session
+    _check_name(session.layout, name)
+    place = absolute(url, Path())
+    if name in session.layout.groups:
+        damage = await _compare(lock, name, place)
+        if damage is not None and not accept_loss:
+            raise DataLoss(f"the URL leads to an older state of the group {name}: {damage}")
+        member = session.layout.groups[name]
+        generation = member.generation if member.damage is None else member.generation + 1
+        public = session.urls.public(place)
+        member = replace(member, url=public, damage=damage, generation=generation)
+    else:
+        member = await _enrol(session, name, place, may_create=False)
+    session.urls.remember(name, place)
+
+    def change(layout: Layout) -> None:
+        layout.groups[name] = member
+        layout.removed.discard(name)
+
+    await lock.update(change)
+    await session.wait_for_clients()
+    if member.damage is not None:
+        await repair(lock, (), accept_loss=True)
+
+
+async def _compare(lock: Lock, name: str, url: str) -> str | None:
+    """Refuse a URL unless it leads to a group's only writable state; return what that lacks."""
+    session = lock.session
+    member = session.layout.groups[name]
+    async with aclosing(session.new_link(name, url, member.instance, member.seen)) as link:
+        instance = await _instance(session, link)
+        if instance is None or member.instance not in (None, instance):
+            raise UsageError(f"{link.shown} leads to {described(instance)}, not to {link.title}")
+        try:
+            await answered(link.open, session.timeout)
+        except Damaged:
+            if link.went_back is None:
+                raise
+        if (await health.probe(session, name))[0] == "ok":
+            async with lock.paused([name]):
+                if link.went_back or await link.call("set_pause", (name, None, None)) != lock.token:
+                    raise UsageError(
+                        f"the URL leads to a copy of the group {name}, and the original still "
+                        "takes writes; stop that, or make it read-only, before you copy it"
+                    )
+        return link.went_back

@@ -1,0 +1,295 @@
+"""One client's connections to a store, which follow the layout in its directory.
+
+A client reads the layout again before it uses one that is older than `FRESH`. So a command that
+waits that long knows that all clients which reach the directory have seen its change.
+
+Clients also leave the mark of their last write to each group there. So even a client that starts
+later notices a group that has gone back.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+from math import inf
+from time import monotonic
+from typing import Any, Final
+
+from accordant_runtime.calls import Call, Values
+from accordant_runtime.services.identity import INSTANCE_OF
+from accordant_runtime.sharded import links
+from accordant_runtime.sharded.errors import Damaged, StoreError, Unavailable, UsageError
+from accordant_runtime.sharded.layout import Layout, Member, decode, encode
+from accordant_runtime.sharded.links import Link, log, went_back
+from accordant_runtime.sharded.marks import merged
+from accordant_runtime.sharded.protocol import Node, require_assertions
+from accordant_runtime.sharded.urls import Urls
+from accordant_runtime.sharded.waiting import answered, each
+
+FRESH = 1.0
+
+_REPORT_AFTER: Final = 2.0
+_ON_PAGES: Final = frozenset({"freeze", "install", "drop", "scan"})
+
+
+class NoLayout(UsageError):
+    """The directory has no layout."""
+
+
+class Session:
+    """The connections of one event loop. An operation gives up after `timeout` s without progress.
+
+    `calls` counts the calls to groups, by group and outcome.
+    """
+
+    layout: Layout
+
+    def __init__(self, urls: Urls, timeout: float) -> None:
+        self.urls = urls
+        self.timeout = timeout
+        self.directory = Link("Directory", lambda: urls.directory)
+        self.router = Node("Router", self._make)
+        self.mover = Node("Mover", self._make)
+        self.calls = Counter[tuple[str, str]]()
+        self._text: str | None = None
+        self._read_at = -inf
+        self._failed_at = -inf
+        self._is_cut_off = False
+        self._in_order = asyncio.Lock()
+        self._links: dict[str, Link] = {}
+        self._reading: asyncio.Task[None] | None = None
+        self._reporting: asyncio.Task[None] | None = None
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._closing = asyncio.Event()
+
+    # --- the layout ---
+
+    async def current(self) -> Layout:
+        """Return a fresh layout, or the last one while the directory does not answer."""
+        if self._text is None:
+            return await self.read()
+        age = monotonic() - self._read_at
+        if age > FRESH / 2:
+            if self._reading is None or self._reading.done():
+                self._is_cut_off = monotonic() - self._failed_at < FRESH
+                self._reading = self.in_background(self._read())
+            if age > FRESH and not self._is_cut_off:
+                await asyncio.wait([self._reading], timeout=links.CALL_SECONDS)
+                self._is_cut_off |= not self._reading.done()
+        return self.layout
+
+    async def read(self) -> Layout:
+        """Return the layout that the directory has now. Raises `NoLayout`."""
+        await answered(self._read, self.timeout)
+        return self.layout
+
+    async def _read(self) -> None:
+        asked = monotonic()
+        async with self._in_order:
+            if self._read_at > asked:
+                return
+            began = monotonic()
+            try:
+                self._adopt(await self._describe(), began)
+            except StoreError:
+                self._failed_at = monotonic()
+                raise
+
+    async def _describe(self) -> str:
+        directory = self.directory
+        if directory.instance is None and (identity := await directory.stored_identity()):
+            directory.instance = identity.instance
+        if directory.instance is not None:
+            if (text := await directory.call("describe", ())) is not None:
+                return str(text)
+            if await directory.call("locate", (0,)) is not None:
+                raise NoLayout(
+                    "the directory belongs to an existing store that lists its groups only in "
+                    "layout.json; run the command `status` once in the folder with that file"
+                )
+        raise NoLayout("there is no store at the directory's URL; `add` or `create()` makes one")
+
+    async def found(self, layout: Layout) -> None:
+        """Store the first layout, unless another client has done so."""
+        await self.ask_directory("configure", None, encode(layout), layout.closed)
+        await self.read()
+
+    async def update(self, change: Callable[[Layout], object]) -> None:
+        """Change the layout atomically. `change` edits a copy, and may be applied twice."""
+        await answered(lambda: self.try_update(change), self.timeout)
+
+    async def try_update(self, change: Callable[[Layout], object]) -> None:
+        """Like `update`, but give up at the first failure."""
+        async with self._in_order:
+            while True:
+                assert self._text is not None
+                layout = decode(self._text)
+                change(layout)
+                layout.revision += 1
+                wanted = encode(layout)
+                began = monotonic()
+                found = await self.directory.call("configure", (self._text, wanted, layout.closed))
+                self._adopt(found or await self._describe(), began)
+                if found == wanted:
+                    return
+
+    def _adopt(self, text: str, moment: float) -> None:
+        if text != self._text:
+            layout = decode(text)
+            if self._text is not None and layout.placement != self.layout.placement:
+                self.router = Node("Router", self._make)
+            for name in list(self._links):
+                before = self.layout.groups[name]
+                member = layout.groups.get(name)
+                if member is None or member.generation != before.generation:
+                    self.in_background(self._retire(self._links.pop(name)))
+                elif member.url != before.url:
+                    self._relink(name, member)
+            self.layout = layout
+            self._text = text
+        self._read_at = moment
+        self._is_cut_off = False
+
+    async def reconnect(self) -> None:
+        """Have each group compared with all clients' marks again, before its next call."""
+        layout = await self.read()
+        for name in self._links:
+            self._relink(name, layout.groups[name])
+
+    def _relink(self, name: str, member: Member) -> None:
+        old = self._links[name]
+        seen = merged(member.seen, old.seen)
+        self._links[name] = self.new_link(name, member.url, member.instance, seen)
+        self._links[name].written = old.written
+        self.in_background(self._retire(old))
+
+    async def _retire(self, link: Link) -> None:
+        try:
+            if link.open_calls:
+                await self._sleep(links.CALL_SECONDS)
+        finally:
+            await link.aclose()
+
+    async def wait_for_clients(self) -> None:
+        """Wait until no client begins an operation with an earlier layout."""
+        await asyncio.sleep(FRESH)
+
+    # --- calls ---
+
+    def new_link(self, group: str, url: str, instance: str | None, seen: str | None = None) -> Link:
+        """Return a link to a group, which the caller has to close."""
+        founding = {f"{INSTANCE_OF}Directory": str(self.directory.instance)}
+        private = partial(self.urls.private, group, url)
+        return Link(f"Store.{group}", private, instance, seen, founding)
+
+    def _link(self, group: str) -> Link:
+        member = self.layout.groups.get(group)
+        if member is None:
+            raise Unavailable(f"the directory does not list the group {group}; run `check`")
+        if member.damage is not None:
+            raise Damaged(went_back(f"the group {group}", member.damage))
+        if group not in self._links:
+            self._links[group] = self.new_link(group, member.url, member.instance, member.seen)
+        return self._links[group]
+
+    async def _make(self, call: Call) -> object:
+        if call.site.service == "Directory":
+            return await self.directory.call(call.site.operation, call.arguments)
+        return await self.call(call.site.operation, call.arguments)
+
+    async def call(self, operation: str, arguments: Values) -> Any:
+        """Call the group in the first argument at most once. Raises like `Link.call`."""
+        group = str(arguments[0])
+        if operation == "ping":  # which begins each step of a move
+            require_assertions()
+        link = self._link(group)
+        try:
+            seconds = self.timeout if operation in _ON_PAGES else 0.0
+            result = await link.call(operation, arguments, seconds)
+        except StoreError:
+            self.calls[group, "failed"] += 1
+            if link.went_back is not None:
+                await self._report()
+            raise
+        self.calls[group, "answered"] += 1
+        if (successor := self._links.get(group, link)) is not link:
+            successor.written = merged(successor.written, link.written)
+        if link.written is not None and self._reporting is None:
+            self._reporting = self.in_background(self._report_soon())
+        return result
+
+    async def ask(self, group: str, operation: str, *arguments: object) -> Any:
+        """Repeat a call to a group until it is answered."""
+        return await answered(lambda: self.call(operation, (group, *arguments)), self.timeout)
+
+    async def ask_directory(self, operation: str, *arguments: object) -> Any:
+        """Repeat a call to the directory until it is answered."""
+        return await answered(lambda: self.directory.call(operation, arguments), self.timeout)
+
+    async def route(self, slot: int) -> Any:
+        """Return the latest move of a slot, if it has had one."""
+        return await self.ask_directory("locate", slot)
+
+    async def routes(self) -> list[Any]:
+        """Return the `route` of each slot."""
+        return await each(self.route, range(self.layout.slots))
+
+    # --- in the background ---
+
+    async def _report_soon(self) -> None:
+        await self._sleep(_REPORT_AFTER)
+        self._reporting = None
+        await self._report()
+
+    async def _report(self) -> None:
+        """Store the marks of this client's writes, and the groups that lack one."""
+        reported: dict[Link, str | None] = {}
+        alarms: dict[str, str] = {}
+
+        def change(layout: Layout) -> None:
+            for name, link in self._links.items():
+                member = layout.groups[name]
+                reported[link] = link.written
+                if member.damage is None and link.went_back is not None:
+                    member.damage = alarms[link.title] = link.went_back
+                    member.seen = merged(member.seen, link.seen)
+                elif member.damage is None:
+                    member.seen = merged(member.seen, link.written)
+
+        with suppress(StoreError):  # a mark that is old only makes clients notice less
+            await self.try_update(change)
+            for link, mark in reported.items():
+                if link.written == mark:
+                    link.written = None
+        for title, reason in alarms.items():
+            log.error("%s has gone back to an older state: %s", title, reason)
+
+    async def _sleep(self, seconds: float) -> None:
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._closing.wait(), seconds)
+
+    def in_background(self, work: Awaitable[object]) -> asyncio.Task[None]:
+        """Start work that may fail without harm. `close` gives it a moment to end."""
+
+        async def run() -> None:
+            with suppress(StoreError):
+                await work
+
+        task = asyncio.create_task(run())
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    async def close(self) -> None:
+        """Disconnect."""
+        self._closing.set()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(links.CALL_SECONDS):
+                while self._tasks:
+                    await asyncio.wait(self._tasks)
+        for task in self._tasks:
+            task.cancel()
+        await each(Link.aclose, [*self._links.values(), self.directory])

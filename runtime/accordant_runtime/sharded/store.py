@@ -1,0 +1,252 @@
+"""The store's interface for asyncio."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Callable, Mapping
+from contextlib import AbstractAsyncContextManager, aclosing
+from pathlib import Path
+from typing import Any, Self
+
+from accordant_runtime.sharded import (
+    backup_file,
+    backups,
+    checking,
+    health,
+    membership,
+    rebalancing,
+    repairing,
+    values,
+)
+from accordant_runtime.sharded.errors import UsageError
+from accordant_runtime.sharded.locking import Lock
+from accordant_runtime.sharded.protocol import spec
+from accordant_runtime.sharded.results import MISSING, GroupStatus, Receipt, Totals
+from accordant_runtime.sharded.routing import Keys
+from accordant_runtime.sharded.scanning import contents
+from accordant_runtime.sharded.session import Session
+from accordant_runtime.sharded.urls import Urls
+from accordant_runtime.sharded.values import checked_name, content_of
+from accordant_runtime.sharded.waiting import each
+
+
+class AsyncStore:
+    """A client of the store whose `directory` is at a URL, for the tasks of one event loop.
+
+    It connects at its first use. An operation makes no new attempt after `timeout` seconds without
+    progress. `passwords` has those of the groups by their names. All methods raise `StoreError`.
+    """
+
+    def __init__(
+        self,
+        directory: object,
+        *,
+        timeout: float = 30.0,
+        passwords: Mapping[str, str] | None = None,
+    ) -> None:
+        if not isinstance(timeout, int | float) or not timeout > 0:
+            raise UsageError("the timeout must be a number of seconds above 0")
+        self._urls = Urls(directory, passwords or {})
+        self._timeout = timeout
+        self._opened: tuple[asyncio.AbstractEventLoop, Session] | None = None
+
+    @property
+    def _session(self) -> Session:
+        loop = asyncio.get_running_loop()
+        if self._opened is None:
+            self._opened = loop, Session(self._urls, self._timeout)
+        if self._opened[0] is not loop:
+            raise UsageError("this AsyncStore is open in another event loop; use `Store` there")
+        return self._opened[1]
+
+    @property
+    def _keys(self) -> Keys:
+        return Keys(self._session)
+
+    def _locked(self, command: str) -> AbstractAsyncContextManager[Lock]:
+        return Lock(self._session, command).held()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Disconnect. A later operation connects again."""
+        if self._opened is not None:
+            session = self._session
+            self._opened = None
+            await session.close()
+
+    # --- keys ---
+
+    async def get(self, key: str, default: Any = None) -> Any:
+        """Return the value of a key, or `default` if it has none."""
+        value = values.value_of(await self._keys.fetch(checked_name(key)))
+        return default if value is MISSING else value
+
+    async def put(self, key: str, value: object) -> None:
+        """Store any JSON value. An integer is also a balance."""
+        await self._keys.swap(checked_name(key), None, content_of(value))
+
+    async def delete(self, key: str) -> bool:
+        """Delete a key; return whether it had a value."""
+        before = await self._keys.swap(checked_name(key), None, spec.Missing())
+        return not isinstance(before, spec.Missing)
+
+    async def compare_and_set(self, key: str, expected: object, value: object) -> bool:
+        """Store a value if the key has the expected one; return whether it had.
+
+        Either can be `MISSING`. Values are compared as JSON, so `1`, `1.0` and `True` differ.
+        """
+        before = content_of(expected)
+        return bool(await self._keys.swap(checked_name(key), before, content_of(value)) == before)
+
+    async def keys(self, *, after: str | None = None, limit: int = 1000) -> list[str]:
+        """Return the next keys, in an order that is fixed but not alphabetical.
+
+        Pass the last key of a page as `after`. Only the last page has fewer keys than `limit`.
+        """
+        if type(limit) is not int or limit < 1:
+            raise UsageError("the limit must be a whole number, 1 or more")
+        if not isinstance(after, str | None):
+            raise UsageError("`after` must be a key that was listed")
+        page: list[str] = []
+        async with aclosing(contents(self._keys, after)) as found:
+            async for name, _ in found:
+                if not values.is_receipt(name):
+                    page.append(name)
+                if len(page) == limit:
+                    break
+        return page
+
+    # --- transfers ---
+
+    async def transfer(self, payer: str, payee: str, amount: int, *, id: str | None = None) -> bool:
+        """Move an amount atomically; return False if the payer has less. A missing key counts as 0.
+
+        If the payer has already made the transfer with this `id`, it only returns True.
+        """
+        payer = checked_name(payer)
+        payee = checked_name(payee)
+        if payer == payee:
+            raise UsageError("the payer and the payee must differ")
+        if type(amount) is not int or amount < 1:
+            raise UsageError("the amount must be a whole number, 1 or more")
+        id = None if id is None else checked_name(id, "an id")
+        return await self._keys.transfer(payer, payee, amount, id)
+
+    async def outcome(self, payer: str, id: str) -> Receipt | None:
+        """Return the receipt of a transfer. After None, only a call that still runs can make it."""
+        return await self._keys.outcome(checked_name(payer), checked_name(id, "an id"))
+
+    async def prune(self, days: float) -> int:
+        """Delete the receipts that are so many days old, which frees their ids; return how many."""
+        if not isinstance(days, int | float) or not days >= 0:
+            raise UsageError("the age must be a number of days, 0 or more")
+        keys = self._keys
+        old = {
+            name: note
+            async for name, note in contents(keys)
+            if values.is_receipt(name)
+            and values.is_due(values.receipt_of(name, note.document), days)
+        }
+        await each(lambda name: keys.swap(name, old[name], spec.Missing(), may_repeat=True), old)
+        return len(old)
+
+    # --- groups ---
+
+    async def create(
+        self, group: str = "a", url: object = None, *, slots: int | None = None
+    ) -> None:
+        """Create the store with its first group, unless it exists. It has 256 `slots` by default.
+
+        Without a `url`, the group is in the directory's database, or in a SQLite file beside it.
+        """
+        session = self._session
+        await membership.found(session, slots, is_beside=url is None)
+        if not session.layout.is_ready:
+            async with self._locked("add") as lock:
+                if not session.layout.groups:
+                    await membership.add(lock, group, url, None)
+                elif not session.layout.is_ready:
+                    await rebalancing.rebalance(lock)
+
+    async def add(
+        self,
+        group: str,
+        url: object = None,
+        *,
+        progress: Callable[[int, int], object] | None = None,
+    ) -> int:
+        """Add a group, and move its share of the slots to it; return how many have moved.
+
+        Only a store on SQLite needs no `url`. `progress` gets the slots moved and those to move.
+        """
+        await membership.found(self._session, None, is_beside=url is None)
+        async with self._locked("add") as lock:
+            return await membership.add(lock, group, url, progress)
+
+    async def remove(
+        self, group: str, *, progress: Callable[[int, int], object] | None = None
+    ) -> int:
+        """Move all slots out of a group, and forget it; return how many have moved."""
+        async with self._locked("remove") as lock:
+            return await membership.remove(lock, group, progress)
+
+    async def rebalance(self, *, progress: Callable[[int, int], object] | None = None) -> int:
+        """Finish all moves, and give the groups equal shares; return how many slots have moved."""
+        async with self._locked("rebalance") as lock:
+            return await rebalancing.rebalance(lock, progress)
+
+    async def set_url(self, group: str, url: object, *, accept_loss: bool = False) -> None:
+        """Have all clients reach a group at another URL. Raises `DataLoss` if that lacks writes."""
+        async with self._locked("set-url") as lock:
+            await membership.set_url(lock, group, url, accept_loss=accept_loss)
+
+    async def status(self) -> list[GroupStatus]:
+        """Try a read and a write in each group, and return their states."""
+        return await health.status(self._session)
+
+    async def metrics(self) -> str:
+        """Return the `status` and this client's calls, in the text format of Prometheus."""
+        from accordant_runtime.sharded.metrics import Metrics  # its library is slow to import
+
+        return Metrics(await self.status(), self._session.calls).text()
+
+    # --- recovery ---
+
+    async def check(self) -> list[str]:
+        """Compare all groups with the directory; return the problems with advice, or `[]`."""
+        return await checking.check(self._session)
+
+    async def repair(self, *, accept_loss: bool = False) -> int:
+        """Give each slot to the group with its latest copy; return how many needed that.
+
+        Raises `DataLoss` if keys or writes are lost, unless you accept that.
+        """
+        async with self._locked("repair") as lock:
+            return await repairing.repair(lock, (), accept_loss=accept_loss)
+
+    async def abandon(self, *groups: str, accept_loss: bool = False) -> int:
+        """Give up groups that are lost for good, and then do as `repair` does."""
+        async with self._locked("abandon") as lock:
+            return await repairing.repair(lock, groups, accept_loss=accept_loss)
+
+    async def backup(self, file: str | os.PathLike[str]) -> Totals:
+        """Write all values and receipts, as of one moment, to a new file. Writes wait meanwhile."""
+        async with self._locked("backup") as lock:
+            return await backups.backup(lock, Path(file))
+
+    async def restore(self, file: str | os.PathLike[str], *, accept_loss: bool = False) -> Totals:
+        """Make the store hold exactly what a backup has, after creating it if necessary.
+
+        Raises `DataLoss` if the store is not empty, unless you accept that.
+        """
+        wanted, totals = backup_file.read(Path(file))
+        await self.create()
+        async with self._locked("restore") as lock:
+            await backups.restore(lock, wanted, accept_loss=accept_loss)
+        return totals

@@ -1,0 +1,1 @@
+"""The package `accordant_runtime.sharded`."""

@@ -1,0 +1,46 @@
+"""What needs a server: passwords, and groups that hang or are read-only."""
+
+import psycopg
+import pytest
+from accordant_runtime.sharded import Store, UsageError
+from accordant_runtime.sharded.urls import Urls
+
+from tests.servers import postgresql
+
+
+@pytest.mark.parametrize(
+    "url",
+    [
+        "postgresql://u:s%40cret@h/d?sslmode=require",
+        "postgresql://u@h/d?password=s%40cret&sslmode=require",
+    ],
+)
+def test_a_password_stays_with_its_client_and_its_server(url):
+    urls = Urls("postgresql://u:other@elsewhere/d", {})
+    public = urls.public(url)
+    assert public == urls.private("a", public) == "postgresql://u@h/d?sslmode=require"
+    urls.remember("a", url)
+    assert urls.private("a", public) == f"{public}&password=s%40cret"
+
+
+@pytest.mark.ci
+def test_status_and_metrics_show_the_groups_that_take_no_writes():
+    server = postgresql.shared()
+    directory = server.database()
+    urls = {name: server.database() for name in "bc"}
+    with Store(directory) as store:
+        store.create(slots=3)
+        with pytest.raises(UsageError, match="give a URL"):
+            store.add("b")
+        for name, url in urls.items():
+            store.add(name, url)
+    with psycopg.connect(directory) as connection:
+        stored = str(connection.execute("TABLE sharded_store__directory__layout").fetchall())
+    assert f"//{postgresql.USER}@127.0.0.1" in stored
+    assert postgresql.PASSWORD not in stored
+    database = urls["b"].rpartition("/")[2]
+    server.sql(f"ALTER DATABASE {database} SET default_transaction_read_only = on")
+    with Store(directory) as store, psycopg.connect(urls["c"]) as blocker:
+        assert [group.state for group in store.status()] == ["ok", "read-only", "ok"]
+        blocker.execute("LOCK sharded_store__store__rows")
+        assert 'accordant_sharded_group_state{group="c",state="hanging"} 1' in store.metrics()

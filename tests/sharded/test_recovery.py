@@ -1,0 +1,299 @@
+"""Databases that go back or are lost, backups, and commands that die."""
+
+import asyncio
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+from accordant_runtime.sharded import (
+    AsyncStore,
+    Damaged,
+    DataLoss,
+    Store,
+    Unavailable,
+    UsageError,
+    locking,
+    rebalancing,
+    session,
+)
+
+from tests.sharded.stores import FULL, NAMES, URL, copy, destroy, everything, rows
+
+pytestmark = pytest.mark.ci
+
+
+def assert_is_whole(store, expected):
+    """The store has these values, and can still move all its slots."""
+    assert store.check() == []
+    assert everything(store) == expected
+    old = [group.name for group in store.status()]
+    store.add("last")
+    for name in old:
+        store.remove(name)
+        assert rows(name) == 0
+    assert everything(store) == expected
+
+
+@pytest.mark.parametrize("is_finished", [True, False])
+def test_a_restored_directory_is_refused_and_then_repaired(store, calls, is_finished):
+    store.close()
+    copy("directory.db", "saved")
+    if is_finished:
+        store.add("b")
+    else:
+        with calls.dying("drop", 2):
+            store.add("b")
+    copy("saved", "directory.db")
+    for command in (lambda: store.add("c"), store.rebalance, lambda: store.backup("file")):
+        with pytest.raises(Damaged, match="set-url b URL"):
+            command()
+    with pytest.raises(Damaged, match="disagree"):
+        list(map(store.get, NAMES))
+    with pytest.raises(DataLoss, match="set-url b URL"):
+        store.repair()
+    store.set_url("b", "sqlite:///group-b.db")
+    assert store.repair() > 0
+    assert_is_whole(store, FULL)
+
+
+def test_a_group_itself_refuses_to_hand_a_slot_over_twice(store):
+    async def move(target):
+        async with AsyncStore(URL, timeout=1) as client:
+            await client._session.read()
+            routes = await client._session.routes()
+            slot = [route.target for route in routes].index("a")
+            await rebalancing.move(client._session, slot, target)
+
+    store.add("b")
+    store.add("c")
+    store.close()
+    copy("directory.db", "saved")
+    asyncio.run(move("b"))
+    copy("saved", "directory.db")
+    with pytest.raises(Unavailable, match="freeze has raised"):
+        asyncio.run(move("c"))
+    assert store.repair() == 1
+    assert_is_whole(store, FULL)
+
+
+@pytest.mark.parametrize("is_running", [True, False])
+def test_a_group_that_goes_back_is_refused_by_all_clients(store, hasty, is_running):
+    copy("group-a.db", "saved")
+    store.put("k0", 1)
+    if not is_running:
+        store.close()
+    copy("saved", "group-a.db")
+    for client in (store, hasty):
+        with pytest.raises(Damaged, match="gone back"):
+            client.get("k0")
+    assert "gone back" in store.check()[0]
+    with pytest.raises(DataLoss, match="latest writes to the group a"):
+        store.repair()
+    store.repair(accept_loss=True)
+    assert_is_whole(store, FULL)
+
+
+def test_the_later_state_ends_the_alarm(store):
+    copy("group-a.db", "saved")
+    store.put("k0", 1)
+    copy("group-a.db", "later")
+    copy("saved", "group-a.db")
+    assert store.status()[0].state == "damaged"
+    store.set_url("a", "sqlite:///later")
+    assert store.get("k0") == 1
+
+
+@pytest.mark.parametrize("death", [None, ("install", 1), ("drop", 1), ("begin", 1)])
+def test_an_old_copy_of_a_slot_never_wins(store, calls, death):
+    copy("group-a.db", "saved")
+    store.add("b")
+    for name in NAMES:
+        store.put(name, 7)
+    in_b = rows("b")
+    copy("saved", "group-a.db")
+    if death:
+        with calls.dying(*death):
+            store.repair(accept_loss=True)
+        with pytest.raises(Damaged, match="`repair` was interrupted"):
+            store.get("k0")
+    store.repair(accept_loss=True)
+    found = everything(store)
+    assert (len(found), list(found.values()).count(7)) == (len(NAMES), in_b)
+    assert_is_whole(store, found)
+
+
+@pytest.mark.parametrize("operation", ["freeze", "install", "drop"])
+def test_a_target_that_got_nothing_is_removed_without_loss(store, calls, operation):
+    with calls.dying(operation):
+        store.add("b")
+    destroy("b")
+    store.remove("b")
+    assert_is_whole(store, FULL)
+
+
+@pytest.mark.parametrize(("lost", "left"), ["ab", "ba"])
+@pytest.mark.parametrize("pages", [0, 2])
+def test_abandoning_one_end_of_a_move_keeps_the_others_keys(store, calls, lost, left, pages):
+    with calls.dying("advance", pages):
+        store.add("b")
+    with calls.dying("install"):  # so the directory lags behind the source
+        store.rebalance()
+    with pytest.raises(UsageError, match="answers"):
+        store.abandon(lost, accept_loss=True)
+    kept = rows(left)
+    destroy(lost)
+    with pytest.raises(Damaged, match="abandon"):
+        store.remove(lost)
+    with pytest.raises(DataLoss, match="gives up about"):
+        store.abandon(lost)
+    store.abandon(lost, accept_loss=True)
+    assert 0 < len(store.keys()) == kept < len(NAMES)
+    with pytest.raises(UsageError, match="was abandoned"):
+        store.add(lost)
+    assert_is_whole(store, dict.fromkeys(store.keys(), 100))
+
+
+def test_a_url_changes_under_a_running_client_but_not_to_a_live_copy(store):
+    copy("group-a.db", "old")
+    store.put("k0", 1)
+    store.close()
+    copy("group-a.db", "new")
+    assert store.get("k0") == 1
+    with Store(URL) as operator:
+        with pytest.raises(UsageError, match="original still takes writes"):
+            operator.set_url("a", "sqlite:///new")
+        with pytest.raises(UsageError, match="no state"):
+            operator.set_url("a", "sqlite:///typo")
+        copy("group-a.db", "new")
+        destroy("a")
+        with pytest.raises(DataLoss, match="older state"):
+            operator.set_url("a", "sqlite:///old")
+        operator.set_url("a", "sqlite:///new")
+    assert store.get("k0") == 1
+
+
+def test_a_backup_completes_transfers_and_a_restore_keeps_their_ids(store, calls):
+    store.add("b")
+    with calls.dying("unlock"):
+        store.transfer("k0", "k1", 30, id="decided")
+    with calls.dying("decide"):
+        store.transfer("k2", "new", 30, id="undecided")
+    assert store.backup("saved").balances == 1600
+    store.transfer("k3", "new", 5, id="later")
+    with pytest.raises(DataLoss, match="not empty"):
+        store.restore("saved")
+    with calls.dying("swap", 1):
+        store.restore("saved", accept_loss=True)
+    with pytest.raises(Damaged, match="`restore` was interrupted"):
+        store.get("k0")
+    store.restore("saved")
+    assert store.transfer("k0", "k1", 30, id="decided")
+    assert store.outcome("k3", "later") is None
+    assert everything(store) == FULL | {"k0": 70, "k1": 130}
+
+
+def test_a_stalled_backup_blocks_nobody_and_leaves_no_file(store, hasty, calls, monkeypatch):
+    async def stall(run):
+        del calls.instead["scan"]
+        with pytest.raises(Unavailable, match="no effect"):
+            hasty.put("k0", 2)
+        later = locking.time() + locking.LEASE
+        monkeypatch.setattr("accordant_runtime.sharded.layout.time", lambda: later)
+        store.put("k0", 1)
+        return await run()
+
+    calls.instead["scan"] = stall
+    with Store(URL) as operator, pytest.raises(Unavailable, match="lost its lock"):
+        operator.backup("saved")
+    assert (store.get("k0"), Path("saved").exists()) == (1, False)
+
+
+def test_only_whole_backups_are_read_and_no_file_is_overwritten(store):
+    store.backup("saved")
+    text = Path("saved").read_text()
+    for wrong in ("", "[]", text.rpartition("{")[0], text.replace("100", "101", 1)):
+        Path("wrong").write_text(wrong)
+        with pytest.raises(UsageError, match=r"not a backup|incomplete"):
+            store.restore("wrong", accept_loss=True)
+    Path("notes").write_text("mine")
+    with pytest.raises(UsageError, match="exists"):
+        store.backup("notes")
+    Path("saved").write_text(text, "utf-16", newline="\r\n")
+    assert store.restore("saved", accept_loss=True).keys == len(NAMES)
+
+
+def test_a_client_that_has_missed_a_loss_does_not_hide_it(store):
+    copy("group-a.db", "saved")
+    with Store(URL) as other:
+        other.put("k0", 1)
+    copy("saved", "group-a.db")
+    store.put("k1", 1)
+    store.close()
+    assert "gone back" in store.check()[0]
+
+
+def test_a_client_finishes_the_move_that_keeps_its_lock_from_being_resolved(store, calls):
+    async def begin_move(slot):
+        async with AsyncStore(URL) as client:
+            await client._session.read()
+            owner = (await client._session.route(slot)).target
+            await rebalancing.move(client._session, slot, "a" if owner == "b" else "b")
+
+    store.add("b")
+    payee, *_, payer = store.keys()  # the payer's page is the first of its slot to move
+    with calls.dying("unlock"):
+        store.transfer(payer, payee, 30)
+    with calls.dying("install"):
+        asyncio.run(begin_move(3))
+    assert store.get(payee) == 130
+
+
+def test_a_repair_outlasts_its_death_and_its_late_call(store, calls):
+    store.add("b")
+    store.remove("b")
+    store.close()
+    copy("directory.db", "saved")
+    store.add("b")
+    copy("saved", "directory.db")
+    assert "set-url b" in store.check()[0]
+    store.set_url("b", "sqlite:///group-b.db")
+    with calls.dying("install", 2):
+        store.repair()
+
+    async def repair():
+        async with AsyncStore(URL) as client:
+            calls.lose("begin", has_run=False)
+            await client.repair()
+            await calls.late()
+
+    asyncio.run(repair())
+    assert_is_whole(store, FULL)
+
+
+def test_an_idle_client_forgets_that_the_directory_was_down(store, hasty, calls):
+    store.backup("saved")
+    hasty.get("k0")
+    time.sleep(2 * session.FRESH)
+    calls.lose("describe", has_run=False)
+    assert hasty.get("k0") == 100
+    with calls.dying("scan"):
+        store.restore("saved", accept_loss=True)
+    with pytest.raises(Damaged, match="interrupted"):
+        hasty.put("k0", 5)
+
+
+def test_no_store_is_created_beside_the_groups_of_a_lost_directory(store):
+    store.close()
+    Path("directory.db").unlink()
+    with pytest.raises(Damaged, match="is a store's group"):
+        store.create()
+    assert not Path("directory.db").exists()
+
+
+def test_no_slot_moves_without_assertions(store):
+    program = f"from accordant_runtime.sharded import Store; Store({URL!r}).add('b')"
+    done = subprocess.run([sys.executable, "-O", "-c", program], capture_output=True, text=True)
+    assert "slots do not move under `python -O`" in done.stderr
+    assert len(store.status()) == 1
