@@ -25,7 +25,14 @@ from accordant.pipeline.upgrades.records import recorded
 from tests.compiling import ROOT, compile_spec
 
 NAMES = sorted(path.stem for path in (ROOT / "specs").glob("*.accord"))
-LONG = ["raft", "job_queue", "sharded_store", "viewstamped_replication", "logless_reconfiguration"]
+LONG = [
+    "raft",
+    "job_queue",
+    "sharded_store",
+    "viewstamped_replication",
+    "logless_reconfiguration",
+    "sharded_documents",
+]
 LIBRARY = ROOT / "compiler" / "accordant" / "syntax" / "lib"
 PROVED = ROOT / "tests" / "proved"
 """For each long spec, a file with its `digest` when it was last proved."""
@@ -44,7 +51,10 @@ def header_and_code(module):
 def digest(name, root=ROOT):
     """Cover a spec, all that it can read, and what its module's header says of its proof."""
     specs = root / "specs"
-    paths = [specs / f"{name}.accord", *sorted(specs.glob(f"previous/{name}_*.accord"))]
+    own = specs / f"{name}.accord"
+    earlier = re.findall(r'(?m)^upgrades from "(.+)"', own.read_text("utf-8"))
+    others = {*specs.glob(f"previous/{name}_*.accord"), *(specs / path for path in earlier)}
+    paths = [own, *sorted(others)]
     paths += sorted(LIBRARY.glob("*.accord"))
     texts = [path.read_text("utf-8") for path in paths]
     return sha256(json.dumps([*texts, header_and_code(committed(name))[0]]).encode()).hexdigest()
@@ -111,12 +121,12 @@ def test_long_specs_take_turns_unless_they_have_changed(tmp_path, monkeypatch):
     def proved(turn):
         return [name for name in LONG if needs_proof(name, turn, tmp_path)]
 
-    assert [proved(str(turn)) for turn in range(5, 10)] == [[name] for name in LONG]
+    assert [proved(str(turn)) for turn in range(6, 12)] == [[name] for name in LONG]
     assert proved("all") == LONG
     for changed in ("sharded_store", "previous/job_queue_1"):
         with (tmp_path / "specs" / f"{changed}.accord").open("a") as file:
             file.write("safety new: false\n")
-    assert proved("0") == ["raft", "job_queue", "sharded_store"]
+    assert proved("0") == ["raft", "job_queue", "sharded_store", "sharded_documents"]
 
 
 def test_each_module_has_a_spec():

@@ -17,6 +17,7 @@ from examples.sharding.folder import FolderStore
 
 DONE: Final = 0
 DECLINED: Final = 1
+DAMAGED: Final = 2
 
 _CREATING: Final = ("put", "add", "restore")
 _ON_GROUPS: Final = ("add", "remove", "rebalance", "set-url", "repair", "abandon")
@@ -117,7 +118,7 @@ def _progress() -> Iterator[Callable[[int, int], object] | None]:
 async def _on_store(store: FolderStore, order: Namespace) -> tuple[int, str]:
     match order.command:
         case "status":
-            return DONE, await _status(store)
+            return await _status(store)
         case "metrics":
             return DONE, (await store.metrics()).rstrip()
         case "check":
@@ -135,7 +136,7 @@ def _totals(totals: Totals) -> str:
     return f"keys: {totals.keys}, receipts: {totals.receipts}, sum of balances: {totals.balances}"
 
 
-async def _status(store: FolderStore) -> str:
+async def _status(store: FolderStore) -> tuple[int, str]:
     groups = await store.status()
     lines = []
     for group in groups:
@@ -149,6 +150,6 @@ async def _status(store: FolderStore) -> str:
         lines.append(line)
     if any(group.arriving or group.is_leaving for group in groups):
         lines.append("if no `add` or `remove` is running, `rebalance` finishes the move")
-    if all(group.state == "ok" for group in groups):
-        lines += await store.check()
-    return "\n".join(lines)
+    states = {group.state for group in groups}
+    problems = await store.check() if states == {"ok"} else []
+    return DAMAGED if problems or "damaged" in states else DONE, "\n".join(lines + problems)

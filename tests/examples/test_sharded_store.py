@@ -7,23 +7,25 @@ import shutil
 import sys
 from collections import Counter
 from contextlib import AsyncExitStack, aclosing, suppress
+from functools import partial
 from itertools import count
 from random import Random
 from subprocess import PIPE
 
 import psycopg
 import pytest
-from accordant_runtime import ConfigError
+from accordant_runtime import ConfigError, start
 
 from examples import sharded_store
 from examples.sharding import rebalancing
 from examples.sharding.client import Client
-from examples.sharding.layout import Layout, new_layout
-from examples.sharding.placement import SLOTS, moves
+from examples.sharding.layout import Layout, new_layout, write_layout
+from examples.sharding.placement import SLOTS, moves, slot_and_page
+from generated import sharded_store as first_version
 from tests.command.running import run
 from tests.manual import blocks, session
 from tests.servers import postgresql
-from tests.servers.raft import RaftServers
+from tests.servers.raft import RaftServers, in_thread
 
 
 @pytest.fixture(autouse=True)
@@ -97,6 +99,7 @@ def test_a_lost_group_is_to_be_restored(store, tmp_path):
     message = store("get ada", 2)
     assert "Restore its database" in message
     assert "--rebind" not in message
+    assert "a: 1 slots, damaged" in store("status", 2)
     (tmp_path / "saved.db").rename(file)
     assert store("get ada") == "1"
 
@@ -204,6 +207,39 @@ def test_the_earlier_client_takes_groups_from_its_layout_and_from_connect(tmp_pa
             return [route.target for route in await client.routes()]
 
     assert asyncio.run(use()) == ["b", "a"]
+
+
+async def fill_first_version(layout, balances):
+    """Give each group one slot, and store some balances, as a program of `sharded_store` does."""
+    spec = first_version
+    services = {"Directory": layout.directory, "Store": layout.groups}
+    node = partial(start, spec, services=services, log_level="error")
+    async with node(role="Mover") as mover, asyncio.timeout(120):
+        for slot, group in enumerate(layout.groups):
+            while (await mover.call(spec.Move(slot, group), spec.Located)).route.boundary is None:
+                await asyncio.sleep(0.05)
+    async with node(role="Router") as router, asyncio.timeout(120):
+        for name, value in balances.items():
+            slot, page = slot_and_page(name, layout.slots)
+            put = spec.Put(name, spec.Key(slot, spec.Page(page), name), value)
+            while await router.call(put, (spec.Stored, spec.Retry)) != spec.Stored(name):
+                await asyncio.sleep(0.05)
+
+
+@pytest.mark.slow
+def test_a_store_of_the_first_version_opens_whole(store, tmp_path):
+    server = postgresql.shared()
+    balances = {f"k{number}": number for number in range(16)}
+    with in_thread(RaftServers("sharded_store", "Store", tmp_path / "raft", 1)) as raft:
+        groups = {"a": f"sqlite:///{tmp_path}/a.db", "b": server.database(), "c": raft.url}
+        layout = Layout(server.database(), len(groups), groups, is_ready=True)
+        write_layout(tmp_path, layout)
+        asyncio.run(fill_first_version(layout, balances))
+    with in_thread(RaftServers("sharded_store,sharded_documents", "Store", tmp_path / "raft", 1)):
+        assert {name: int(store(f"--data . get {name} --strict")) for name in balances} == balances
+        store("--data . remove a")
+        store("--data . remove b")
+        assert store("--data . backup file") == "saved keys: 16, receipts: 0, sum of balances: 120"
 
 
 # --- under crashes -------------------------------------------------------------------------------

@@ -190,6 +190,13 @@ CASES = (
         "transfers_are_atomic",
         correct_sizes={"Router": 2, "Mover": 2},
     ),
+    Case(
+        "sharded_documents_late_receipt",
+        "sharded_documents",
+        {"Router": 2},
+        "pays_once",
+        correct_sizes={"Router": 2, "Mover": 2},
+    ),
     Case("raft_volatile_vote", "raft", {"Server": 3}, "election_safety"),
     Case("raft_no_up_to_date_check", "raft", {"Server": 3}, "state_machine_safety"),
     Case("raft_truncates_always", "raft", {"Server": 3}, "state_machine_safety"),

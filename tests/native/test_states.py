@@ -33,7 +33,10 @@ FEW = 400
 MANY = 100_000
 """States for which it pays to have the compiler optimize."""
 
-SMALLER = {"sharded_store": "Router=1,Mover=1,Slot=1,Page=1,Name=1,Id=1,Call=1,int=1"}
+SMALLER = {
+    "sharded_store": "Router=1,Mover=1,Slot=1,Page=1,Name=1,Id=1,Call=1,int=1",
+    "sharded_documents": "Router=1,Mover=1,Slot=1,Page=1,Name=1,Id=1,Document=1,Call=1,int=1",
+}
 """Sizes for a spec whose default instance is too large for C."""
 
 ONE = Limits(threads=1, unoptimized=True)
@@ -49,7 +52,7 @@ def sizes_of(text: str) -> dict[str, int]:
 @pytest.mark.default_cases("False-two_phase_commit", "True-paxos", "True-two_phase_commit")
 @pytest.mark.parametrize("name", [path.stem for path in SPECS])
 @pytest.mark.parametrize("priority", [True, False])
-@pytest.mark.slow_cases("*-raft", "False-*")
+@pytest.mark.slow_cases("*-raft", "*-sharded_documents", "False-*")
 def test_every_step_of_random_states_is_the_same(name: str, priority: bool) -> None:
     model = model_of(name)
     start = instance(model, sizes_of(SMALLER.get(name, "-")))

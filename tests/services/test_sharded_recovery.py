@@ -124,6 +124,7 @@ def test_documents_receipts_pauses_and_the_layout(accordant_simulator):
         await client.ask("r1", spec.Swap, key, spec.Text("note"), spec.Missing(), "backup")
         assert (await client.ask("r1", spec.Fetch, key)).content == spec.Missing()
 
+        assert (await client.answer("m1", spec.Annotate("a", "notes"))).notes == "notes"
         await client.answer("m1", spec.Configure(None, "layout", frozenset({"c"})))
         assert (await client.answer("m1", spec.Describe())).layout == "layout"
         assert (await client.answer("m1", spec.Move("s", "c"))).route.target == "a"

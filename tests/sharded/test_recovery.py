@@ -95,6 +95,49 @@ def test_a_group_that_goes_back_is_refused_by_all_clients(store, hasty, is_runni
     assert_is_whole(store, FULL)
 
 
+def test_a_group_that_goes_back_with_the_directory_is_refused(hasty):
+    with Store(URL) as store:
+        store.create("a", URL, slots=2)
+        store.add("b")
+        for name in NAMES:
+            store.put(name, 100)
+        store.close()
+        copy("directory.db", "saved")
+        for _ in range(2):  # the second time, the directory also forgets the repair
+            for name in NAMES:
+                store.put(name, 7)
+            store.close()
+            copy("saved", "directory.db")
+            with hasty, pytest.raises(Damaged, match="group a has gone back"):
+                list(map(hasty.get, NAMES))
+            assert "group a has gone back" in store.check()[0]
+            store.repair(accept_loss=True)
+            assert store.check() == []
+            assert list(everything(store).values()).count(7) == rows("b")
+
+
+@pytest.mark.parametrize("first", ["get", "keys", "backup", "check"])
+def test_a_directory_that_goes_back_is_reminded_of_a_restore(store, hasty, calls, first):
+    store.backup("file")
+    store.transfer("k0", "k1", 30, id="later")
+    assert hasty.get("k0") == 70
+    store.close()
+    copy("directory.db", "saved")
+    with calls.dying("swap", 1):
+        store.restore("file", accept_loss=True)
+    store.close()
+    copy("saved", "directory.db")
+    if first == "check":
+        assert hasty.check() == ["a `restore` was interrupted; run it again"]
+    else:
+        with pytest.raises(Damaged, match="`restore` was interrupted"):
+            hasty.keys() if first == "keys" else getattr(hasty, first)("k0")
+    store.restore("file")
+    store.close()
+    copy("saved", "directory.db")
+    assert (store.check(), everything(store)) == ([], FULL)
+
+
 def test_the_later_state_ends_the_alarm(store):
     copy("group-a.db", "saved")
     store.put("k0", 1)

@@ -18,19 +18,20 @@ from accordant_runtime.sharded.checking import require_agreement
 from accordant_runtime.sharded.errors import Damaged, DataLoss, UsageError
 from accordant_runtime.sharded.layout import Layout
 from accordant_runtime.sharded.locking import Lock
+from accordant_runtime.sharded.notes import Notes
 from accordant_runtime.sharded.protocol import spec
 from accordant_runtime.sharded.results import Totals
 from accordant_runtime.sharded.routing import Keys
 from accordant_runtime.sharded.scanning import contents
-from accordant_runtime.sharded.waiting import each
+from accordant_runtime.sharded.waiting import answered, each
 
 
 async def backup(lock: Lock, path: Path) -> Totals:
     """Write all values and receipts to a file, which appears only if it is whole."""
     session = lock.session
+    await require_agreement(session)
     if session.layout.is_restoring:
         raise Damaged("a `restore` was interrupted; run it again")
-    await require_agreement(session)
     try:
         if path.exists():
             raise UsageError(f"{path} exists; give each backup a new name")
@@ -52,6 +53,7 @@ async def restore(lock: Lock, wanted: Mapping[str, Any], *, accept_loss: bool) -
     session = lock.session
     keys = Keys(session, lock.token)
     await require_agreement(session)
+    number = session.layout.restores + 1
 
     async def require_empty() -> None:
         if not accept_loss and not session.layout.is_restoring:
@@ -59,10 +61,21 @@ async def restore(lock: Lock, wanted: Mapping[str, Any], *, accept_loss: bool) -
                 raise DataLoss("the store is not empty, and a restore replaces all that it holds")
 
     def begin(layout: Layout) -> None:
+        layout.restores = number
         layout.is_restoring = True
 
     def end(layout: Layout) -> None:
         layout.is_restoring = False
+
+    async def tell_groups(unfinished: int) -> None:
+        def change(notes: Notes) -> None:
+            if notes.restore <= number:  # or else this restore has stalled, and another has begun
+                notes.restore = unfinished
+
+        async def tell(group: str) -> None:
+            await answered(lambda: session.annotate(group, change), session.timeout)
+
+        await each(tell, session.layout.groups)
 
     async def write(name: str) -> None:
         # A late copy of this call writes the same, or finds the pause ended.
@@ -71,6 +84,7 @@ async def restore(lock: Lock, wanted: Mapping[str, Any], *, accept_loss: bool) -
     async with lock.paused():
         await require_empty()
         await lock.update(begin)
+        await tell_groups(number)
         await session.wait_for_clients()
         changed = set(wanted)
         async for name, content in contents(keys):
@@ -79,4 +93,5 @@ async def restore(lock: Lock, wanted: Mapping[str, Any], *, accept_loss: bool) -
             else:
                 changed.add(name)
         await each(write, changed, 128)
+        await tell_groups(0)
         await lock.update(end)

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import json
 from time import time
-from typing import Final
+from typing import Final, TypeVar
 
 import msgspec
 
 from accordant_runtime.sharded.errors import Damaged, UsageError
+
+T = TypeVar("T")
 
 FORMAT: Final = 1
 MOST_SLOTS: Final = 16_384
@@ -53,6 +55,7 @@ class Layout(msgspec.Struct, omit_defaults=True):
     The `revision` counts all changes of this document. `placement` counts those after which
     clients forget their routes. Clients use no key while it `is_restoring` or `is_repairing`.
     A repair has `assessed` the loss in some slots, whose groups then no longer show it.
+    `restores` counts those that have begun.
     """
 
     format: int
@@ -64,6 +67,7 @@ class Layout(msgspec.Struct, omit_defaults=True):
     abandoned: set[str] = set()
     lease: Lease | None = None
     is_ready: bool = False
+    restores: int = 0
     is_restoring: bool = False
     is_repairing: bool = False
     assessed: set[int] = set()
@@ -98,17 +102,22 @@ class Layout(msgspec.Struct, omit_defaults=True):
         return self.groups[name]
 
 
-def encode(layout: Layout) -> str:
-    """Return the document."""
-    return msgspec.json.encode(layout).decode()
+def encode(document: msgspec.Struct) -> str:
+    """Return the text of a document."""
+    return msgspec.json.encode(document).decode()
 
 
 def decode(text: str) -> Layout:
     """Return the layout in a document."""
+    return decode_as(Layout, FORMAT, text, "the directory's layout")
+
+
+def decode_as(kind: type[T], format: int, text: str, title: str) -> T:
+    """Return the content of a document, which must have some `format`."""
     try:
         data = json.loads(text)
-        if data["format"] == FORMAT:
-            return msgspec.convert(data, Layout)
+        if data["format"] == format:
+            return msgspec.convert(data, kind)
     except (ValueError, TypeError, KeyError, msgspec.MsgspecError) as error:
-        raise Damaged(f"the directory's layout is damaged ({error}); restore it") from None
+        raise Damaged(f"{title} is damaged ({error}); restore it") from None
     raise UsageError(f"the store has the format {data['format']}; install a newer Accordant")

@@ -152,7 +152,8 @@ async def _enrol(session: Session, name: str, url: str, *, may_create: bool) -> 
 
     await answered(lambda: session.directory.update_identity(record), session.timeout)
     session.urls.remember(name, url)
-    return Member(session.urls.public(url), link.instance)
+    # Notes may remain from an earlier time in the store, so its generation must be above theirs.
+    return Member(session.urls.public(url), link.instance, generation=session.layout.revision)
 
 
 async def _instance(session: Session, link: Link) -> str | None:

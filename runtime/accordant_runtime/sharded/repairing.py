@@ -1,7 +1,8 @@
 """Making a store whole again after a group was lost, or after a database has gone back.
 
-The proof assumes that no service loses its state, so it does not cover this. A repair uses the
-spec's operations to reach the state after a finished move, and ends by checking that it has:
+The proof assumes that no service loses its state, so it does not cover this. A repair changes
+data only by the spec's operations, but calls them as no handler does. It reaches the state after a
+finished move, and ends by checking that it has:
 
 1. Clients stay away, and the groups are paused.
 2. Each group with pages of a broken slot installs an empty page above all others, under a new
@@ -57,7 +58,7 @@ async def repair(lock: Lock, lost: Collection[str], *, accept_loss: bool) -> int
         layout.is_repairing = True
         layout.assessed = assessed
         layout.abandoned.update(lost)
-        layout.groups = {name: layout.groups[name] for name in groups}
+        layout.groups = {name: one for name, one in layout.groups.items() if name in groups}
         for name, member in layout.groups.items():
             member.is_leaving = False  # it may have to take a slot back
             if name in damaged:

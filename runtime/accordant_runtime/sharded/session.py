@@ -4,14 +4,14 @@ A client reads the layout again before it uses one that is older than `FRESH`. S
 waits that long knows that all clients which reach the directory have seen its change.
 
 Clients also leave the mark of their last write to each group there. So even a client that starts
-later notices a group that has gone back.
+later notices a group that has gone back. The groups' notes cover the directory in turn.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
 from functools import partial
 from math import inf
@@ -21,10 +21,17 @@ from typing import Any, Final
 from accordant_runtime.calls import Call, Values
 from accordant_runtime.services.identity import INSTANCE_OF
 from accordant_runtime.sharded import links
-from accordant_runtime.sharded.errors import Damaged, StoreError, Unavailable, UsageError
+from accordant_runtime.sharded.errors import (
+    Damaged,
+    OutcomeUnknown,
+    StoreError,
+    Unavailable,
+    UsageError,
+)
 from accordant_runtime.sharded.layout import Layout, Member, decode, encode
 from accordant_runtime.sharded.links import Link, log, went_back
 from accordant_runtime.sharded.marks import merged
+from accordant_runtime.sharded.notes import Notes, neighbours, notes_in, witness
 from accordant_runtime.sharded.protocol import Node, require_assertions
 from accordant_runtime.sharded.urls import Urls
 from accordant_runtime.sharded.waiting import answered, each
@@ -60,6 +67,8 @@ class Session:
         self._is_cut_off = False
         self._in_order = asyncio.Lock()
         self._links: dict[str, Link] = {}
+        self._recalled: set[str] = set()
+        self._witnessed: set[str] = set()
         self._reading: asyncio.Task[None] | None = None
         self._reporting: asyncio.Task[None] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
@@ -137,6 +146,9 @@ class Session:
                     return
 
     def _adopt(self, text: str, moment: float) -> None:
+        # Any restore shows in the layout for `FRESH` seconds before it changes a value.
+        if moment - self._read_at > FRESH or self.layout.is_restoring:
+            self._recalled.clear()
         if text != self._text:
             layout = decode(text)
             if self._text is not None and layout.placement != self.layout.placement:
@@ -156,12 +168,14 @@ class Session:
     async def reconnect(self) -> None:
         """Have each group compared with all clients' marks again, before its next call."""
         layout = await self.read()
+        self._recalled.clear()
+        self._witnessed.clear()
         for name in self._links:
             self._relink(name, layout.groups[name])
 
-    def _relink(self, name: str, member: Member) -> None:
-        old = self._links[name]
-        seen = merged(member.seen, old.seen)
+    def _relink(self, name: str, member: Member, noted: str | None = None) -> None:
+        old = self._links.get(name) or self._link(name)
+        seen = merged(merged(member.seen, old.seen), noted)
         self._links[name] = self.new_link(name, member.url, member.instance, seen)
         self._links[name].written = old.written
         self.in_background(self._retire(old))
@@ -205,6 +219,17 @@ class Session:
         group = str(arguments[0])
         if operation == "ping":  # which begins each step of a move
             require_assertions()
+        if group not in self._recalled:
+            restores = self.layout.restores
+            await self._ask_witness(group)
+            await self._recall(group)
+            self._recalled.add(group)
+            if self.layout.restores > restores and operation != "set_pause":
+                raise Unavailable("a `restore` has begun")
+        return await self._call(operation, arguments)
+
+    async def _call(self, operation: str, arguments: Values) -> Any:
+        group = str(arguments[0])
         link = self._link(group)
         try:
             seconds = self.timeout if operation in _ON_PAGES else 0.0
@@ -237,12 +262,56 @@ class Session:
         """Return the `route` of each slot."""
         return await each(self.route, range(self.layout.slots))
 
+    # --- the groups' notes ---
+
+    async def _recall(self, group: str) -> Notes:
+        """Return a group's notes, once the directory has what it had forgotten of them."""
+        try:
+            notes = notes_in(await self._call("recall", (group,)), group)
+            if notes.are_ahead_of(self.layout):
+                await self.try_update(notes.remind)
+        except OutcomeUnknown as error:  # the call that waits for this has not begun
+            raise Unavailable(str(error)) from None
+        return notes
+
+    async def _ask_witness(self, group: str) -> None:
+        """Have a neighbour of the directory compared with the mark that is kept elsewhere."""
+        if group in self._witnessed:
+            return
+        other = witness(self.layout, self.urls)
+        if other is not None and group in neighbours(self.layout, self.urls):
+            with suppress(StoreError):  # a witness that is down stops no other group
+                notes = await self._recall(other)
+                if group in self.layout.groups and group not in self._witnessed:
+                    self._relink(group, self.layout.groups[group], notes.seen(self.layout, group))
+        self._witnessed.add(group)
+
+    async def annotate(self, group: str, change: Callable[[Notes], object]) -> None:
+        """Change a group's notes, as `try_update` changes the layout."""
+        found = await self.call("recall", (group,))
+        while True:
+            notes = notes_in(found, group)
+            change(notes)
+            notes.revision += 1
+            wanted = encode(notes)
+            found = await self.call("annotate", (group, found, wanted))
+            if found == wanted:
+                return
+
+    async def _tell_witness(self, written: Collection[str]) -> None:
+        layout = self.layout
+        groups = [name for name in neighbours(layout, self.urls) if name in written]
+        if groups and (other := witness(layout, self.urls)):
+            await self.annotate(other, lambda notes: notes.copy_marks(layout, groups))
+
     # --- in the background ---
 
     async def _report_soon(self) -> None:
         await self._sleep(_REPORT_AFTER)
         self._reporting = None
+        written = [name for name, link in self._links.items() if link.written is not None]
         await self._report()
+        await self._tell_witness(written)
 
     async def _report(self) -> None:
         """Store the marks of this client's writes, and the groups that lack one."""

@@ -58,6 +58,13 @@ def _login(url: str) -> tuple[str, list[str]]:
     return address.partition("/")[0], sorted(filter(None, options))
 
 
+def _server(url: str) -> tuple[str, list[str]]:
+    """Return what says to which PostgreSQL server a URL connects."""
+    address, options = _login(url)
+    places = [one for one in options if one.startswith(("host=", "hostaddr=", "port=", "service="))]
+    return address.rpartition("@")[2].lower().removesuffix(":5432"), places
+
+
 class Urls:
     """The URL of the `directory`, and one client's `passwords` by group."""
 
@@ -82,6 +89,12 @@ class Urls:
             inside = absolute("sqlite:///.", self.folder).removeprefix("sqlite").removesuffix(".")
             return url.replace(inside, ":///", 1)
         return _split(url)[0]
+
+    def is_with_directory(self, url: str) -> bool:
+        """Whether a `public` URL names the directory's file or its PostgreSQL server."""
+        if scheme(url) in _POSTGRESQL and scheme(self.directory) in _POSTGRESQL:
+            return _server(url) == _server(self.directory)
+        return url == self.public(self.directory)
 
     def private(self, group: str, url: str) -> str:
         """Return the URL with which this client reaches a group."""
