@@ -115,7 +115,7 @@ class Stabilization:
 
 @dataclass(frozen=True, slots=True)
 class Schedule:
-    """An execution of `protocol` on `cluster`.
+    """The steps of one run of `protocol` on `cluster`, which `replay_schedule` can repeat.
 
     `constants` maps a node to its constants by name. `spec_sha256` identifies the version of the
     spec that the schedule was made with. If it is empty, the schedule fits any version. `clocks`

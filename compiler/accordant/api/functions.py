@@ -230,8 +230,8 @@ def build(
     default these are the versions that the spec names.
 
     Raises `SpecError` if the spec has errors or is not proved. It also does if the module would
-    replace a file that Accordant did not generate. Raises `InternalError` if the code differs from
-    the model, or if the recheck contradicts the proof.
+    replace a file that Accordant did not generate. Raises `InternalError` if the generated code
+    does not behave as the spec says, or if an independent check contradicts the proof.
     """
     settings = BuildSettings.of(locals())
     from accordant.pipeline.build import build as pipeline
@@ -295,7 +295,8 @@ def simulate(
 
     - `module` is a module or a spec.
     - `replay` is a saved schedule, which runs in place of the seeds.
-    - `save` is the file for the shrunk schedule of a violation. True names it after the seed.
+    - `save` is the file in which a failing run is saved for `replay`, after it has been shortened.
+      With `save=True`, the file is named after the seed.
     - With `previous` or `mode`, the nodes start in earlier versions, and upgrade during each run.
     - `play` maps roles or nodes to your own code, which runs in place of the generated code.
     """
@@ -355,8 +356,8 @@ def check_log(
     - `logged` names events that the program always logs, even if this log has none of them.
     - `optional` names events that it logs only sometimes.
     - `unsynced` names events that it logs while a crash can still undo their step.
-    - `mid_run` says that the log begins in an unknown state. Its value is the number of each node's
-      first events that may receive messages from before the log.
+    - `mid_run=N` says that the nodes were already running when the log began, so their state is
+      unknown. Each node's first N events may receive messages that were sent before that.
     - `search` is the number of steps that are tried for one line.
     """
     settings = LogSettings.of(locals())
@@ -380,7 +381,9 @@ def check_history(
 ) -> HistoryResult:
     """Check that the client history in a file is linearizable.
 
-    Give a built-in `model`, or a `spec` with an `object`. `initial` is JSON text.
+    To say how the operations should behave, name a built-in `model`: `register`, `kv`, `mutex` or
+    `store`. Or give a `spec`, and name one of its objects or services in `object` if it has
+    several. `initial` is the initial value for `register`, `kv` or `mutex`, as JSON text.
     """
     settings = HistorySettings.of(locals())
     from accordant.pipeline.check_history import check_history as pipeline
@@ -406,7 +409,8 @@ def check_adapter(
 ) -> AdapterResult:
     """Test that a real service behaves as a module or spec declares. This writes to the service.
 
-    Several callers call the service concurrently, and their history must be linearizable.
+    Several callers call the service concurrently. The answers must be linearizable: the spec's
+    operations, run one at a time, must be able to give the same answers.
 
     `place` is a URL, an adapter, or a factory that takes a caller's name. Opaque values are random
     strings by default. For a type that needs other values, put a function that makes a new one into

@@ -289,7 +289,7 @@ class InferResult(Result):
     reason: str
     """Why the invariants do not suffice, if they do not."""
     definitions: Mapping[str, str]
-    """The histories and definitions that the invariants call, by name."""
+    """The `history` and `definition` declarations that the invariants use, by name."""
     proofs: Mapping[str, str]
     """The text of each inferred liveness proof, by the name of its `eventually`."""
 
@@ -372,7 +372,7 @@ class BuildResult(Result):
     source: str
     proved: bool
     checks: tuple[Check, ...]
-    """The verdicts of translation validation. An unproved module has none."""
+    """Whether each part of the module implements the spec. It is empty for an unproved module."""
     open: tuple[str, ...]
     """Undecided model-checked claims. The module is written, but the result does not pass."""
     out_of_time: bool = False

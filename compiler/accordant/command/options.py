@@ -189,8 +189,8 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "Verify each spec, recheck the proof independently, generate its Python module, and "
             "prove that the module implements the spec. A spec that is not proved is refused. If "
             "only model-checked claims are undecided, the module is written and its header names "
-            "them. It is also written if the time limit stops the proof checker or the validator. "
-            "In both cases the exit code is 3."
+            "them. The module is also written if the spec is proved, but time runs out while the "
+            "proof or the module is checked. In both cases the exit code is 3."
         ),
         kinds=[settings.BuildSettings],
         html=False,
@@ -242,7 +242,7 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "Check that a client history is linearizable, against a built-in model or a spec's "
             "`object` or `service`, and draw a violation. It reads JSON Lines, Jepsen's EDN and "
             "Porcupine's logs. Exit code 0: linearizable; 1: not linearizable; 2: invalid input; "
-            "3: unknown, or the check could not have failed."
+            "3: unknown, or the history has too little in it to show a violation."
         ),
         kinds=[settings.HistorySettings],
         html=True,
@@ -255,7 +255,7 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "linearizable: the operations in the spec, run one at a time, must be able to give "
             "the same answers. This WRITES to the service: use a test instance that nobody else "
             "uses. Exit code 0: no violation; 1: a violation; 2: invalid input; 3: unknown, or "
-            "the check could not have failed."
+            "the calls tested too little, as when none of them overlapped."
         ),
         kinds=[settings.AdapterSettings],
         html=False,

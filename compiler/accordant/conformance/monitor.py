@@ -99,8 +99,8 @@ class Monitor:
     Other attributes serve code that follows a run:
 
     - If you set `moves` to a list, the model's steps are appended to it.
-    - `revisions` counts how often earlier states got another meaning, as when a node turns out to
-      be faulty.
+    - `revisions` counts how often the monitor has corrected its view of earlier states, as when a
+      node turns out to be Byzantine.
     - `unsure` counts the steps that may have changed the code's state unnoticed. That can happen
       only if the monitor cannot see that state.
     - `hidden_delay` is the number of milliseconds for which a liveness test lets such code appear

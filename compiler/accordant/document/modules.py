@@ -33,7 +33,7 @@ class Part(Record, frozen=True):
 
 
 class Validated(Record, frozen=True):
-    """The verdicts on a module, and what remains `trusted`."""
+    """The verdicts on a module. `trusted` lists what they assume is correct, such as CPython."""
 
     status: Literal["validated", "differs", "unknown"]
     out_of_time: bool

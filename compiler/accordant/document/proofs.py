@@ -153,7 +153,8 @@ class Lasso(Record, frozen=True):
     - `since` is the state in which the claim's premise holds, so that the wait for the goal begins.
       `values` has the values of the claim's variables.
     - `again` is the state after which the remaining steps repeat.
-    - `raised` lists the types of which each repetition uses greater or new values.
+    - `raised` lists the types whose values do not repeat. Each repetition uses greater or new ones,
+      such as a higher term or a new job.
     - `stable` says whether the network is stable from the state `again` on. If so, `reason` says
       why there is still no progress.
     """
@@ -261,8 +262,9 @@ class Operation(Record, frozen=True):
 class Linearizability(ModelChecked, frozen=True):
     """The verdict on a `linearizable` claim.
 
-    `marks` is the verdict on its linearization points. `history` lists the operations of a
-    counterexample. Most other keys are as in `ModelChecked`.
+    `marks` is the verdict on the spec's `linearize` statements, which mark the step in which each
+    operation takes effect. `history` lists the operations of a counterexample. Most other keys are
+    as in `ModelChecked`.
     """
 
     object: str
@@ -418,7 +420,7 @@ class Failure(Record, frozen=True):
       step. `other_steps` has a failing step for each further claim that has one.
     - `advice` says what to do, and `command` is the command to run next.
     - `additions` has the declarations that the advice says to add: proved facts about quorums, or
-      lemmas that are nearly inductive.
+      unproved lemmas that an open claim needs and that no search has refuted.
     - `lemmas` lists the lemmas that are proved, but that the spec does not state.
     - `inference` says why inference gave up. `exhausted` is true if it ran out of candidates, and
       `stalled` if it was stopped because nothing had improved for a while.
@@ -636,8 +638,9 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
       its code.
     - `roles` lists the roles for which a proof covers any number of nodes. If assumptions may limit
       that number, `restricted_roles` has their lines for each role.
-    - `cycles` is filled in if the solver gave up. It shows the cycles of quantifiers that take the
-      proof out of the decidable fragment of logic.
+    - `cycles` is filled in if the solver gave up. It shows cycles of quantifiers, such as "for
+      every node there is a term, and for every term a node". With such a cycle, the proof is
+      outside the decidable fragment of logic, so the solver may never finish.
     - `not_decided` lists the claims that an interrupted run has left without a verdict. Such a run
       may have a failing step in `provisional`, and steps for further claims in `other_provisional`.
     - `not_tried` lists the work that `--quick` has skipped, if that could change the report.

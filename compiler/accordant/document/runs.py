@@ -126,7 +126,8 @@ class Distribution(Record, frozen=True):
 class Liveness(Record, frozen=True):
     """The simulator's test of an `eventually` claim.
 
-    `runs` counts the runs that ended in a stable phase, and `steps` the steps of those phases.
+    The claim is tested in a stable phase, which is the last part of a run, after the faults have
+    stopped. `runs` counts the runs that had such a phase, and `steps` the steps of those phases.
 
     `recovered` counts the runs that had to reach a goal in that phase, and did. `milliseconds` is
     the simulated time that this took, and `messages` the number of delivered messages. Both are

@@ -135,7 +135,8 @@ class VerifySettings(ProofSettings):
     )
     search: float | None = option(
         SECONDS,
-        "search for a counterexample for about this long; the limit counts work, not elapsed time "
+        "search for a counterexample for about this long; the seconds are estimated from the "
+        "work done, so that the search goes equally far on any machine "
         "(default: as long as inference may take, or without inference 60 seconds for each "
         "unproved property)",
     )
@@ -316,7 +317,7 @@ class SimulateSettings(Settings):
     )
     call_time: int | Mapping[str, int] | str | None = option(
         unchecked("[NAME=]MS,…"),
-        "milliseconds that a call takes while liveness is tested, in the stable phase of a run; "
+        "milliseconds that a call takes while liveness is tested, after the faults have stopped; "
         "NAME is a service or `Service.operation` (default 0)",
     )
     spec: Path | None = _module_spec()
@@ -443,7 +444,8 @@ class LogSettings(ConformanceSettings):
     )
     logged: Iterable[str] | str = option(
         unchecked("EVENT,…", repeatable=True),
-        "for logs: events that the program always logs, so that no line means no event; or `all`",
+        "for logs: events that the program always logs, or `all`; if such an event is not in the "
+        "log, it did not happen",
         (),
     )
     optional: Iterable[str] | str = option(

@@ -90,7 +90,10 @@ class Plan:
     A stuck run does not stop the search for a violation of safety, which is reported first.
     """
     call_times: Mapping[str, int] = field(default_factory=dict)
-    """The milliseconds that calls take in a stable phase, by `Service.operation`."""
+    """The milliseconds that calls take in a stable phase, by `Service.operation`.
+
+    That is the last part of a run, in which the faults have stopped and liveness is tested.
+    """
 
     def liveness(self, module: Module) -> list[str]:
         """Return the `eventually` claims that are checked, each in a stable phase of its own."""

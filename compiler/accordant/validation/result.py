@@ -36,9 +36,10 @@ class Difference:
 class Check:
     """The verdict on one part of a module.
 
-    `name` is a handler of the model, such as `on_prepare`, or `dispatch` (the events that no
-    handler takes), `initial state`, `recovery` or `indexes`. `role` is empty for the module as a
-    whole. `line` is a line of the module. `difference` is set only if the status is `differs`.
+    `name` is usually that of a handler, such as `on_prepare`. The other parts are `initial state`,
+    `recovery`, `indexes` and `dispatch`, which covers the events that no handler takes. `role` is
+    empty for the module as a whole. `line` is a line of the module. `difference` is set only if the
+    status is `differs`.
     """
 
     role: str

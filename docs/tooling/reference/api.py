@@ -10,6 +10,7 @@ import inspect
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from enum import Enum
 from functools import cache
 from importlib import import_module
 from itertools import pairwise
@@ -56,6 +57,10 @@ def page(package: str) -> Iterator[str]:
 
 def _first_export(origin: tuple[str, str]) -> tuple[str, str]:
     """Return the package and name under which a definition is described, since it may have many."""
+    module, own_name = origin
+    value = getattr(import_module(module), own_name)
+    if inspect.isclass(value) and _is_exported(value):
+        origin = value.__module__, value.__name__  # differs for an alias
     return next(
         (package, name)
         for package in _PACKAGES
@@ -129,11 +134,13 @@ def _class(name: str, class_: type) -> Iterator[str]:
         is_ours = base.__module__.startswith("accordant")
         if base is class_ or (is_ours and not _is_exported(base)):
             body = [*_definition(base).body, *body]
-        elif is_ours or issubclass(base, BaseException):
+        elif is_ours or issubclass(base, BaseException | Enum):
             shown_base = f"({base.__name__})"
             break
     methods = {one.name: one for one in body if isinstance(one, _Function)}
     variables = _variables(body)
+    if issubclass(class_, Enum):
+        variables = {key: (key, "") for key in class_.__members__} | variables
     header = f"class {name}{shown_base}"
     if constructor := methods.get("__init__"):
         header += "\n" + _signature(name, constructor).removeprefix("def ")

@@ -15,7 +15,8 @@ def page() -> Iterator[str]:
     """Yield the blocks of the page."""
     yield "# Diagnostics"
     yield (
-        "A code that begins with E is an error, and one with W a warning. Each links to "
+        "A code that begins with E is an error, and one with W a warning. Warnings do not make "
+        "`check` fail. Each code links to "
         f"[its explanation]({_EXPLANATIONS}), with an example and a fix. "
         "`accordant explain CODE` prints the same text."
     )

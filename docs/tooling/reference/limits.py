@@ -51,8 +51,8 @@ _SECTIONS = (
                 "accordant.typecheck.tasks.segments.LARGEST",
             ),
             _Limit(
-                "statements in a loop that awaits for only some elements, after the compiler has "
-                "copied them into each branch",
+                "statements in a `for` loop in which some passes skip the `await`; a statement "
+                "counts once for each branch that leads to it",
                 "accordant.typecheck.code.skipped_passes.LARGEST",
             ),
             _Limit(
@@ -131,12 +131,13 @@ _SECTIONS = (
                 "accordant.modelcheck.instances.initial_states._CONSTANTS",
             ),
             _Limit(
-                "such combinations, if there are shared constants and their values can be listed",
+                "combinations that are tried instead if the spec has shared constants, whose "
+                "possible values are few enough to list",
                 "accordant.modelcheck.instances.shared_constants.CLASSES",
             ),
             _Limit(
-                "values of a setting that the code can tell apart; beyond this, only some are "
-                "tried",
+                "values of a setting that make the code behave differently; beyond this, only "
+                "some are tried",
                 "accordant.finite.domains.settings.KINDS",
             ),
             _Limit(

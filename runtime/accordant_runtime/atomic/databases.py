@@ -41,7 +41,7 @@ class Databases:
       branch is the part of a transaction in one database. A sweeper is any process that calls
       `sweep` or `sweeping`.
     - `retention` is the number of seconds for which a sweeper keeps a decision, counted from the
-      start of its block. A block that takes longer may be aborted.
+      start of the transaction's `with` block. A block that takes longer may be aborted.
     - With `create=False`, the tables of the decisions must already exist, or using the object
       raises `UsageError`. By default they are created.
 

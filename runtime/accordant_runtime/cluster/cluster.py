@@ -119,7 +119,10 @@ class Cluster(Membership, CallSteering):
         self._services = services
         self._unread: list[tuple[Declaration, str, Path]] = []
         self.used_services: list[str] = []
-        """With traces, the services that are known to have had a state before the first run."""
+        """The services that are known to have held data before the cluster's first run.
+
+        The list is filled in only with `trace=True`.
+        """
         self._given = module
         self._asked = nodes
         self._temporary = data is None

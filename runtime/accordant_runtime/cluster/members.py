@@ -39,7 +39,11 @@ class Membership:
         constants: Mapping[str, object] | None = None,
         seconds: float = 60.0,
     ) -> NodeId:
-        """Start a new node of an open role, and return its name. In Raft it becomes a voter."""
+        """Start a new node, and return its name. In Raft it becomes a voter, unless `learner`.
+
+        Its role must be open, which means that the spec does not depend on a fixed set of its
+        nodes.
+        """
         cluster: Any = self
         async with cluster.reconfiguring:
             node = await _start(cluster, role, constants or {})

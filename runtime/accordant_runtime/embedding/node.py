@@ -69,14 +69,15 @@ def start(
     number of processes can then run it.
 
     - `services` has the URL or the adapter of each service. SQLAlchemy's `URL` and Django's
-      settings of a database count as URLs. A service with groups has one for each group, as in
-      `{"Store": {"a": url}}`.
+      settings of a database count as URLs. If a service is split into groups, each in its own
+      database, give a URL for each, as in `{"Store": {"a": url}}`. See
+      docs/running-services.md#groups.
     - `settings` has values for the spec's settings. The others keep their defaults.
     - `answers` has the answer to each question, under its name or class. An answer is a value, or a
       function that takes the question.
     - `serve_clients` lets remote clients make requests and see outputs.
     - `keep` limits how many outputs the node keeps for you until you first ask for them with
-      `outputs`. None means no limit.
+      `outputs`. Beyond the limit, the oldest are dropped. None means no limit.
     - `pause_on_stop` makes a graceful stop a pause instead of a crash, as for an `Application`.
       `goes_on` is its older name.
 

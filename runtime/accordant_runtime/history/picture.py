@@ -57,7 +57,7 @@ def _value(value: object) -> str:
 
 
 def draw(window: Window, part: object, label: Callable[[int], str] | None = None) -> str:
-    """Draw the window of a violation, and return it as an SVG document.
+    """Draw the part of a history that shows a violation, and return it as an SVG document.
 
     `window` and `part` are those of an `Illegal`. `label` turns a time into its text on the axis.
     """

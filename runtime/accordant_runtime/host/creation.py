@@ -38,9 +38,9 @@ def create_data(
 ) -> None:
     """Create the data of a node that has never run. An interrupted call can be repeated.
 
-    Raises `StorageError` if `data` already holds a node's data. So a program that calls this at
-    every start fails at once, and does not hide a lost disk later. Raises `ConfigError` if `config`
-    does not fit.
+    Do not call this at every start: after a lost disk, the node would then run with empty data. To
+    expose that mistake early, this raises `StorageError` if `data` already holds a node's data.
+    Raises `ConfigError` if `config` does not fit.
     """
     if id not in config.nodes:
         raise ConfigError(f"no node is called `{id}`; there are: {', '.join(config.nodes)}")

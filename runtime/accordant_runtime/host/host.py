@@ -713,7 +713,10 @@ class Host:
         return None if self.config.clients is None else str(self.config.clients)
 
     def request(self, request: Message, *, packed: bool = False) -> asyncio.Future[bool]:
-        """Queue a request, whose payloads may be `packed` already; see `Node.request`."""
+        """Queue a request; see `Node.request`.
+
+        `packed` says that the request's opaque values are already encoded.
+        """
         request, size = self.requests.normalize(request, self.request_limit, packed=packed)
         if size >= LARGE:
             self.service_calls.check_size(request)

@@ -72,13 +72,16 @@ class Options:
     submissions: object = field(default=True, repr=False)
     """The URL of the database that has the role's submitted requests.
 
-    By default it is True, which means the first service in a database that the role calls. False
-    turns submitted requests off.
+    By default it is True: the node uses the database of the role's first service that runs on
+    SQLite or PostgreSQL. False turns submitted requests off.
     """
     submission_lease: float = 10.0
     """The seconds for which a node claims a submitted request at a time."""
     submission_delay: float = 0.25
-    """The seconds before a failed request is tried again. This doubles with each failure."""
+    """The seconds before a failed request is tried again.
+
+    The delay doubles with each failure, but is never more than 5 minutes.
+    """
     submission_attempts: int = 20
     """The number of failures after which a submitted request is set aside."""
 

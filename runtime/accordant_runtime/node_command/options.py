@@ -77,7 +77,7 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         "--submissions",
         metavar="URL",
         help="the database in which `submit` stores requests (default: the database of the role's "
-        "first service)",
+        "first service that runs on SQLite or PostgreSQL)",
     )
     flag("--no-submissions", "run no submitted requests, and create no table for them")
     flag(

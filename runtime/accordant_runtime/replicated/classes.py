@@ -32,7 +32,11 @@ Parameters: TypeAlias = tuple[tuple[str, int, bool], ...]
 
 
 def read(method: _F) -> _F:
-    """Mark a method that changes nothing. Its calls are linearizable, and bypass the log."""
+    """Mark a method that changes nothing.
+
+    Its calls are not written to the Raft log. They are still linearizable, so a call sees every
+    write that had finished before the call began.
+    """
     method.__replicated_read__ = True  # type: ignore[attr-defined]  # a marker
     return method
 
@@ -47,8 +51,9 @@ def version(number: int, *, previous: Callable[[], object] | None = None) -> Cal
     explicitly keep or drop each attribute that holds data. Otherwise `previous` keeps running.
 
     In `upgrade`, `self` is a new instance. If your data refers to `old`, change it to refer to
-    `self`. To keep an attribute's data, read it, as in `self.balance = old.cents`. To drop it,
-    assign the new attribute, or write `del old.cents`. An inherited `upgrade` does not run again.
+    `self`. To keep an attribute's data, copy or convert it, as in `self.balance = old.cents`. To
+    drop the data, write `del old.cents` if the new class has no `cents`, and otherwise assign a new
+    value to `self.cents`. An inherited `upgrade` does not run again.
 
     The leader first tries `upgrade` on copies, and logs `upgrade failed` if that raises or would
     lose data. It logs `upgrade waits` while `upgrade` or `__init__` differs between members. After

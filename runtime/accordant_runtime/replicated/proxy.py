@@ -61,9 +61,10 @@ def start(
     need only locks. `cluster` is a cluster file, or the address of each node. `data` is this node's
     directory.
 
-    A call waits for `timeout` seconds. With `join`, the node joins a running cluster, and refuses
-    calls until it is added. `module` is the Raft module. docs/embedding.md#replicated-classes
-    explains `repair_from`, `skip_calls` and `drop_attributes`.
+    A call waits for `timeout` seconds, which overrides `tuning.patience`. It then raises
+    `Unavailable` if it is certain never to run, and otherwise `Uncertain`. With `join`, the node
+    joins a running cluster, and refuses calls until it is added. `module` is the Raft module.
+    docs/embedding.md#replicated-classes explains `repair_from`, `skip_calls` and `drop_attributes`.
 
     Raises `ClassError`, `ConfigError` or `LoadError`. Entering the block can raise `StorageError`.
     """

@@ -56,7 +56,7 @@ class Faults:
     pause_interval: int = 0
     """The time from one pause to the next. Nodes pause only in a spec with clocks."""
     pause_range: tuple[int, int] = (10, 500)
-    """The duration of a pause that is not aimed at a deadline."""
+    """The duration of a pause. Some pauses instead last until about one of the node's deadlines."""
     jumps: bool = False
     """Whether time jumps ahead to timers that would otherwise not fire within the run."""
 

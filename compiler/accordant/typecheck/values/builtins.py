@@ -398,8 +398,9 @@ _TABLE: Final = (
     Builtin(
         "age",
         ("age(sent M(…) from a to b): int", "age(pending M(…) from a to b): int"),
-        "The real time since a message was sent, in milliseconds. Use it only in an inequality in "
-        "an invariant.",
+        "The milliseconds since a message was sent, in real time and not on a node's clock. Use it "
+        "only in an invariant, and compare it with `<`, `<=`, `>` or `>=`. The spec must declare "
+        "`messages within`.",
         "forall n: Node: not age(sent Ping to n) < 0",
         lambda place, call, _: time_bounds.age(place, call),
         contextual=True,

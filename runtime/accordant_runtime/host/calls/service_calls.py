@@ -432,7 +432,8 @@ class ServiceCalls:
             yield family
         family = CounterMetricFamily(
             "accordant_older_states",
-            "Times that a service had a state older than one which this node has seen.",
+            "Times that a service had gone back to an older state than this node has seen, as "
+            "after a restore from a backup.",
             labels=["service"],
         )
         for service, count in list(self._older_states.items()):

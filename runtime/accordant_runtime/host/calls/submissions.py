@@ -339,7 +339,8 @@ class Submissions:
         counts = self.counts
         rows = GaugeMetricFamily(
             "accordant_submitted_requests",
-            "Submitted requests of the whole role. The state is open or set_aside.",
+            "Requests that `submit` has stored, for all nodes of the role. The state is open (not "
+            "yet ended) or set_aside (failed too often).",
             labels=["state"],
         )
         rows.add_metric(["open"], counts.open)
