@@ -48,7 +48,8 @@ class Compiled:
 def compile_file(path: Path) -> Compiled:
     """Read a spec and compile it. Raises `SpecError` if it has errors.
 
-    The result's `model` is what a `Monitor` takes.
+    The result's `model` describes the states and steps that the spec allows. Pass it to
+    `accordant_runtime.Monitor` to compare a run with the spec.
     """
     return compile_source(load(path))
 

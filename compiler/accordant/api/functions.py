@@ -81,6 +81,9 @@ def verify(
     in seconds. `previous` is `--from`: the versions to upgrade from, oldest first. `check` is
     `--recheck`.
 
+    `mode` is `"stop"`, `"rolling"` or `"rollback"`. If you give it, only that kind of upgrade is
+    verified.
+
     A refuted claim is reported in the result, and raises nothing. These are raised:
 
     - `SpecError` for errors in the spec.
@@ -319,7 +322,9 @@ def check_trace(
     timeout: float | None = None,
     progress: Callback | None = None,
 ) -> TraceResult:
-    """Validate the traces in a directory: each recorded step must be a step of the model.
+    """Check that the spec allows every step in a directory of traces.
+
+    A trace is a file in which a node has recorded its steps.
 
     By default, the spec's claims are not evaluated. With a number as `properties`, they are
     evaluated after every so many steps. With `"end"`, they are evaluated in the last state.

@@ -153,7 +153,7 @@ class Progress:
     """The result so far, with the status `unfinished`, or the final one."""
     warning: str = field(default="", kw_only=True)
     provisional: Callable[[], str] | None = field(default=None, kw_only=True)
-    """If set, it returns what is known but not yet reported, as a terminal shows it.
+    """If set, a function that returns a preview of the verdicts so far, as text for a terminal.
 
     Each such text replaces the previous one, and may be empty.
     """
@@ -257,7 +257,9 @@ class VerifyResult(Result):
 class Obligation:
     """The proof checker's verdict on one obligation, which is one step of a proof.
 
-    `part` is `spec` for the proof of the spec itself, or else a mode of upgrading.
+    `part` says which proof it belongs to. That is `spec` for the spec's safety, `eventually NAME`
+    for a liveness claim, and `stop`, `rolling` or `rollback` for an upgrade. A chain of upgrades
+    has a name such as `stop, then rolling`.
     """
 
     part: str
@@ -338,7 +340,7 @@ class Instance:
     states: int
     """The number of reachable states that were found."""
     distinct: int
-    """How many of them remain if symmetric ones count as one."""
+    """The same, but states count as one if they differ only in the names of nodes or values."""
     depth: int
     complete: bool
     limited: bool = False
@@ -406,7 +408,11 @@ class ValidateResult(Result):
 
 
 class SimulateResult(Result):
-    """The result of `simulate`: the first `violation`, its `seed` and its shrunk `schedule`."""
+    """The result of `simulate`.
+
+    If a run fails, `violation` is the first violation, and `seed` is the seed of its run.
+    `schedule` has the steps of that run, shortened. Pass it as `replay` to repeat them.
+    """
 
     command = "simulate"
     status: Literal["no violation", "violation", "nothing checked", "unknown", "unfinished"]

@@ -432,8 +432,9 @@ def _step_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "--size",
         default="",
         metavar="NAME=N,…",
-        help="numbers of nodes and values, parameter values, int=N for integers within N of zero "
-        "or of a literal or parameter, and list=N for lists of up to N elements",
+        help="numbers of nodes and values, and values of parameters. With int=N, each integer "
+        "is at most N away from zero, from a number in the spec, or from a parameter. With "
+        "list=N, each list has at most N elements",
     )
     parser.add_argument(
         "--counterexample",

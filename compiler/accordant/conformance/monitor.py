@@ -314,8 +314,9 @@ class Monitor:
     def end(self) -> None:
         """Evaluate all properties in the last state.
 
-        During the run, a property is evaluated only when one of its symbols has changed. It can
-        also become false because a type has gained a value. That is found here.
+        During the run, a property is evaluated only when something that it reads has changed. But
+        a claim about all values of a type can also become false when the run first uses a new
+        value. This method finds such a violation.
         """
         self.evaluate()
         self.check_histories()

@@ -33,7 +33,7 @@ class Assumption(Record, frozen=True):
 
 
 class Environment(Located, frozen=True):
-    """A declaration about the environment, which the runtime provides."""
+    """What the spec expects of the runtime: a guarantee about links, clocks or constants."""
 
     kind: Literal["links", "clocks", "constants"]
 
@@ -72,7 +72,8 @@ class Explored(Record, frozen=True):
     """An instance whose states were all checked.
 
     `lacks` lists the types that ran out of values, so that some execution could not continue.
-    `decides` says whether the instance decides the claim even so.
+    `decides` says whether the instance counts towards the verdict. It does not count if it never
+    puts the claim to the test, or if the missing values leave the result open.
     """
 
     sizes: str
@@ -350,8 +351,8 @@ class Node(Record, frozen=True):
     - `needs` lists the claims that its proof uses.
     - `open` lists the actions for which it is not proved. Null stands for the initial state.
     - The status `blocked` means that its own obligations are proved, but it needs an open claim.
-    - `inferred` is true if the spec does not state the claim. `derived` is also true if the claim
-      was read off the code.
+    - `inferred` is true if the spec does not state the claim. If `verify` has read such a claim
+      directly off the code, both `inferred` and `derived` are true.
     """
 
     name: str
@@ -572,7 +573,9 @@ class Upgrade(Record, frozen=True):
 class Unconfirmed(Record, frozen=True):
     """An obligation that the proof checker has not confirmed.
 
-    `part` is `spec` for the proof of the spec itself, or else a mode of upgrading.
+    `part` says which proof it belongs to. That is `spec` for the spec's safety, `eventually NAME`
+    for a liveness claim, and `stop`, `rolling` or `rollback` for an upgrade. A chain of upgrades
+    has a name such as `stop, then rolling`.
     """
 
     part: str
@@ -765,8 +768,9 @@ class Inference(Document, frozen=True, kw_only=True, tag="infer"):
     `text` has the inferred definitions and invariants, ready to add to the spec. `complete` says
     whether they prove all safety claims.
 
-    If they do, `proofs` has a result for each `eventually` claim. `outlined` may have the same
-    safety proof in the form of outlines, and the command then prints that form.
+    If they do, `proofs` has a result for each `eventually` claim. Some safety proofs can also be
+    written with outlines, which are `invariant` statements in a task's code. `outlined` then has
+    that form of the proof, and the command prints it.
 
     If they do not, `proved` lists the claims that they do prove. `state` shows a state that
     inference could not exclude, and `attempt` is the result of verifying with these invariants.

@@ -136,9 +136,9 @@ class VerifySettings(ProofSettings):
     search: float | None = option(
         SECONDS,
         "search for a counterexample for about this long; the seconds are estimated from the "
-        "work done, so that the search goes equally far on any machine "
-        "(default: as long as inference may take, or without inference 60 seconds for each "
-        "unproved property)",
+        "work done, so that the search goes equally far on any machine. By default, the search "
+        "may take as long as inference. Without inference, it gets 60 seconds for each "
+        "unproved property",
     )
     infer: bool = option(FLAG, "do not infer missing invariants", True)
     infer_time: float | None = option(
@@ -244,9 +244,9 @@ class ExploreSettings(Settings):
 
     size: tuple[tuple[str, int], ...] = option(
         kinds.SIZES,
-        "numbers of nodes and values, values of parameters, int=N for integers within N of zero "
-        "or of a literal or parameter, and list=N for lists of up to N elements; the sizes that "
-        "you leave out grow during the search",
+        "numbers of nodes and values, and values of parameters. With int=N, each integer is at "
+        "most N away from zero, from a number in the spec, or from a parameter. With list=N, "
+        "each list has at most N elements. The sizes that you leave out grow during the search",
         (),
     )
     time: float | None = option(
@@ -296,7 +296,7 @@ class SimulateSettings(Settings):
         "the values of constants: a TOML table for each role or node, and `[constants]` for shared "
         "ones (default: random for each seed)",
     )
-    seeds: int = option(COUNT, "number of seeds to run; with `--maelstrom` the default is 2", 100)
+    seeds: int = option(COUNT, "number of seeds to run", 100)
     steps: int = option(COUNT, "handler steps per seed", 200)
     first_seed: int = option(INTEGER, "the first seed", 0)
     check: Literal["every", "end", "off"] = option(
@@ -344,7 +344,7 @@ class SimulateSettings(Settings):
     maelstrom: bool = option(
         FLAG,
         "with `--play`: run an unmodified Maelstrom program in real time, and check what its "
-        "clients see; MODULE may then be a spec",
+        "clients see; `--seeds` then defaults to 2",
         False,
     )
     duration: float | None = option(
@@ -479,7 +479,10 @@ class HistorySettings(Settings):
         unchecked("JSON"), "the initial value of the model `register`, `kv` or `mutex`"
     )
     independent: bool = option(
-        FLAG, "each value begins with a key, and each key has an object of its own", False
+        FLAG,
+        "check each key as a separate object; the key comes first in each operation's value "
+        "or arguments, as in [KEY, VALUE]",
+        False,
     )
     search: int = option(COUNT, "how many steps of the model to try", 10_000_000)
     timeout: float = option(SECONDS, TIME_LIMIT, 300.0)

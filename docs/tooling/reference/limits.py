@@ -116,7 +116,8 @@ _SECTIONS = (
                 "values of a type that one statement creates with `fresh`", f"{_GREATEST}.fresh"
             ),
             _Limit(
-                "`int`: how far an integer may be from zero, from a literal or from a parameter",
+                "`int`: integers that are tried on each side of zero, of each number in the spec, "
+                "and of each parameter",
                 f"{_GREATEST}.integer",
             ),
             _Limit("`list`: elements of a list", f"{_GREATEST}.length"),
@@ -131,8 +132,8 @@ _SECTIONS = (
                 "accordant.modelcheck.instances.initial_states._CONSTANTS",
             ),
             _Limit(
-                "combinations that are tried instead if the spec has shared constants, whose "
-                "possible values are few enough to list",
+                "the same, if the spec has top-level constants that you choose at deployment, and "
+                "all constants together have few possible values",
                 "accordant.modelcheck.instances.shared_constants.CLASSES",
             ),
             _Limit(
@@ -153,7 +154,10 @@ _SECTIONS = (
                 "states of a larger instance that are searched for a livelock",
                 "accordant.modelcheck.liveness.labelled.STAGE",
             ),
-            _Limit("messages on a link in `step`", "accordant.modelcheck.interactive._LINK"),
+            _Limit(
+                "messages in flight on a link in the command `step`",
+                "accordant.modelcheck.interactive._LINK",
+            ),
             _Limit(
                 "steps that `step` offers for a handler whose input has a list, map or union",
                 "accordant.modelcheck.interactive._OFFERS",
@@ -201,9 +205,14 @@ _SECTIONS = (
             ),
             _Limit("bits of an integer in a message", "accordant_runtime.integers.MESSAGE_BITS"),
             _Limit(
-                "levels of tuples in a plain opaque value", "accordant_runtime.wire.values._DEEPEST"
+                "levels of nesting in an opaque value that is a tuple; a deeper one is encoded "
+                "as a payload, with the limit below",
+                "accordant_runtime.wire.values._DEEPEST",
             ),
-            _Limit("levels of nesting in a payload", "accordant_runtime.payloads.DEEPEST"),
+            _Limit(
+                "levels of nesting in a payload, such as a dict that you pass as an opaque value",
+                "accordant_runtime.payloads.DEEPEST",
+            ),
             _Limit(
                 "connections whose handshake is pending",
                 "accordant_runtime.host.network.peers.MOST_STRANGERS",

@@ -177,7 +177,8 @@ class Client(Endpoint):
     def outputs(self, *kinds: type, skip_gaps: bool = False) -> RemoteOutputs:
         """Return an iterator over the node's outputs of these classes, or of all, from now on.
 
-        After a lost connection it raises `OutputsMissed` once, unless `skip_gaps`, and continues.
+        After a lost connection, the iterator raises `OutputsMissed` once, and you can then keep
+        iterating. With `skip_gaps`, it continues without raising.
         """
         self._check_loop()
         return RemoteOutputs(self, self._kinds(kinds), kinds[0] if kinds else None, skip_gaps)

@@ -100,9 +100,11 @@ class Endpoint(ABC):
         instead waits for the answer to an equal request that is in progress. Raises `TaskEnded` if
         the only task that could answer has ended.
 
-        With `queue`, the request first waits for any running task with its key. Only its own task
-        then answers it. After `Unavailable`, `RequestIgnored` or `RequestError`, the request has
-        not run. After any other error, it may have run.
+        With `queue`, the request first waits until no task with the same `by` key is running. The
+        answer must then come from the task that this request starts.
+
+        After `Unavailable`, `RequestIgnored` or `RequestError`, the request has not run. After any
+        other error, it may have run.
         """
         if queue and wait_if_ignored:
             raise RequestError("pass either `queue=True` or `wait_if_ignored=True`, not both")

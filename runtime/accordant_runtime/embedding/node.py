@@ -293,7 +293,9 @@ class EmbeddedNode(LocalNode):
         await self.host.wait()
 
     async def add_group(self, service: str, group: object, url: object) -> bool:
-        """Tell the running node where another group of a service runs; return whether it is open.
+        """Tell the running node where another group of a service runs.
+
+        Returns whether the node has connected to that group.
 
         A group that does not answer now is tried again by each call to it. The URL is not stored,
         so add it to `services` for the next start. Raises `ConfigError` for a wrong name, and
@@ -340,9 +342,12 @@ class EmbeddedNode(LocalNode):
         return 0 if self.loop is None else len(self._program.backlog)
 
     def outputs(self, *kinds: type) -> LocalOutputs:
-        """Return an iterator over the unacknowledged and future outputs of these classes, or all.
+        """Return an iterator over the outputs of these classes, or all outputs if you name none.
 
-        It ends when the node stops, and raises `HostError` if the node fails.
+        It begins with those that you have not yet acknowledged. You acknowledge an output by asking
+        for the next one, or by calling the iterator's `acknowledge()`.
+
+        The iterator ends when the node stops, and raises `HostError` if the node fails.
         """
         self._check_loop()
         return LocalOutputs(self._program.backlog, self._kinds(kinds), kinds[0] if kinds else None)

@@ -90,9 +90,12 @@ def parts(
 def check(
     model: SequentialModel, operations: Sequence[Operation], bounds: Bounds | None = None
 ) -> Verdict:
-    """Decide whether a history is linearizable to a sequential model.
+    """Decide whether a history is linearizable.
 
-    The operations may be in any order. Raises `ModelError` if one of them does not fit the model.
+    It is if `model` can give the same results by running the operations one at a time, each at some
+    moment between its start and its end.
+
+    You can pass the operations in any order. Raises `ModelError` if one does not fit the model.
     """
     bounds, joint = bounds or Bounds(), _Joint(model)
     verdict = _check_parts(model, operations, bounds)

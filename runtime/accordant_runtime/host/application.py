@@ -139,13 +139,15 @@ class Application(Protocol):
     None if no data is missing, or else a future for the node to wait for. If the future's result is
     false, the message is dropped. A fifo or reliable message is offered again instead.
 
-    `operations` adds operations to the client protocol.
+    The attribute `operations` maps names to further operations that the node serves to its remote
+    clients, besides the built-in ones.
     """
 
     async def start(self, node: Node) -> None:
         """Called once, after the durable state is loaded and before the first step.
 
-        Requests that are made here follow that step, so awaiting their results would deadlock.
+        You can make requests here, but awaiting their results would deadlock. The node handles them
+        only after this method has returned and the first step is taken.
         """
 
     def output(self, output: Message) -> Awaitable[object] | None:

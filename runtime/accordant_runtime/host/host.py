@@ -755,7 +755,10 @@ class Host:
         return Hello(NEWEST, self.module.PROTOCOL, self.module.SPEC_SHA256, self.id, peer)
 
     def introduce(self, peer: NodeId) -> dict[str, str]:
-        """Return the identifiers of disks that the handshake sends to a peer."""
+        """Return the ids of this node's disk and of the peer's disk, as this node knows them.
+
+        Nodes exchange these ids when they connect, to detect that one of them has lost its disk.
+        """
         return self._disks.introduce(peer)
 
     def meet(self, peer: NodeId, disk: str, known: str) -> str | None:

@@ -60,7 +60,7 @@ class Options:
     stop_on_older_state: bool = False
     """Stop the node if a service has gone back to an older state than the node has seen."""
     queue_limit: int = 1000
-    """The most calls with one key that wait for their turn."""
+    """How many calls with `queue=True` may wait for one `by` key. More raise `Unavailable`."""
     stop_timeout: float | None = None
     """The seconds that a stopping node gives its tasks to end.
 

@@ -48,7 +48,8 @@ def version(number: int, *, previous: Callable[[], object] | None = None) -> Cal
     takes over the attributes of the old one.
 
     If the class has a method `upgrade(self, old)`, that converts the old instance instead. It must
-    explicitly keep or drop each attribute that holds data. Otherwise `previous` keeps running.
+    explicitly keep or drop each attribute that holds data. If it misses one, the upgrade does not
+    happen, and `previous` keeps running.
 
     In `upgrade`, `self` is a new instance. If your data refers to `old`, change it to refer to
     `self`. To keep an attribute's data, copy or convert it, as in `self.balance = old.cents`. To

@@ -20,8 +20,8 @@ class Tuning:
     patience: float = 4.0
     """How long a client waits for a leader before it gets an error.
 
-    Client libraries give up after 5 seconds, and some then repeat the command as a new one. So keep
-    this below 5.
+    For the key-value store, keep this below 5. Client libraries give up after 5 seconds, and some
+    then repeat the command as a new one. A replicated class uses the `timeout` of `start` instead.
     """
     resend: float = 0.5
     """The time after which a batch or read without an answer is sent again."""
@@ -30,9 +30,10 @@ class Tuning:
     in_flight: int = 8
     """The most batches that are under way at once."""
     gathering: float = 0.01
-    """How long a batch waits for further commands from clients that were just answered.
+    """The longest time that a batch waits for more commands.
 
-    This applies only if no other batch is under way.
+    Clients that were just answered often send their next command at once, so a short wait fills the
+    batch. This applies only if no other batch is under way.
     """
     spacing: float = 0.005
     """If a batch has been under way for longer than this, another is sent."""

@@ -290,7 +290,10 @@ def add_torture(
         help="maximum operations per second, over all clients (default 200)",
     )
     parser.add_argument(
-        "--faults", metavar="NAME,…", help="inject only these kinds of faults (default: all)"
+        "--faults",
+        metavar="NAME,…",
+        help="inject only these kinds of faults, as in kill,pause,partition; the error for an "
+        "unknown name lists all kinds (default: all)",
     )
     parser.flag("--tls", "use TLS for nodes and clients")
     parser.add_argument(

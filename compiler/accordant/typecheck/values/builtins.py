@@ -376,7 +376,8 @@ _TABLE: Final = (
     Builtin(
         "old",
         ("old(e: T): T",),
-        "In a property or a migration, the value before the step.",
+        "The value before the step. Use it in a `safety` claim, a named `invariant` or a "
+        "migration.",
         "forall n: Node: old(n.term) <= n.term",
         _old,
     ),
@@ -390,7 +391,8 @@ _TABLE: Final = (
     Builtin(
         "deadline",
         ("deadline(n.timer): option int",),
-        "In a formula, the time on the node's clock at which a timer is due; `none` if disarmed.",
+        "The time on the node's clock at which a timer is due, or `none` if it is disarmed. Claims "
+        "and proofs can use it, but code cannot. The spec must declare `clocks`.",
         "forall n: Node: n.term = 0 implies deadline(n.retry) is none",
         lambda place, call, _: clocks.deadline(place, call),
         contextual=True,

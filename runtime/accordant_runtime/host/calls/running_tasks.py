@@ -197,6 +197,6 @@ class RunningTasks:
         yield ages
         yield GaugeMetricFamily(
             "accordant_queued_requests",
-            "Requests that wait for their turn.",
+            "Requests that wait for an earlier task with the same key to end.",
             self._host.turns.waiting,
         )

@@ -440,5 +440,5 @@ class ServiceCalls:
             family.add_metric([service], count)
         yield family
         yield GaugeMetricFamily(
-            "accordant_open_calls", "Calls without an outcome.", len(self._open)
+            "accordant_open_calls", "Calls to services that are still under way.", len(self._open)
         )

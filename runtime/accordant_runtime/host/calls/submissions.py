@@ -348,7 +348,8 @@ class Submissions:
         yield rows
         yield GaugeMetricFamily(
             "accordant_oldest_submitted_seconds",
-            "The age of the oldest open submitted request.",
+            "The age of the oldest request that `submit` has stored and that has neither ended "
+            "nor been set aside.",
             counts.oldest,
         )
         attempts = CounterMetricFamily(

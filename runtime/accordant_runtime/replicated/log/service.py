@@ -222,7 +222,8 @@ class Service(ABC, Generic[M]):
         self._stopping = False
         commands = Counter(
             f"{self.metrics}_commands",
-            "Commands of this node's clients that were executed.",
+            "Commands of this node's clients that were executed. The access is log for those "
+            "that went through the Raft log, and read for the others.",
             labelnames=["access"],
             registry=node.registry,
         )
