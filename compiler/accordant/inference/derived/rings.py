@@ -48,11 +48,14 @@ def lemmas(flow: Flow) -> Iterator[Candidate]:
         forwarded[column] = row[column]
         others = [one for one in forwarded[2:] if isinstance(one, Var) and one != origin]
         has_sent = exists(others, Apply(history, tuple(forwarded)))
+        # Most rings pass on all fields unchanged. That needs no `exists`, so it is easier to prove.
+        has_sent_same = Apply(history, (*forwarded[:2], *row[2:]))
         is_back = conjunction((equal(receiver, origin), negation(equal(passed, origin))))
         for between in _orders(flow, successor):
             is_behind = disjunction((is_back, between(origin, passed, receiver)))
-            formula = rule((Apply(history, tuple(row)), is_behind), has_sent)
-            yield Candidate(Kind.CARRIED, f"{history.declared} around the ring", formula)
+            for conclusion in dict.fromkeys((has_sent_same, has_sent)):
+                formula = rule((Apply(history, tuple(row)), is_behind), conclusion)
+                yield Candidate(Kind.CARRIED, f"{history.declared} around the ring", formula)
 
 
 def _node(successor: Symbol) -> Var:
