@@ -51,7 +51,7 @@ def test_the_shop_is_proved_without_debiting_its_stock():
 @pytest.mark.parametrize(
     "path",
     [HERE / "stock_is_never_debited.accord", ROOT / "specs/two_phase_commit.accord"],
-    ids=str,
+    ids=lambda path: path.stem,
 )
 def test_verify_proves_each_edit_of_a_larger_spec(path):
     assert_certain(covered(path.read_text("utf-8")))
@@ -143,11 +143,10 @@ def test_a_function_that_only_claims_call_is_not_edited():
 def test_an_edit_that_is_not_decided_is_no_finding_and_no_pass(monkeypatch):
     unknown = mutants.EditResult("undecided", "never_lowered")
     monkeypatch.setattr(mutants._Mutant, "_safety", lambda self: unknown)
-    monkeypatch.setattr(mutants, "_SEARCH", 0.01)
-    lenient = covered(FLAG)
+    lenient = covered(FLAG, search=0.01)
     assert (lenient.edits, lenient.exit_code) == ((), 0)
     assert "edits undecided" in lenient.text.splitlines()[-1]
-    strict = covered(FLAG, strict=True)
+    strict = covered(FLAG, strict=True, search=0.01)
     assert (strict.status, strict.exit_code) == ("unknown", 3)
 
 

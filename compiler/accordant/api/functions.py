@@ -165,6 +165,7 @@ def coverage(
     spec: PathLike,
     *,
     strict: bool = False,
+    search: float = CoverageSettings.search,
     timeout: float | None = None,
     jobs: int | None = None,
     cache: bool | PathLike = True,

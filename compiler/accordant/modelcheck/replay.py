@@ -6,6 +6,7 @@ The reference evaluator checks the finished ones: see `confirm`.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import pairwise
 
 from accordant.finite.domains.links import new_positions
 from accordant.finite.evaluate import evaluate
@@ -60,6 +61,34 @@ def respects_priority(model: Model, trace: Trace) -> bool:
     priority = HandlerPriority(model)
     steps = zip(trace.states, trace.steps, strict=False)
     return not any(priority.take(state, step.action, step.arguments) for state, step in steps)
+
+
+def is_same_in(model: Model, original: Model, trace: Trace) -> bool:
+    """Whether an execution of the `original` has the same steps, states and timers in a `model`.
+
+    The two must differ only in their actions.
+    """
+    actions = {action.name: action for action in model.actions}
+    known = {action.name: action for action in original.actions}
+    if [*actions] != [*known] or model.timers != original.timers:
+        return False
+    steps = []
+    for step, (before, after) in zip(trace.steps, pairwise(trace.states), strict=True):
+        old = known[step.action.name]
+        new = actions[old.name]
+        if _outside_states(new) != _outside_states(old):
+            return False
+        steps.append(Step(new, step.arguments))
+        if new != old:
+            taken = take(model, before, steps[-1])
+            if taken is None or taken[1].fingerprint() != after.fingerprint():
+                return False
+    return respects_priority(model, Trace(trace.states, tuple(steps)))
+
+
+def _outside_states(action: Action) -> object:
+    """Return what matters to a step, and does not show in the states around it."""
+    return action.trigger, action.parameters, action.arming, action.restarts, action.loses_timers
 
 
 def with_positions(model: Model, start: Structure, steps: Sequence[Step]) -> Iterator[Structure]:

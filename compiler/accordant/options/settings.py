@@ -233,6 +233,12 @@ class CoverageSettings(Settings):
     strict: bool = option(
         FLAG, "fail if any finding is not marked with a comment `# unclaimed: REASON`", False
     )
+    search: float = option(
+        SECONDS,
+        "if an edit breaks only a lemma, search for a violated claim for about this long; the "
+        "limit counts work, not elapsed time",
+        2.0,
+    )
     timeout: float | None = option(SECONDS, f"{TIME_LIMIT} (default: none)")
     jobs: int | None = _jobs()
     cache: bool | Path = _cache()

@@ -7,7 +7,7 @@ import time
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from functools import partial
-from itertools import zip_longest
+from itertools import chain, zip_longest
 from pathlib import Path
 
 from accordant_common.workers.local import Processes
@@ -57,7 +57,8 @@ def coverage(path: Path, settings: CoverageSettings, call: Call) -> Coverage:
         # The units take turns, so that a run that ends early has looked at all of them.
         turns = zip_longest(*(unit.edits for unit in parts))
         edits = [edit for turn in turns for edit in turn if edit is not None]
-        proof = _proof(one, _passed(one, settings, directory, call), ignored, directory)
+        report = _passed(one, settings, directory, call)
+        proof = _proof(one, report, ignored, directory, settings.search)
         results = _results(proof, edits, processes(settings.jobs), call)
     seconds = time.monotonic() - start
     lemmas = claim_names(proof.lemmas)
@@ -104,19 +105,26 @@ def _passed(one: Compiled, settings: CoverageSettings, cache: Path, call: Call) 
     return report
 
 
-def _proof(one: Compiled, report: Report, ignored: frozenset[str], cache: Path) -> Proof:
+def _proof(
+    one: Compiled, report: Report, ignored: frozenset[str], cache: Path, search: float
+) -> Proof:
     checked = {r.claim.name for r in report.linearizabilities if r.status != "proved"}
     unproved = checked | unproved_in(report.obligations)
+    liveness = {r.eventuality.name: r.proof for r in report.eventualities if r.proof}
+    of_liveness = (proof.obligations for proof in liveness.values())
     return Proof(
         source=one.source,
         imports=one.protocol.imports,
         lemmas=tuple(lemmas_of(report.inferred, report.inferred.lemmas)),
         proved=frozenset(one.name for one in report.model.properties) - unproved,
         corollaries=frozenset(r.obligation.name for r in report.obligations if r.corollary),
-        additions={r.eventuality.name: r.proof.additions for r in report.eventualities if r.proof},
+        additions={name: proof.additions for name, proof in liveness.items()},
+        uses={r.obligation.key: r.uses for r in chain(report.obligations, *of_liveness)},
         is_abstracted=report.abstracted,
+        abstracted_liveness=frozenset(name for name, proof in liveness.items() if proof.abstracted),
         unclaimed_outputs=ignored,
         cache=cache,
+        search=search,
     )
 
 
@@ -124,7 +132,7 @@ def _results(proof: Proof, edits: Sequence[Edit], jobs: int, call: Call) -> dict
     """Return the result of each edit that the time limit allows. A new mark repeats no work."""
     cache = Cache(proof.cache)
     texts = [without_comments(proof.source), *(source.text for source in proof.imports)]
-    spec = key_of("coverage", texts, [lemma.text for lemma in proof.lemmas])
+    spec = key_of("coverage", texts, [lemma.text for lemma in proof.lemmas], str(proof.search))
     keys = {edit: key_of(spec, edit.place, edit.replacement) for edit in edits}
     results = {edit: known for edit in edits if (known := cache.get(keys[edit], EditResult))}
     left = [edit for edit in edits if edit not in results]

@@ -19,12 +19,12 @@ from accordant.finite.domains.integers import canonical
 from accordant.finite.domains.rigid import rigid_structure, sized_carriers
 from accordant.finite.domains.ticks import Ticks
 from accordant.finite.evaluate import carrier, evaluate, table_rows
-from accordant.finite.fast.compiled import Compiled, compile_formula, known_sizes
+from accordant.finite.fast.compiled import Compiled, known_sizes
 from accordant.finite.fast.counted_quorums import Met
-from accordant.finite.fast.indexes import Indexes
 from accordant.finite.steps.effects import Occurrences
 from accordant.finite.steps.initial import Initial
 from accordant.finite.steps.inputs import StructuredInputs, Values, assignments
+from accordant.finite.steps.programs import programs_for
 from accordant.finite.steps.stepping import Change, Guard, Updates
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.system import Action, Model, Ticked
@@ -65,8 +65,9 @@ class Machine:
 
     def __init__(self, model: Model) -> None:
         self.model = model
-        self._indexes = Indexes()
         self._sizes = known_sizes(model)
+        self._programs = programs_for(self._sizes)
+        self._indexes = self._programs.indexes
         self._guards: dict[tuple[str, tuple[Var, ...]], Guard] = {}
         # By action and known parameters, where these leave nothing to enumerate in any structure.
         self._direct: dict[tuple[object, ...], tuple[Guard, tuple[Var, ...]]] = {}
@@ -82,7 +83,7 @@ class Machine:
 
     def compile(self, term: Term, parameters: Sequence[Var] = ()) -> Compiled:
         """Compile any term; it shares its indexes with the rest of the machine."""
-        return compile_formula(term, parameters, self._indexes, self._sizes)
+        return self._programs.formula(term, tuple(parameters))
 
     def holds(self, formula: Term, structure: Structure) -> bool:
         """Evaluate a closed formula, which is compiled only once."""
@@ -122,7 +123,7 @@ class Machine:
         key = (action.name, ordered)
         guard = self._guards.get(key)
         if guard is None:
-            guard = Guard(action, ordered, self._indexes, self._sizes)
+            guard = self._programs.guard(action, ordered)
             self._guards[key] = guard
         return guard
 
@@ -130,7 +131,7 @@ class Machine:
         """Return the updates of an action, compiled."""
         updates = self._updates.get(action.name)
         if updates is None:
-            updates = Updates(action.updates, action.parameters, self._indexes, self._sizes)
+            updates = self._programs.updates(action.updates, action.parameters)
             self._updates[action.name] = updates
         return updates
 

@@ -1,17 +1,18 @@
 """The first obligation that fails, among some of which one is expected to.
 
-`induction` is built to prove everything. For an edited spec one failure is enough, and the prover
-takes far longer to give up than a search takes to find a failing step. So the search comes first.
+`induction` is built to prove everything. For an edited spec one failure is enough. Most obligations
+still follow from the few hypotheses that they needed before, so those are tried first. Any other is
+likely to fail, and a search finds a failing step far sooner than the prover gives up.
 """
 
 from __future__ import annotations
 
-from collections.abc import Container, Sequence
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import replace
 from enum import IntEnum, auto
 from functools import cached_property
 from math import inf
-from typing import Final
+from typing import Final, Literal
 
 from accordant.cache import Cache
 from accordant.deadline import allowance
@@ -21,12 +22,19 @@ from accordant.model.system import Axiom, Model
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.goals import Goal
 from accordant.prove.obligations import Obligations
-from accordant.prove.solve import NOT_ASKED, Failed, solve
-from accordant.verdict import EditResult, Proved
+from accordant.prove.solve import solve
+from accordant.prove.solvers.prover import Prover
+from accordant.prove.theory import Effort, Theory
+from accordant.verdict import EditResult, Key, Proved
 
 _GLANCE: Final = 0.1
 _LOOK: Final = 1.0
 """The work of looking for a failing step, before and after the prover's first attempts."""
+
+_DECIDED: Final = ("unsat", "sat")
+
+_AS_BEFORE: Final = 0.3
+"""The work of proving an obligation from the hypotheses that it needed before the edit."""
 
 _LONG_ATTEMPTS: Final = 2.0
 """The work of the prover's further attempts at one obligation."""
@@ -41,31 +49,37 @@ class Attempts(IntEnum):
 
 
 class Goals:
-    """Some obligations of a `model`, whose proved `facts` may be used."""
+    """Some obligations of a `model`, whose proved `facts` may be used.
+
+    `uses` has the hypotheses that each obligation needed before the edit. They are only hints.
+    """
 
     def __init__(
-        self, model: Model, facts: Sequence[Axiom], work: Obligations, cache: Cache
+        self,
+        model: Model,
+        facts: Sequence[Axiom],
+        work: Obligations,
+        cache: Cache,
+        uses: Mapping[Key, frozenset[str]],
     ) -> None:
         self._model = model
         self._facts = tuple(facts)
         self._work = work
         self._cache = cache
-        self._hard: dict[bool, list[Goal]] = {}
-        """What the brief attempts have left open, of the first goals and of the others."""
+        self._uses = uses
 
     def first_failure(self, first: Container[str], attempts: Attempts) -> EditResult | None:
         """Return what is not proved, if anything. The claims of `first` are decided first."""
         for is_first in (True, False):
-            if is_first not in self._hard:
-                goals = [g for g in self._work.goals if (g.obligation.name in first) == is_first]
-                failed, self._hard[is_first] = self._briefly(goals)
-                if failed is not None:
-                    return EditResult("caught", failed.obligation.name)
-            hard = self._hard[is_first]
-            if hard and attempts is Attempts.BRIEF:
-                return EditResult("undecided", hard[0].obligation.name)
-            if (failure := self._by_prover(hard, attempts)) is not None:
-                return failure
+            goals = [g for g in self._work.goals if (g.obligation.name in first) == is_first]
+            failed, hard = self._briefly(goals)
+            if failed is not None:
+                return EditResult("caught", failed.obligation.name)
+            for goal in hard:
+                if attempts is Attempts.BRIEF:
+                    return EditResult("undecided", goal.obligation.name)
+                if (outcome := self._failure(goal, attempts)) is not None:
+                    return EditResult(outcome, goal.obligation.name)
         return None
 
     def _briefly(self, goals: Sequence[Goal]) -> tuple[Goal | None, list[Goal]]:
@@ -73,56 +87,67 @@ class Goals:
         light = self._work.light
         every = self._work.names
         hard = []
+        stored = []
         for goal in (goal for goal in goals if light.cached(goal, every, self._cache) is None):
             if light.was_hard(goal, self._cache):  # the cache has the prover's proof
-                hard.append(goal)
+                stored.append(goal)
+                continue
+            if light.attempt(goal, self._used_before(goal), allowance(inf)) is not None:
                 continue
             status = light.prove(goal, every, allowance(inf)).status
-            if status == "unsat":
-                continue
-            if status == "sat" or self._has_failing_step(goal, _GLANCE):
-                return goal, []
             if status == "unknown":
                 hard.append(goal)
-            elif not self._is_proved_after_all(goal):
+            elif status == "sat" or (status == "probably sat" and self._fails_after_all(goal)):
                 return goal, []
+        if stored:
+            some = replace(self._work, goals=tuple(stored))
+            answers = solve(some, timeout=inf, cache=self._cache, effort="minimal", light=False)
+            hard += (one.goal for one in answers if not isinstance(one.outcome, Proved))
         return None, hard
 
-    def _is_proved_after_all(self, goal: Goal) -> bool:
-        """Whether the prover's first attempts prove a goal that is `probably sat`.
+    def _used_before(self, goal: Goal) -> frozenset[str]:
+        obligation = goal.obligation
+        return self._work.names & {obligation.name, *self._uses.get(obligation.key, ())}
+
+    def _fails_after_all(self, goal: Goal) -> bool:
+        """Whether a goal that is `probably sat` has a failing step, or no short proof.
 
         A proof may need a law of sets, lists or counters that the light encoding lacks. Every edit
-        of its handler would then seem to be caught.
+        of its handler would otherwise seem to be caught.
         """
-        alone = replace(self._work, goals=(goal,))
-        (answer,) = solve(alone, timeout=inf, cache=self._cache, effort="low", light=False)
-        return isinstance(answer.outcome, Proved)
+        return self._has_failing_step(goal, _GLANCE) or self._status(goal, "low") != "unsat"
 
-    def _by_prover(self, goals: Sequence[Goal], attempts: Attempts) -> EditResult | None:
-        while goals:
-            some = replace(self._work, goals=tuple(goals))
-            answers = solve(
-                some,
-                timeout=inf,
-                cache=self._cache,
-                effort="low",
-                first_failure=True,
-                light=False,
-            )
-            goals = [answer.goal for answer in answers if answer.outcome is NOT_ASKED]
-            for answer in answers:
-                if isinstance(answer.outcome, Proved) or answer.outcome is NOT_ASKED:
-                    continue
-                name = answer.obligation.name
-                if isinstance(answer.outcome, Failed) or self._has_failing_step(answer.goal, _LOOK):
-                    return EditResult("caught", name)
-                if attempts is Attempts.ALL:
-                    alone = replace(self._work, goals=(answer.goal,))
-                    (answer,) = solve(alone, timeout=inf, most=_LONG_ATTEMPTS, light=False)
-                if not isinstance(answer.outcome, Proved):
-                    is_false = isinstance(answer.outcome, Failed)
-                    return EditResult("caught" if is_false else "undecided", name)
-        return None
+    def _failure(self, goal: Goal, attempts: Attempts) -> Literal["caught", "undecided"] | None:
+        """Decide a hard goal, by turns looking for a proof and for a failing step."""
+        unused = frozenset(one.name for one in self._model.properties) - self._used_before(goal)
+        if self._status(goal, "normal", _AS_BEFORE, unused) == "unsat":
+            return None
+        if self._has_failing_step(goal, _GLANCE):
+            return "caught"
+        status: str = self._work.light.decide_large(goal, self._work.names, allowance(inf))
+        if status == "probably sat":
+            return "caught" if self._status(goal, "low") != "unsat" else None
+        if status not in _DECIDED:
+            status = self._status(goal, "low")
+        if status not in _DECIDED and self._has_failing_step(goal, _LOOK):
+            return "caught"
+        if status not in _DECIDED and attempts is Attempts.ALL:
+            status = self._status(goal, "high", _LONG_ATTEMPTS)
+        if status == "unsat":
+            return None
+        return "caught" if status == "sat" else "undecided"
+
+    def _status(
+        self, goal: Goal, effort: Effort, work: float = inf, without: frozenset[str] = frozenset()
+    ) -> str:
+        """Return the prover's answer, `without` some hypotheses."""
+        if goal.task.is_unchanged:
+            return "unsat"
+        return self._prover.prove(goal.task, effort, (), allowance(work), without).status
+
+    @cached_property
+    def _prover(self) -> Prover:
+        return Prover(Theory.of(self._work), seed=0)
 
     def _has_failing_step(self, goal: Goal, work: float) -> bool:
         obligation = goal.obligation

@@ -14,7 +14,7 @@ machine's load, nor on the process that gets the mutant.
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import chain
@@ -28,16 +28,18 @@ from accordant.cache import Cache, Seal, key_of
 from accordant.deadline import allowance, meter
 from accordant.diagnostics import Source, SpecError
 from accordant.emit.identity import spec_hash
+from accordant.finite.steps.programs import SharedPrograms
 from accordant.frontend import Compiled, abstracted, compile_source
 from accordant.model.added_steps import Additions
 from accordant.model.claims import assertions_of
 from accordant.model.liveness.additions import extended
 from accordant.model.liveness_rule import reduced
-from accordant.model.system import Action, Axiom, Model, Requested
+from accordant.model.system import Action, Axiom, Eventuality, Model, Requested
 from accordant.model.term import symbols_of
 from accordant.modelcheck import LATE, LIVENESS_STATES
 from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.linearizability import check as linearizability
+from accordant.modelcheck.replay import is_same_in
 from accordant.modelcheck.scenarios.check import decide
 from accordant.mutation.edits import Edit
 from accordant.pipeline.proof.declarations import claim_names, with_those_that_compile
@@ -51,18 +53,22 @@ from accordant.pipeline.proof.time_limit import name_of
 from accordant.prove.effort.policy import QUICK
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.obligations import Obligations
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.verdict import (
     EditResult,
     EventualityResult,
+    Key,
     LinearizabilityResult,
     PossibilityResult,
+    Reachable,
+    Trace,
     Unknown,
 )
 
-_SEARCH: Final = 2.0
-"""The work of the search for a violated claim, if the proof of a lemma fails."""
+_DUE: Final = 2.0
+"""The work of the search for an execution in which a liveness claim's goal is due."""
 
 _WALKS: Final = 0.2
 """The work of the random executions that show most handlers to be reachable."""
@@ -81,7 +87,9 @@ class Proof:
 
     `proved` names its properties, with the `lemmas`. The `corollaries` among them follow from the
     others in one state, whatever the code does. `additions` are those of each proved `eventually`.
-    `cache` is a directory with the proofs of the spec's own obligations.
+    `uses` has the hypotheses of each obligation's proof, and the directory `cache` the proofs.
+    `abstracted_liveness` names each `eventually` that was proved with opaque payloads. `search` is
+    the work of the search for a violated claim, if an edit breaks the proof of a lemma.
     """
 
     source: Source
@@ -90,14 +98,18 @@ class Proof:
     proved: frozenset[str]
     corollaries: frozenset[str]
     additions: Mapping[str, Additions]
+    uses: Mapping[Key, frozenset[str]]
     is_abstracted: bool
+    abstracted_liveness: frozenset[str]
     unclaimed_outputs: frozenset[str]
     cache: Path
+    search: float
 
 
 def begin(proof: Proof) -> Callable[[Edit], EditResult]:
     """Return what judges the mutants of one spec."""
     original = _Version(proof, proof.source, None)
+    programs = SharedPrograms()
 
     def judge(edit: Edit) -> EditResult:
         try:
@@ -107,7 +119,8 @@ def begin(proof: Proof) -> Callable[[Edit], EditResult]:
         is_in_claims = edit.may_be_in_claims and edited.code == original.code
         if is_in_claims or edited.steps == original.steps:
             return EditResult("void")
-        return _Mutant(proof, original, edited).result()
+        with programs.in_use():
+            return _Mutant(proof, original, edited).result()
 
     return judge
 
@@ -117,6 +130,7 @@ class _Version:
 
     def __init__(self, proof: Proof, source: Source, original: _Version | None) -> None:
         self._proof = proof
+        self._problems: dict[str, Model] = {}
         self.plain = compile_source(source, proof.imports)
         model = self.plain.model.with_marks
         if original is not None and _has_same_states(model, original.model):
@@ -144,26 +158,42 @@ class _Version:
 
     @cached_property
     def abstract(self) -> Model:
-        """The model with opaque payloads, if the spec was proved so."""
-        if not self._proof.is_abstracted:
-            return self.model
+        """The model with opaque payloads, if it has any."""
         return abstracted(self._with_lemmas.protocol, self.model) or self.model
 
+    def model_for(self, claim: Eventuality) -> Model:
+        """Return the model in which a liveness claim was proved."""
+        return self.abstract if claim.name in self._proof.abstracted_liveness else self.model
+
+    def liveness_problem(self, claim: Eventuality, added: Additions) -> Model:
+        """Return the model whose further properties are the steps of a claim's proof."""
+        if claim.name not in self._problems:
+            model = self.model_for(claim)
+            own = next(one for one in model.eventualities if one.name == claim.name)
+            longer = extended(model, own, added.steps, added.lemmas)
+            self._problems[claim.name] = reduced(model, longer.claim)
+        return self._problems[claim.name]
+
     @cached_property
-    def scenario_work(self) -> dict[str, float]:
-        """The work that it takes to find each scenario."""
+    def scenarios(self) -> dict[str, tuple[Trace | None, float]]:
+        """The execution of each scenario, and the work that it takes to find that."""
         found = {}
         for scenario in self.model.scenarios:
             before = meter().done
-            decide(self.model, scenario, inf)
-            found[scenario.name] = meter().done - before
+            verdict = decide(self.model, scenario, inf).verdict
+            trace = verdict.trace if isinstance(verdict, Reachable) else None
+            found[scenario.name] = trace, meter().done - before
         return found
 
     @cached_property
     def unseen(self) -> frozenset[str]:
         """The handlers that wait for a message or a variable, and that short walks do not take."""
+        return self.unseen_besides(frozenset())
+
+    def unseen_besides(self, known: Set[str]) -> frozenset[str]:
+        """Return those of them that are not `known`, without looking for the others."""
         model = self.plain.model
-        waiting = frozenset(one.name for one in model.actions if _waits(model, one))
+        waiting = frozenset(one.name for one in model.actions if _waits(model, one)) - known
         return waiting and waiting - EvaluatedSearch(model).walks.actions(waiting, _WALKS)
 
     @cached_property
@@ -208,6 +238,21 @@ def _frame(model: Model) -> str:
     return key_of(replace(plain, actions=(), roles=(), tasks=(), linearizabilities=()))
 
 
+def _changed_part(model: Model, original: Model) -> Model | None:
+    """Return a model with only the actions that the original lacks, if nothing else differs."""
+    if _frame(model) != _frame(original):
+        return None
+    known = set(original.actions)
+    return replace(model, actions=tuple(one for one in model.actions if one not in known))
+
+
+def _of_steps(work: Obligations, corollaries: Set[str] = frozenset()) -> Obligations:
+    """Return the obligations that depend on an action."""
+    steps = (goal for goal in work.goals if goal.obligation.action is not None)
+    goals = (goal for goal in steps if goal.obligation.name not in corollaries)
+    return dataclasses.replace(work, goals=tuple(goals))
+
+
 class _Mutant:
     """The checks of one mutant, the cheapest first. Each yields what does not pass."""
 
@@ -218,6 +263,8 @@ class _Mutant:
         self._model = edited.model
         self._cache = _ReadOnly(proof.cache)
         self._claims = _claims(edited.model, proof.lemmas)
+        self._taken: set[str] = set()
+        """The actions that the executions of its scenarios take."""
         self._open: EditResult | None = None
         """The first failure that has not caught the edit. No finding is certain after it."""
 
@@ -245,11 +292,11 @@ class _Mutant:
 
         Opaque payloads cost another compilation, and help only the prover.
         """
+        attempts = Attempts.BRIEF if self._proof.is_abstracted else Attempts.ALL
         goals = self._changed(self._model, self._original.model)
-        failure = goals.first_failure(self._claims, Attempts.BRIEF)
-        if failure is not None and failure.outcome == "undecided":
-            if self._edited.abstract is not self._model:
-                goals = self._changed(self._edited.abstract, self._original.abstract)
+        failure = goals.first_failure(self._claims, attempts)
+        if self._proof.is_abstracted and failure is not None and failure.outcome == "undecided":
+            goals = self._changed(self._edited.abstract, self._original.abstract)
             failure = goals.first_failure(self._claims, Attempts.ALL)
         if failure is not None and failure.outcome == "caught" and failure.by not in self._claims:
             return EditResult("lemma only", failure.by)
@@ -257,61 +304,72 @@ class _Mutant:
 
     def _changed(self, model: Model, original: Model) -> Goals:
         """Return the obligations of a model that the original lacks."""
-        has_same_frame = _frame(model) == _frame(original)
-        if has_same_frame:
-            known = set(original.actions)
-            model = replace(model, actions=tuple(a for a in model.actions if a not in known))
         facts = self._facts(model)
-        work = work_of(model, facts, counted=True)
-        if has_same_frame:
-            steps = (goal for goal in work.goals if goal.obligation.action is not None)
-            goals = (goal for goal in steps if goal.obligation.name not in self._proof.corollaries)
-            work = dataclasses.replace(work, goals=tuple(goals))
-        return Goals(model, facts, work, self._cache)
+        part = _changed_part(model, original)
+        work = work_of(part or model, facts, counted=True)
+        if part is not None:
+            work = _of_steps(work, self._proof.corollaries)
+        return Goals(part or model, facts, work, self._cache, self._proof.uses)
 
     def _violations(self) -> Iterator[EditResult]:
         """Search briefly for an execution that violates a claim."""
         claims = tuple(claim for claim in self._model.properties if claim.name in self._claims)
         search = EvaluatedSearch(replace(self._model.without_instances, properties=claims))
-        for found in search.violations(self._claims, _SEARCH):
+        for found in search.violations(self._claims, self._proof.search):
             yield EditResult("caught", found.name)
 
     def _scenarios(self) -> Iterator[EditResult]:
         """Showing that a scenario is impossible takes far longer than finding it ever did."""
+        original = self._original.model
         for scenario in self._model.scenarios:
-            work = _SCENARIO + _SLOWER * self._original.scenario_work[scenario.name]
-            if decide(self._model, scenario, work).status != "happens":
-                yield EditResult("caught", scenario.name)
+            trace, work = self._original.scenarios[scenario.name]
+            is_comparable = scenario in original.scenarios and self._has_same_frame
+            if trace is None or not (is_comparable and is_same_in(self._model, original, trace)):
+                verdict = decide(self._model, scenario, _SCENARIO + _SLOWER * work).verdict
+                if not isinstance(verdict, Reachable):
+                    yield EditResult("caught", scenario.name)
+                    continue
+                trace = verdict.trace
+            self._taken.update(step.action.name for step in trace.steps)
+
+    @cached_property
+    def _has_same_frame(self) -> bool:
+        return _frame(self._model) == _frame(self._original.model)
 
     def _liveness(self) -> Iterator[EditResult]:
         """Check the written proofs, and then that their claims have not become vacuous."""
-        if not self._proof.additions:
-            return
-        model = self._edited.abstract
-        for claim in (claim for claim in model.eventualities if claim.proof):
+        for claim in (claim for claim in self._model.eventualities if claim.proof):
+            model = self._edited.model_for(claim)
             added = self._proof.additions[claim.name]
             if self._model.symbols != self._original.model.symbols:
                 added = replace(added, lemmas=())  # they are terms over the original's symbols
             try:
-                problem = reduced(model, extended(model, claim, added.steps, added.lemmas).claim)
+                problem = self._edited.liveness_problem(claim, added)
             except (LookupError, SpecError):  # an added step speaks of an answer that is gone
                 yield EditResult("undecided", claim.name)
                 continue
             steps = {one.name for one in problem.properties[len(model.properties) :]}
             facts = self._facts(model)
-            goals = Goals(problem, facts, work_of(problem, facts, only=steps), self._cache)
+            before = self._original.liveness_problem(claim, self._proof.additions[claim.name])
+            part = _changed_part(problem, before)
+            work = work_of(part or problem, facts, only=steps)
+            if part is not None:
+                work = _of_steps(work)
+            if not model.calls:  # as in `liveness_proof`
+                work.light.omit_models()
+            goals = Goals(part or problem, facts, work, self._cache, self._proof.uses)
             attempts = Attempts.ALL if self._open is None else Attempts.SHORT
             if (failure := goals.first_failure(steps, attempts)) is not None:
                 yield EditResult(failure.outcome, claim.name)
         for claim in (claim for claim in self._model.eventualities if claim.proof):
-            if not is_ever_due(self._model, claim, allowance(_SEARCH)):
-                is_fair_limit = is_ever_due(self._original.model, claim, allowance(_SEARCH))
+            if not is_ever_due(self._model, claim, allowance(_DUE)):
+                is_fair_limit = is_ever_due(self._original.model, claim, allowance(_DUE))
                 yield EditResult("caught" if is_fair_limit else "undecided", claim.name)
 
     def _vacuity(self) -> Iterator[EditResult]:
         """Ask `verify` itself if a handler may have become unreachable, or a claim is another."""
         has_same_claims = self._edited.stated == self._original.stated
-        if has_same_claims and self._edited.unseen <= self._original.unseen:
+        if has_same_claims and not self._edited.unseen_besides(self._taken | self._original.unseen):
             return
         options = VerifyOptions(
             timeout=inf, search=False, instances=False, cache=self._cache, policy=QUICK

@@ -58,6 +58,12 @@ _SIZES: Final = (1, 2)
 _SMALL_MODEL: Final = 120_000
 """Before the latter, Z3 gets so many steps for a model with sorts of each size."""
 
+_LARGE_PROOF: Final = 30_000
+_LARGER_SIZES: Final = (2, 3)
+_MODEL_STEPS_PER_CHARACTER: Final = 60
+"""With hypotheses of more characters, that budget ends before any model is found. Where one is
+expected, these sizes get a budget by the length. Needed by `coverage` of sharded_store.accord."""
+
 _CREDIT: Final = 0.5
 _REWARD: Final = 0.03
 """Failed attempts may take so much work, and so much more for each obligation that is decided here.
@@ -236,6 +242,30 @@ class Light:
             return False
         status, _ = self._by_matching(goal, hypotheses, deadline)
         return status in ("saturated", "sat")
+
+    def decide_large(self, goal: Goal, usable: Set[str], deadline: Deadline) -> Status:
+        """Try again, whatever has failed before, if a goal has many hypotheses and may be false.
+
+        This is only for services. A consensus protocol has no small model that Z3 would find.
+        """
+        from accordant.prove.solvers.light_solver import LightSolver
+
+        hypotheses = self._hypotheses(goal, self.relevant(goal, usable))
+        texts = [one.formula.text for one in hypotheses]
+        length = sum(map(len, texts))
+        meaning = self._meaning_of_sat(goal, hypotheses)
+        if not self._model.calls or length < _LARGE_PROOF or meaning == "unknown":
+            return "unknown"
+        if self._by_matching(goal, hypotheses, deadline)[0] == "unsat":
+            return "unsat"
+        facts = self._query(goal).facts
+        steps = _MODEL_STEPS_PER_CHARACTER * length
+        for size in _LARGER_SIZES:
+            solver = LightSolver(self._encoding.declarations, size)
+            answer = solver.check(facts, texts, steps, deadline.remaining, model_based=True)
+            if answer.status == "sat":
+                return meaning
+        return "unknown"
 
     def relevant(self, goal: Goal, usable: Set[str]) -> frozenset[str]:
         """Return those of some properties that can matter to a goal."""
