@@ -38,9 +38,10 @@ def make_cluster(
     Nodes are named after their role, such as `a1` and `a2` for acceptors. More letters are used if
     the first letter would be ambiguous.
 
-    `shared` has the shared constants by name. Two kinds of constant have a default. A set of nodes
-    has all nodes. A function that returns a node, such as the leader of each term, returns the
-    role's nodes in turn. Other values are chosen if the spec's assumptions need them.
+    `shared` has the shared constants by name. Those that you leave out keep the spec's default, if
+    there is one. Otherwise a set of nodes has all nodes. A function that returns a node, such as
+    the leader of each term, returns the role's nodes in turn. Other constants get arbitrary values.
+    If these choices break the spec's assumptions, different ones are tried.
 
     Raises `ClusterError` if the sizes or constants do not fit the spec.
     """

@@ -152,7 +152,7 @@ def schedule_for(
 
 
 def dumps(module: Module, schedule: Schedule) -> str:
-    """Return the schedule as JSON text, one step a line."""
+    """Return a schedule, which holds the steps of one run, as JSON with one step per line."""
     codec, roles = Codec(module), nodes(module, schedule.cluster)
     header: dict[str, Json] = {
         "protocol": schedule.protocol,

@@ -226,7 +226,9 @@ def build(
     cache: bool | PathLike = True,
     progress: Callback | None = None,
 ) -> BuildResult:
-    """Prove a spec, and write its validated module into the directory `output`.
+    """Prove a spec, and write its module into the directory `output`.
+
+    The module is also *validated*: each of its steps is proved to be a step of the spec.
 
     With `check`, nothing is written. The result then says whether the existing module is current.
 
@@ -358,7 +360,8 @@ def check_log(
 
     - `logs` are files or directories, or the events themselves.
     - `map` turns a line into events. It is a function, or the text `FILE.py:FUNCTION`.
-    - `nodes` has the names or the number of each role's nodes, and the values of the parameters.
+    - `nodes` maps each role to the names of its nodes, or to their number. If the spec declares a
+      `parameter`, give its value here too.
     - `logged` names events that the program always logs, even if this log has none of them.
     - `optional` names events that it logs only sometimes.
     - `unsynced` names events that it logs while a crash can still undo their step.

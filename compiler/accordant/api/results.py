@@ -138,7 +138,7 @@ def outcomes_of(result: Result) -> list[Outcome]:
 
 @dataclass(frozen=True)
 class Progress:
-    """An event of a running call.
+    """An event that a function such as `verify` passes to your `progress` callback.
 
     There are three kinds. An event has a `warning`, or it has a `result`, or it says in `message`
     which phase is running.

@@ -286,7 +286,8 @@ def _show_options(commands: argparse._SubParsersAction[Parser]) -> None:
     what.add_argument(
         "--fragment",
         action="store_true",
-        help="whether the proof obligations lie in the decidable fragment (EPR)",
+        help="whether the proof stays in the decidable fragment of logic (EPR), in which the "
+        "solver can always answer if it has enough time",
     )
     parser.set_defaults(run=lazily("show"))
 

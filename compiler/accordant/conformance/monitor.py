@@ -103,8 +103,8 @@ class Monitor:
       node turns out to be Byzantine.
     - `unsure` counts the steps that may have changed the code's state unnoticed. That can happen
       only if the monitor cannot see that state.
-    - `hidden_delay` is the number of milliseconds for which a liveness test lets such code appear
-      idle, since it may be waiting for a timer of its own.
+    - `hidden_delay` is for code whose timers the monitor cannot see. A liveness test lets that code
+      be idle for this many milliseconds, since it may be waiting for one of them.
     """
 
     hidden_delay = 0
@@ -257,7 +257,11 @@ class Monitor:
         return not self._assuming or not self.broken(step)
 
     def refuses(self, step: Step) -> bool:
-        """Whether a request will never be permitted: another operation has its identifier."""
+        """Whether a request will never be permitted.
+
+        A `linearizable` claim assumes that each operation has its own identifier. So a request
+        that reuses the identifier of another operation is refused.
+        """
         lines = {claim.span.line for claim in self.model.linearizabilities if claim.span}
         return bool(lines) and not lines.isdisjoint(self.broken(step))
 

@@ -61,8 +61,8 @@ class Diagnostic:
 
     `message` says what is wrong, `span` says where, and `help` says what to do.
 
-    `edit` is a change to the spec's text that follows this advice, if one is known. To set both
-    `help` and `edit`, pass a `Fix` as `help`.
+    `edit` is a change to the spec's text that follows this advice, if one is known. It is set if
+    `help` is a `Fix`, which is a string that also carries the replacement text.
     """
 
     code: Code

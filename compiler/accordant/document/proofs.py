@@ -420,8 +420,9 @@ class Failure(Record, frozen=True):
     - `obligation` is the part of the proof to work on first. `name` is its claim, and `action` its
       step. `other_steps` has a failing step for each further claim that has one.
     - `advice` says what to do, and `command` is the command to run next.
-    - `additions` has the declarations that the advice says to add: proved facts about quorums, or
-      unproved lemmas that an open claim needs and that no search has refuted.
+    - `additions` has the declarations that the advice says to add. A fact about quorums in this
+      list is proved. A lemma in it is only a suggestion: an open claim needs it, but it is neither
+      proved nor refuted.
     - `lemmas` lists the lemmas that are proved, but that the spec does not state.
     - `inference` says why inference gave up. `exhausted` is true if it ran out of candidates, and
       `stalled` if it was stopped because nothing had improved for a while.
@@ -596,7 +597,7 @@ class Checker(Record, frozen=True):
 
 
 class Interpreter(Record, frozen=True):
-    """The result of the independent interpreter.
+    """The result of the interpreter, which cross-checks a proof by running the spec as written.
 
     `executions` counts its random runs. `replayed` counts the executions from the report that it
     has run again.
@@ -768,12 +769,13 @@ class Inference(Document, frozen=True, kw_only=True, tag="infer"):
     `text` has the inferred definitions and invariants, ready to add to the spec. `complete` says
     whether they prove all safety claims.
 
-    If they do, `proofs` has a result for each `eventually` claim. Some safety proofs can also be
-    written with outlines, which are `invariant` statements in a task's code. `outlined` then has
-    that form of the proof, and the command prints it.
+    If `complete` is true, `proofs` has a result for each `eventually` claim. Some safety proofs can
+    also be written with outlines, which are `invariant` statements in a task's code. `outlined`
+    then has that form of the proof, and the command prints it.
 
-    If they do not, `proved` lists the claims that they do prove. `state` shows a state that
-    inference could not exclude, and `attempt` is the result of verifying with these invariants.
+    If `complete` is false, `proved` lists the claims that the invariants do prove. `state` shows a
+    state that inference could not exclude, and `attempt` is the result of verifying with these
+    invariants.
     """
 
     complete: bool

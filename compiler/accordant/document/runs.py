@@ -24,7 +24,8 @@ class Instance(Record, frozen=True):
     - `states` counts the reachable states. `distinct` counts states as one if they differ only in
       the names of nodes or values.
     - `missing` says what the instance leaves out.
-    - `integers` has the ranges of its integers. `limited` is true if some steps would leave them.
+    - `integers` has the ranges of its integers. `limited` is true if steps were left out because
+      they would store a value out of range.
     - `never_ran` lists the reachable handlers that never ran in the instance. If there are any, it
       is too small to count towards a pass.
     """
@@ -102,7 +103,8 @@ class Listing(Record, frozen=True):
     """A simulated run as text.
 
     - `start` says how the nodes start, and `steps` has a line for each step.
-    - `stable` has the first steps of the stable phase, if one follows.
+    - `stable` has the first steps of the stable phase, if the run has one. That is its last part,
+      in which the faults have stopped and liveness is tested.
     - `transcript` is present if the spec calls services. It has the same steps under the same
       numbers, with each call written as in the spec.
     """
@@ -355,7 +357,8 @@ class ServiceCalls(Record, frozen=True):
     - `acknowledged` counts the answered calls, and `unknown` those with an unknown outcome.
     - `applied` counts the unknown calls that take effect in the reconstructed execution. `late`
       counts those that do so after their task has stopped waiting.
-    - `lost` is a lower bound on the calls that the service has lost or contradicted.
+    - `lost` counts the calls whose effect is missing from the service, or whose answer no order of
+      the calls explains. The true number may be higher.
     """
 
     acknowledged: int

@@ -135,10 +135,9 @@ class VerifySettings(ProofSettings):
     )
     search: float | None = option(
         SECONDS,
-        "search for a counterexample for about this long; the seconds are estimated from the "
-        "work done, so that the search goes equally far on any machine. By default, the search "
-        "may take as long as inference. Without inference, it gets 60 seconds for each "
-        "unproved property",
+        "search for a counterexample for about this long. The search counts its work instead of "
+        "reading a clock, so it goes equally far on any machine. By default, it may take as long "
+        "as inference does. Without inference, it gets 60 seconds for each unproved property",
     )
     infer: bool = option(FLAG, "do not infer missing invariants", True)
     infer_time: float | None = option(

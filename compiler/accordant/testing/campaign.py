@@ -87,7 +87,8 @@ class Plan:
     stop_early: bool = True
     """Skip the seeds after one with a violation. The smallest failing seed is found either way.
 
-    A stuck run does not stop the search for a violation of safety, which is reported first.
+    If a run only fails a liveness claim, the later seeds are still tested for safety. If one of
+    them violates safety, it is reported instead.
     """
     call_times: Mapping[str, int] = field(default_factory=dict)
     """The milliseconds that calls take in a stable phase, by `Service.operation`.

@@ -51,8 +51,8 @@ _SECTIONS = (
                 "accordant.typecheck.tasks.segments.LARGEST",
             ),
             _Limit(
-                "statements in a `for` loop in which some passes skip the `await`; a statement "
-                "counts once for each branch that leads to it",
+                "statements in a `for` loop that awaits for some elements and skips others; the "
+                "code after an `if` counts once for each branch that reaches it",
                 "accordant.typecheck.code.skipped_passes.LARGEST",
             ),
             _Limit(
@@ -132,8 +132,8 @@ _SECTIONS = (
                 "accordant.modelcheck.instances.initial_states._CONSTANTS",
             ),
             _Limit(
-                "the same, if the spec has top-level constants that you choose at deployment, and "
-                "all constants together have few possible values",
+                "the same, if you choose a top-level `const` at deployment, and there are few "
+                "enough combinations to list them all",
                 "accordant.modelcheck.instances.shared_constants.CLASSES",
             ),
             _Limit(
@@ -146,7 +146,8 @@ _SECTIONS = (
                 "accordant.finite.domains.settings.WIDEST",
             ),
             _Limit(
-                "combinations of one step's integer inputs when all values of a setting are tried",
+                "combinations of values for the integer inputs of one step; beyond this, only some "
+                "values of a setting are tried",
                 "accordant.finite.domains.settings._COMBINATIONS",
             ),
             _Limit("sets of one type that messages can carry", "accordant.finite.unbounded.SETS"),
@@ -205,8 +206,8 @@ _SECTIONS = (
             ),
             _Limit("bits of an integer in a message", "accordant_runtime.integers.MESSAGE_BITS"),
             _Limit(
-                "levels of nesting in an opaque value that is a tuple; a deeper one is encoded "
-                "as a payload, with the limit below",
+                "levels of nesting in a tuple that you pass as an opaque value; a deeper tuple is "
+                "still accepted, up to the limit in the next row",
                 "accordant_runtime.wire.values._DEEPEST",
             ),
             _Limit(

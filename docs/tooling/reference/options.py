@@ -18,6 +18,11 @@ def page() -> Iterator[str]:
         "names, you can use any of them. [Commands](../commands.md) has the exit codes, the "
         "environment variables and more about `state` and `indexes`."
     )
+    yield (
+        "A *property* is a claim of the spec. A *parameter* is an integer that the spec declares "
+        "with [`parameter`](../language.md#parameters-and-thresholds), such as the number of "
+        "failures to tolerate. An *action* is a handler, or another kind of step, such as a crash."
+    )
     commands = sorted(subcommands(command_line()).items())
     yield ", ".join(f"[{name}](#{anchor(parser.prog)})" for name, parser in commands)
     for name, parser in commands:

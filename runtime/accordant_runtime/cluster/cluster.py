@@ -74,8 +74,8 @@ class Cluster(Membership, CallSteering):
     - `data` is the cluster's directory. By default it is temporary, and is removed at the end.
     - `app` is the application of every node, as `package.module:factory`.
     - `answers` has the answers to the spec's questions, for nodes without an application.
-    - `constants` has the `const` variables, under the name of a node or of a role. They may also
-      come from an earlier run in `data`.
+    - `constants` has the `const` variables, under the name of a node or of a role. If `data` is
+      from an earlier run, its nodes keep their constants, so you can leave them out.
     - `shared` has the shared constants by name.
     - `services` has URLs by name. Any other service stays where an earlier run had it, or else runs
       on SQLite in `data`. A service with groups has a URL for each, as in `{"Store": {"a": url}}`.

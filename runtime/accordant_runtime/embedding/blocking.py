@@ -128,8 +128,8 @@ class Blocking:
     def run(self, work: Callable[[], Awaitable[T]], timeout: float | None = None) -> T:
         """Await something on the event loop, and return its result.
 
-        `work` must keep to the time limit itself. `timeout` only guards against a stalled event
-        loop.
+        `timeout` only guards against a stalled event loop. So give `work` a time limit of its own,
+        of at most `timeout` seconds.
         """
         with self._using(timeout) as left:
             return self._run(work, left)

@@ -129,8 +129,9 @@ class Application(Protocol):
     writes for an application that can catch up by itself.
 
     With `pause_on_stop = True`, a graceful shutdown is a pause instead of a crash. The node resumes
-    with its volatile variables and its timers, and without `on recover`. Set it if the application
-    persists what it learns from outputs, or has nothing to remember. `goes_on` is an older name.
+    with its volatile variables and its timers, and without `on recover`. Your application still
+    loses its memory, and the node will not know that. So set this only if the application stores
+    what it learns from outputs, or has nothing to remember. `goes_on` is an older name.
 
     `peers_changed()` is called after nodes have joined or left.
 

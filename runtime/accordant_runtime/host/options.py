@@ -53,9 +53,10 @@ class Options:
     call_timeout: float = 5.0
     """The seconds after which the outcome of a call to a service is unknown."""
     rebind: Mapping[str, str] = field(default_factory=dict, repr=False, hash=False)
-    """Accept that a service's URL now leads to a different instance. This moves no data.
+    """Accept that a service's URL now leads to a different database. This moves no data.
 
-    It maps the service's name to the old instance, which the node names when it refuses to start.
+    A service's stored data has an id, called its *instance*. A node refuses to start if that id has
+    changed, and its error shows the old one. Map the service's name to that old id.
     """
     stop_on_older_state: bool = False
     """Stop the node if a service has gone back to an older state than the node has seen."""
@@ -64,8 +65,8 @@ class Options:
     stop_timeout: float | None = None
     """The seconds that a stopping node gives its tasks to end.
 
-    None means 5 seconds for `accordant node`, a blocking node and a node without a name. Any other
-    node then does not wait.
+    By default, `accordant node`, a `BlockingNode` and a node without a name wait up to 5 seconds. A
+    named node that you run with `async with` waits only if you set this option.
     """
     show_keys: bool = False
     """Put the keys of tasks into logs and metrics."""

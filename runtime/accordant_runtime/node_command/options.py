@@ -40,7 +40,9 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         action="append",
         metavar="NAME=URL",
         help="where a service runs, as in Store=sqlite:///shop.db; for its group `a`, write "
-        "Store.a=URL (repeatable; default: as in the cluster file, or on SQLite)",
+        "Store.a=URL (repeatable; default: as in the cluster file). Without a URL, a node "
+        "with --data uses the SQLite file PROTOCOL.NAME.db, if all nodes are on one machine. "
+        "That file is next to the cluster file, or else next to the data directory",
     )
     add(
         "--call-timeout",
@@ -53,8 +55,9 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         type=_pair,
         action="append",
         metavar="NAME=INSTANCE",
-        help="accept that a service's URL now leads to a different instance; INSTANCE is the old "
-        "one, which the node names when it refuses to start. This moves no data (repeatable)",
+        help="accept that a service's URL now leads to a different database. INSTANCE is the id of "
+        "the old data, which the node shows when it refuses to start. This moves no data "
+        "(repeatable)",
     )
     add(
         "--setting",

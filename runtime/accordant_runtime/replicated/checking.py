@@ -87,8 +87,9 @@ def check(class_: Callable[[], object], calls: Any = None, *, examples: int = 50
     It also finds reads that change the state, values that cannot be saved, and results that depend
     on a clock, randomness or the order of a set.
 
-    Define the class at the top level of its module, so that fresh interpreters can import it. What
-    a test has patched does not reach them. Only the newest version of the class is tested.
+    Define the class at the top level of its module, because the check imports it in new Python
+    processes. Your test's patches and mocks do not apply there. Only the newest version of the
+    class is tested.
     """
     if _importing:
         raise _Imported

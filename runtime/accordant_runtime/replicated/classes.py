@@ -53,8 +53,8 @@ def version(number: int, *, previous: Callable[[], object] | None = None) -> Cal
 
     In `upgrade`, `self` is a new instance. If your data refers to `old`, change it to refer to
     `self`. To keep an attribute's data, copy or convert it, as in `self.balance = old.cents`. To
-    drop the data, write `del old.cents` if the new class has no `cents`, and otherwise assign a new
-    value to `self.cents`. An inherited `upgrade` does not run again.
+    drop the data, write `del old.cents`. But if the new class also has a `cents`, assign a new
+    value to `self.cents` instead. An inherited `upgrade` does not run again.
 
     The leader first tries `upgrade` on copies, and logs `upgrade failed` if that raises or would
     lose data. It logs `upgrade waits` while `upgrade` or `__init__` differs between members. After

@@ -27,7 +27,11 @@ class Uncertain(AccordantError):
 
 
 class RemoteError(AccordantError):
-    """A method raised an exception whose class this process lacks, or one like `SystemExit`."""
+    """A method raised an exception that cannot be recreated for its caller.
+
+    Usually this process lacks the exception's class. Or the class does not derive from `Exception`,
+    as with `SystemExit`.
+    """
 
 
 class ClassError(AccordantError, TypeError):

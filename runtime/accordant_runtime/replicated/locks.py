@@ -152,7 +152,8 @@ class Lock:
     def acquire(self, timeout: float | None = None) -> Any:
         """Return a `Lease`, or None if another holds the lock for `timeout` seconds.
 
-        With a timeout, raises `Unavailable` if the last attempt got no answer.
+        Without a timeout, this waits until it has the lock. With one, it raises `Unavailable` if
+        the last attempt got no answer.
         """
         waiting = math.inf if timeout is None else timeout
         return self._do(

@@ -10,8 +10,8 @@ class Tuning:
     """Timeouts and sizes of a state machine on Raft. Times are in seconds.
 
     Commands are sent in batches, because one large batch costs less than many small ones.
-    `gathering` lets a batch wait for more commands. `spacing` limits how long a batch waits for the
-    previous one, which matters on a slow disk.
+    `gathering` lets a batch wait for more commands. A batch also keeps filling while the previous
+    one is under way. That can take long on a slow disk, so `spacing` limits this wait.
 
     A node takes a snapshot when its log has grown by both `log_bytes` and `log_factor` times the
     size of the state.

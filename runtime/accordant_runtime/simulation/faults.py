@@ -56,7 +56,11 @@ class Faults:
     pause_interval: int = 0
     """The time from one pause to the next. Nodes pause only in a spec with clocks."""
     pause_range: tuple[int, int] = (10, 500)
-    """The duration of a pause. Some pauses instead last until about one of the node's deadlines."""
+    """The duration of a pause.
+
+    Some pauses ignore this range. They end close to a deadline of the node, such as the end of its
+    lease, because the node behaves differently from then on.
+    """
     jumps: bool = False
     """Whether time jumps ahead to timers that would otherwise not fire within the run."""
 

@@ -114,8 +114,9 @@ class Statistics:
         yield _filled(
             CounterMetricFamily(
                 "accordant_dropped",
-                "Messages dropped before sending, and large ones dropped because the disk "
-                "was too slow.",
+                "Messages that this node has dropped. An outgoing one is dropped if it cannot be "
+                "sent, as when the queue to its peer is full. An incoming one is dropped if too "
+                "much is already waiting, such as large messages for a slow disk.",
                 labels=["peer"],
             ),
             self.dropped,
@@ -152,7 +153,8 @@ class Statistics:
         )
         yield HistogramMetricFamily(
             "accordant_batch_steps",
-            "Events processed per batch.",
+            "Events per batch. A node handles waiting events together, so that their writes share "
+            "one commit.",
             buckets=self.batches.buckets(),
             sum_value=self.batches.total,
         )
