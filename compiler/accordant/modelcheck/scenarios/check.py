@@ -88,16 +88,21 @@ _FURTHER_WORK = 10.0
 """The work of the engine in an instance, once a smaller one was seen whole."""
 
 
-def decide(model: Model, scenario: Scenario, work: float) -> ScenarioResult:
-    """Return whether there is an execution that fits the scenario, with about so much `work`."""
+def decide(
+    model: Model, scenario: Scenario, work: float, like: Trace | None = None
+) -> ScenarioResult:
+    """Return whether there is an execution that fits the scenario, with about so much `work`.
+
+    If one `like` it is known, the search ends after the first instance with more ordered values.
+    """
     plain = untimed(model, (_expected(model, scenario),))
     searched = plain or model
     actions = tuple(with_earlier_answers(searched.actions, action) for action in searched.actions)
     answering = structs.replace(searched, actions=actions)
-    verdict = _Search(answering, scenario, allowance(work)).run()
+    verdict = _Search(answering, scenario, allowance(work)).run(like)
     is_open = isinstance(verdict, Unknown) and not verdict.reason.startswith(_LATE)
     if is_open and _can_add_kinds(answering, scenario):
-        second = _Search(answering, scenario, allowance(KINDS_WORK), all_kinds=True).run()
+        second = _Search(answering, scenario, allowance(KINDS_WORK), all_kinds=True).run(like)
         verdict = verdict if isinstance(second, Unknown) else second
     if isinstance(verdict, Reachable):
         verdict = structs.replace(verdict, trace=_own_steps(searched, verdict.trace))
@@ -174,7 +179,7 @@ class _Search:
         free = any(isinstance(step, OpenSteps) for step in scenario.steps)
         self.drawn = [sort.name for sort in drawn_sorts(model) if free]  # open steps may lack these
 
-    def run(self) -> Reachable | Impossible | Unknown:
+    def run(self, like: Trace | None = None) -> Reachable | Impossible | Unknown:
         """Search instances with more and more ordered values, as long as these may help."""
         late: Unknown | None = None
         answer: Unknown | None = None
@@ -195,6 +200,9 @@ class _Search:
                 return found
             answer = found
             if not (self.lacks_values or self.drawn):
+                break
+            known = {} if like is None else like.states[0].carriers
+            if any(len(carriers[s]) > len(known[s]) for s in self.model.orders if s in known):
                 break
             self.work_left = _AGAIN
             self.spare = self.spare or SpareValues(self.model, self._concerned(), self.formula)

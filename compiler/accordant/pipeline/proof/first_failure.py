@@ -12,7 +12,7 @@ from dataclasses import replace
 from enum import IntEnum, auto
 from functools import cached_property
 from math import inf
-from typing import Final, Literal
+from typing import Final
 
 from accordant.cache import Cache
 from accordant.deadline import allowance
@@ -30,8 +30,6 @@ from accordant.verdict import EditResult, Key, Proved
 _GLANCE: Final = 0.1
 _LOOK: Final = 1.0
 """The work of looking for a failing step, before and after the prover's first attempts."""
-
-_DECIDED: Final = ("unsat", "sat")
 
 _AS_BEFORE: Final = 0.3
 """The work of proving an obligation from the hypotheses that it needed before the edit."""
@@ -69,17 +67,29 @@ class Goals:
         self._uses = uses
 
     def first_failure(self, first: Container[str], attempts: Attempts) -> EditResult | None:
-        """Return what is not proved, if anything. The claims of `first` are decided first."""
+        """Return what is not proved, if anything.
+
+        All goals get the cheap attempts before any gets a long one, those of `first` leading.
+        """
+        doubtful = []
         for is_first in (True, False):
             goals = [g for g in self._work.goals if (g.obligation.name in first) == is_first]
             failed, hard = self._briefly(goals)
             if failed is not None:
                 return EditResult("caught", failed.obligation.name)
             for goal in hard:
-                if attempts is Attempts.BRIEF:
-                    return EditResult("undecided", goal.obligation.name)
-                if (outcome := self._failure(goal, attempts)) is not None:
-                    return EditResult(outcome, goal.obligation.name)
+                if attempts is not Attempts.BRIEF and self._is_proved_as_before(goal):
+                    continue
+                status = self._at_a_glance(goal)
+                if status == "sat":
+                    return EditResult("caught", goal.obligation.name)
+                if status != "unsat":
+                    doubtful.append(goal)
+        for goal in doubtful:
+            status = "unknown" if attempts is Attempts.BRIEF else self._at_length(goal, attempts)
+            if status != "unsat":
+                name = goal.obligation.name
+                return EditResult("caught" if status == "sat" else "undecided", name)
         return None
 
     def _briefly(self, goals: Sequence[Goal]) -> tuple[Goal | None, list[Goal]]:
@@ -117,25 +127,25 @@ class Goals:
         """
         return self._has_failing_step(goal, _GLANCE) or self._status(goal, "low") != "unsat"
 
-    def _failure(self, goal: Goal, attempts: Attempts) -> Literal["caught", "undecided"] | None:
-        """Decide a hard goal, by turns looking for a proof and for a failing step."""
+    def _is_proved_as_before(self, goal: Goal) -> bool:
         unused = frozenset(one.name for one in self._model.properties) - self._used_before(goal)
-        if self._status(goal, "normal", _AS_BEFORE, unused) == "unsat":
-            return None
-        if self._has_failing_step(goal, _GLANCE):
-            return "caught"
-        status: str = self._work.light.decide_large(goal, self._work.names, allowance(inf))
+        return self._status(goal, "normal", _AS_BEFORE, unused) == "unsat"
+
+    def _at_a_glance(self, goal: Goal) -> str:
+        """Look briefly for a failing step; return "sat" if there is one."""
+        status = self._work.light.decide_large(goal, self._work.names, allowance(inf))
         if status == "probably sat":
-            return "caught" if self._status(goal, "low") != "unsat" else None
-        if status not in _DECIDED:
-            status = self._status(goal, "low")
-        if status not in _DECIDED and self._has_failing_step(goal, _LOOK):
-            return "caught"
-        if status not in _DECIDED and attempts is Attempts.ALL:
-            status = self._status(goal, "high", _LONG_ATTEMPTS)
-        if status == "unsat":
-            return None
-        return "caught" if status == "sat" else "undecided"
+            return "sat" if self._fails_after_all(goal) else "unsat"
+        return "sat" if status == "unknown" and self._has_failing_step(goal, _GLANCE) else status
+
+    def _at_length(self, goal: Goal, attempts: Attempts) -> str:
+        """Look for a proof and for a failing step by turns."""
+        status = self._status(goal, "low", _LOOK)
+        if status in ("unsat", "sat"):
+            return status
+        if self._has_failing_step(goal, _LOOK):
+            return "sat"
+        return self._status(goal, "high", _LONG_ATTEMPTS) if attempts is Attempts.ALL else status
 
     def _status(
         self, goal: Goal, effort: Effort, work: float = inf, without: frozenset[str] = frozenset()

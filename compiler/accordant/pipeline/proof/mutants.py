@@ -270,14 +270,16 @@ class _Mutant:
 
     def result(self) -> EditResult:
         """Return the outcome. A lemma that fails is assumed in the checks that follow."""
+        for result in self._scenarios():
+            return result
         self._open = self._safety()
         if self._open is not None and self._open.outcome == "caught":
             return self._open
-        checks = [self._scenarios(), self._liveness(), self._instances()]
+        checks = [self._liveness(), self._instances()]
         if self._open is None:
             checks.append(self._vacuity())
         else:
-            checks.insert(2, self._violations())
+            checks.insert(1, self._violations())
         for result in chain(*checks):
             if result.outcome == "caught":
                 return result
@@ -325,7 +327,7 @@ class _Mutant:
             trace, work = self._original.scenarios[scenario.name]
             is_comparable = scenario in original.scenarios and self._has_same_frame
             if trace is None or not (is_comparable and is_same_in(self._model, original, trace)):
-                verdict = decide(self._model, scenario, _SCENARIO + _SLOWER * work).verdict
+                verdict = decide(self._model, scenario, _SCENARIO + _SLOWER * work, trace).verdict
                 if not isinstance(verdict, Reachable):
                     yield EditResult("caught", scenario.name)
                     continue
