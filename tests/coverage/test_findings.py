@@ -124,6 +124,7 @@ def test_an_edit_that_first_breaks_a_lemma_is_caught_by_the_search():
     text = text.replace("    durable seen", "    durable shown: bool\n    durable seen")
     text += "safety s: forall p: Pole: p.shown implies p.seen\n"
     text += "invariant both: forall p: Pole: p.up implies p.seen\n"
+    assert outcomes(covered(text, search=1e-6))["delete `seen := true`"] == "lemma only"
     (edit,) = (e for e in covered(text).data["edits"] if e["text"] == "delete `seen := true`")
     assert (edit["outcome"], edit["by"]) == ("caught", "s")
 
