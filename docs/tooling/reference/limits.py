@@ -132,8 +132,8 @@ _SECTIONS = (
                 "accordant.modelcheck.instances.initial_states._CONSTANTS",
             ),
             _Limit(
-                "the same, if you choose a top-level `const` at deployment, and there are few "
-                "enough combinations to list them all",
+                "combinations that are tried if a top-level `const` gets its value at deployment, "
+                "and all constants together have few possible values",
                 "accordant.modelcheck.instances.shared_constants.CLASSES",
             ),
             _Limit(
@@ -206,8 +206,8 @@ _SECTIONS = (
             ),
             _Limit("bits of an integer in a message", "accordant_runtime.integers.MESSAGE_BITS"),
             _Limit(
-                "levels of nesting in a tuple that you pass as an opaque value; a deeper tuple is "
-                "still accepted, up to the limit in the next row",
+                "levels of nesting in an opaque value that is sent as a plain tuple; a deeper "
+                "tuple is sent as a payload, to which the next row applies",
                 "accordant_runtime.wire.values._DEEPEST",
             ),
             _Limit(

@@ -128,8 +128,8 @@ class Blocking:
     def run(self, work: Callable[[], Awaitable[T]], timeout: float | None = None) -> T:
         """Await something on the event loop, and return its result.
 
-        `timeout` only guards against a stalled event loop. So give `work` a time limit of its own,
-        of at most `timeout` seconds.
+        Shortly after `timeout` seconds, this cancels `work` and raises `TimeoutError`. That error
+        blames a stalled event loop, so give `work` a limit of its own, of at most `timeout`.
         """
         with self._using(timeout) as left:
             return self._run(work, left)
