@@ -228,7 +228,9 @@ def build(
 ) -> BuildResult:
     """Prove a spec, and write its module into the directory `output`.
 
-    The module is also *validated*: each of its steps is proved to be a step of the spec.
+    The module is also *validated*: each of its steps is proved to be a step of the spec. If
+    the solver gives up on a step, the module is still written. To require a proof of every step,
+    check the result of `validate`.
 
     With `check`, nothing is written. The result then says whether the existing module is current.
 

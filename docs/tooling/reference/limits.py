@@ -132,8 +132,9 @@ _SECTIONS = (
                 "accordant.modelcheck.instances.initial_states._CONSTANTS",
             ),
             _Limit(
-                "combinations that are tried if a top-level `const` gets its value at deployment, "
-                "and all constants together have few possible values",
+                "combinations that are tried instead if a top-level `const` gets its value at "
+                "deployment. This applies only if the constants have at most 20,000 possible "
+                "combinations, and none involves an `int` or a list",
                 "accordant.modelcheck.instances.shared_constants.CLASSES",
             ),
             _Limit(

@@ -128,8 +128,9 @@ class Blocking:
     def run(self, work: Callable[[], Awaitable[T]], timeout: float | None = None) -> T:
         """Await something on the event loop, and return its result.
 
-        Shortly after `timeout` seconds, this cancels `work` and raises `TimeoutError`. That error
-        blames a stalled event loop, so give `work` a limit of its own, of at most `timeout`.
+        Shortly after `timeout` seconds, this cancels `work` and raises `TimeoutError`. The error
+        says that the event loop did not respond, even if `work` was only slow. To tell the two
+        apart, let `work` time out by itself within `timeout` seconds.
         """
         with self._using(timeout) as left:
             return self._run(work, left)
