@@ -115,7 +115,7 @@ class Stabilization:
 
 @dataclass(frozen=True, slots=True)
 class Schedule:
-    """An execution of `protocol` on `cluster`.
+    """The steps of one run of `protocol` on `cluster`, which `replay_schedule` can repeat.
 
     `constants` maps a node to its constants by name. `spec_sha256` identifies the version of the
     spec that the schedule was made with. If it is empty, the schedule fits any version. `clocks`
@@ -152,7 +152,7 @@ def schedule_for(
 
 
 def dumps(module: Module, schedule: Schedule) -> str:
-    """Return the schedule as JSON text, one step a line."""
+    """Return a schedule, which holds the steps of one run, as JSON with one step per line."""
     codec, roles = Codec(module), nodes(module, schedule.cluster)
     header: dict[str, Json] = {
         "protocol": schedule.protocol,

@@ -51,7 +51,7 @@ def test_the_shop_is_proved_without_debiting_its_stock():
 @pytest.mark.parametrize(
     "path",
     [HERE / "stock_is_never_debited.accord", ROOT / "specs/two_phase_commit.accord"],
-    ids=str,
+    ids=lambda path: path.stem,
 )
 def test_verify_proves_each_edit_of_a_larger_spec(path):
     assert_certain(covered(path.read_text("utf-8")))
@@ -124,6 +124,7 @@ def test_an_edit_that_first_breaks_a_lemma_is_caught_by_the_search():
     text = text.replace("    durable seen", "    durable shown: bool\n    durable seen")
     text += "safety s: forall p: Pole: p.shown implies p.seen\n"
     text += "invariant both: forall p: Pole: p.up implies p.seen\n"
+    assert outcomes(covered(text, search=1e-6))["delete `seen := true`"] == "lemma only"
     (edit,) = (e for e in covered(text).data["edits"] if e["text"] == "delete `seen := true`")
     assert (edit["outcome"], edit["by"]) == ("caught", "s")
 
@@ -143,11 +144,10 @@ def test_a_function_that_only_claims_call_is_not_edited():
 def test_an_edit_that_is_not_decided_is_no_finding_and_no_pass(monkeypatch):
     unknown = mutants.EditResult("undecided", "never_lowered")
     monkeypatch.setattr(mutants._Mutant, "_safety", lambda self: unknown)
-    monkeypatch.setattr(mutants, "_SEARCH", 0.01)
-    lenient = covered(FLAG)
+    lenient = covered(FLAG, search=0.01)
     assert (lenient.edits, lenient.exit_code) == ((), 0)
     assert "edits undecided" in lenient.text.splitlines()[-1]
-    strict = covered(FLAG, strict=True)
+    strict = covered(FLAG, strict=True, search=0.01)
     assert (strict.status, strict.exit_code) == ("unknown", 3)
 
 

@@ -81,6 +81,9 @@ def verify(
     in seconds. `previous` is `--from`: the versions to upgrade from, oldest first. `check` is
     `--recheck`.
 
+    `mode` is `"stop"`, `"rolling"` or `"rollback"`. If you give it, only that kind of upgrade is
+    verified.
+
     A refuted claim is reported in the result, and raises nothing. These are raised:
 
     - `SpecError` for errors in the spec.
@@ -162,6 +165,7 @@ def coverage(
     spec: PathLike,
     *,
     strict: bool = False,
+    search: float = CoverageSettings.search,
     timeout: float | None = None,
     jobs: int | None = None,
     cache: bool | PathLike = True,
@@ -222,7 +226,11 @@ def build(
     cache: bool | PathLike = True,
     progress: Callback | None = None,
 ) -> BuildResult:
-    """Prove a spec, and write its validated module into the directory `output`.
+    """Prove a spec, and write its module into the directory `output`.
+
+    The module is also *validated*: each of its steps is proved to be a step of the spec. If
+    the solver gives up on a step, the module is still written. To require a proof of every step,
+    check the result of `validate`.
 
     With `check`, nothing is written. The result then says whether the existing module is current.
 
@@ -230,8 +238,8 @@ def build(
     default these are the versions that the spec names.
 
     Raises `SpecError` if the spec has errors or is not proved. It also does if the module would
-    replace a file that Accordant did not generate. Raises `InternalError` if the code differs from
-    the model, or if the recheck contradicts the proof.
+    replace a file that Accordant did not generate. Raises `InternalError` if the generated code
+    does not behave as the spec says, or if an independent check contradicts the proof.
     """
     settings = BuildSettings.of(locals())
     from accordant.pipeline.build import build as pipeline
@@ -295,7 +303,8 @@ def simulate(
 
     - `module` is a module or a spec.
     - `replay` is a saved schedule, which runs in place of the seeds.
-    - `save` is the file for the shrunk schedule of a violation. True names it after the seed.
+    - `save` is the file in which a failing run is saved for `replay`, after it has been shortened.
+      With `save=True`, the file is named after the seed.
     - With `previous` or `mode`, the nodes start in earlier versions, and upgrade during each run.
     - `play` maps roles or nodes to your own code, which runs in place of the generated code.
     """
@@ -318,7 +327,9 @@ def check_trace(
     timeout: float | None = None,
     progress: Callback | None = None,
 ) -> TraceResult:
-    """Validate the traces in a directory: each recorded step must be a step of the model.
+    """Check that the spec allows every step in a directory of traces.
+
+    A trace is a file in which a node has recorded its steps.
 
     By default, the spec's claims are not evaluated. With a number as `properties`, they are
     evaluated after every so many steps. With `"end"`, they are evaluated in the last state.
@@ -351,12 +362,13 @@ def check_log(
 
     - `logs` are files or directories, or the events themselves.
     - `map` turns a line into events. It is a function, or the text `FILE.py:FUNCTION`.
-    - `nodes` has the names or the number of each role's nodes, and the values of the parameters.
+    - `nodes` maps each role to the names of its nodes, or to their number. If the spec declares a
+      `parameter`, give its value here too.
     - `logged` names events that the program always logs, even if this log has none of them.
     - `optional` names events that it logs only sometimes.
     - `unsynced` names events that it logs while a crash can still undo their step.
-    - `mid_run` says that the log begins in an unknown state. Its value is the number of each node's
-      first events that may receive messages from before the log.
+    - `mid_run=N` says that the nodes were already running when the log began, so their state is
+      unknown. Each node's first N events may receive messages that were sent before that.
     - `search` is the number of steps that are tried for one line.
     """
     settings = LogSettings.of(locals())
@@ -380,7 +392,9 @@ def check_history(
 ) -> HistoryResult:
     """Check that the client history in a file is linearizable.
 
-    Give a built-in `model`, or a `spec` with an `object`. `initial` is JSON text.
+    To say how the operations should behave, name a built-in `model`: `register`, `kv`, `mutex` or
+    `store`. Or give a `spec`, and name one of its objects or services in `object` if it has
+    several. `initial` is the initial value for `register`, `kv` or `mutex`, as JSON text.
     """
     settings = HistorySettings.of(locals())
     from accordant.pipeline.check_history import check_history as pipeline
@@ -406,7 +420,8 @@ def check_adapter(
 ) -> AdapterResult:
     """Test that a real service behaves as a module or spec declares. This writes to the service.
 
-    Several callers call the service concurrently, and their history must be linearizable.
+    Several callers call the service concurrently. The answers must be linearizable: the spec's
+    operations, run one at a time, must be able to give the same answers.
 
     `place` is a URL, an adapter, or a factory that takes a caller's name. Opaque values are random
     strings by default. For a type that needs other values, put a function that makes a new one into

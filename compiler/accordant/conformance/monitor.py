@@ -99,12 +99,12 @@ class Monitor:
     Other attributes serve code that follows a run:
 
     - If you set `moves` to a list, the model's steps are appended to it.
-    - `revisions` counts how often earlier states got another meaning, as when a node turns out to
-      be faulty.
+    - `revisions` counts how often the monitor has corrected its view of earlier states, as when a
+      node turns out to be Byzantine.
     - `unsure` counts the steps that may have changed the code's state unnoticed. That can happen
       only if the monitor cannot see that state.
-    - `hidden_delay` is the number of milliseconds for which a liveness test lets such code appear
-      idle, since it may be waiting for a timer of its own.
+    - `hidden_delay` is for code whose timers the monitor cannot see. A liveness test lets that code
+      be idle for this many milliseconds, since it may be waiting for one of them.
     """
 
     hidden_delay = 0
@@ -257,7 +257,11 @@ class Monitor:
         return not self._assuming or not self.broken(step)
 
     def refuses(self, step: Step) -> bool:
-        """Whether a request will never be permitted: another operation has its identifier."""
+        """Whether a request will never be permitted.
+
+        A `linearizable` claim assumes that each operation has its own identifier. So a request
+        that reuses the identifier of another operation is refused.
+        """
         lines = {claim.span.line for claim in self.model.linearizabilities if claim.span}
         return bool(lines) and not lines.isdisjoint(self.broken(step))
 
@@ -314,8 +318,9 @@ class Monitor:
     def end(self) -> None:
         """Evaluate all properties in the last state.
 
-        During the run, a property is evaluated only when one of its symbols has changed. It can
-        also become false because a type has gained a value. That is found here.
+        During the run, a property is evaluated only when something that it reads has changed. But
+        a claim about all values of a type can also become false when the run first uses a new
+        value. This method finds such a violation.
         """
         self.evaluate()
         self.check_histories()

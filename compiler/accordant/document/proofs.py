@@ -33,7 +33,7 @@ class Assumption(Record, frozen=True):
 
 
 class Environment(Located, frozen=True):
-    """A declaration about the environment, which the runtime provides."""
+    """What the spec expects of the runtime: a guarantee about links, clocks or constants."""
 
     kind: Literal["links", "clocks", "constants"]
 
@@ -72,7 +72,8 @@ class Explored(Record, frozen=True):
     """An instance whose states were all checked.
 
     `lacks` lists the types that ran out of values, so that some execution could not continue.
-    `decides` says whether the instance decides the claim even so.
+    `decides` says whether the instance counts towards the verdict. It does not count if it never
+    puts the claim to the test, or if the missing values leave the result open.
     """
 
     sizes: str
@@ -153,7 +154,8 @@ class Lasso(Record, frozen=True):
     - `since` is the state in which the claim's premise holds, so that the wait for the goal begins.
       `values` has the values of the claim's variables.
     - `again` is the state after which the remaining steps repeat.
-    - `raised` lists the types of which each repetition uses greater or new values.
+    - `raised` lists the types whose values do not repeat. Each repetition uses greater or new ones,
+      such as a higher term or a new job.
     - `stable` says whether the network is stable from the state `again` on. If so, `reason` says
       why there is still no progress.
     """
@@ -261,8 +263,9 @@ class Operation(Record, frozen=True):
 class Linearizability(ModelChecked, frozen=True):
     """The verdict on a `linearizable` claim.
 
-    `marks` is the verdict on its linearization points. `history` lists the operations of a
-    counterexample. Most other keys are as in `ModelChecked`.
+    `marks` is the verdict on the spec's `linearize` statements, which mark the step in which each
+    operation takes effect. `history` lists the operations of a counterexample. Most other keys are
+    as in `ModelChecked`.
     """
 
     object: str
@@ -348,8 +351,8 @@ class Node(Record, frozen=True):
     - `needs` lists the claims that its proof uses.
     - `open` lists the actions for which it is not proved. Null stands for the initial state.
     - The status `blocked` means that its own obligations are proved, but it needs an open claim.
-    - `inferred` is true if the spec does not state the claim. `derived` is also true if the claim
-      was read off the code.
+    - `inferred` is true if the spec does not state the claim. If `verify` has read such a claim
+      directly off the code, both `inferred` and `derived` are true.
     """
 
     name: str
@@ -417,8 +420,9 @@ class Failure(Record, frozen=True):
     - `obligation` is the part of the proof to work on first. `name` is its claim, and `action` its
       step. `other_steps` has a failing step for each further claim that has one.
     - `advice` says what to do, and `command` is the command to run next.
-    - `additions` has the declarations that the advice says to add: proved facts about quorums, or
-      lemmas that are nearly inductive.
+    - `additions` has the declarations that the advice says to add. A fact about quorums in this
+      list is proved. A lemma in it is only a suggestion: an open claim needs it, but it is neither
+      proved nor refuted.
     - `lemmas` lists the lemmas that are proved, but that the spec does not state.
     - `inference` says why inference gave up. `exhausted` is true if it ran out of candidates, and
       `stalled` if it was stopped because nothing had improved for a while.
@@ -570,7 +574,9 @@ class Upgrade(Record, frozen=True):
 class Unconfirmed(Record, frozen=True):
     """An obligation that the proof checker has not confirmed.
 
-    `part` is `spec` for the proof of the spec itself, or else a mode of upgrading.
+    `part` says which proof it belongs to. That is `spec` for the spec's safety, `eventually NAME`
+    for a liveness claim, and `stop`, `rolling` or `rollback` for an upgrade. A chain of upgrades
+    has a name such as `stop, then rolling`.
     """
 
     part: str
@@ -591,7 +597,7 @@ class Checker(Record, frozen=True):
 
 
 class Interpreter(Record, frozen=True):
-    """The result of the independent interpreter.
+    """The result of the interpreter, which cross-checks a proof by running the spec as written.
 
     `executions` counts its random runs. `replayed` counts the executions from the report that it
     has run again.
@@ -636,8 +642,9 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
       its code.
     - `roles` lists the roles for which a proof covers any number of nodes. If assumptions may limit
       that number, `restricted_roles` has their lines for each role.
-    - `cycles` is filled in if the solver gave up. It shows the cycles of quantifiers that take the
-      proof out of the decidable fragment of logic.
+    - `cycles` is filled in if the solver gave up. It shows cycles of quantifiers, such as "for
+      every node there is a term, and for every term a node". With such a cycle, the proof is
+      outside the decidable fragment of logic, so the solver may never finish.
     - `not_decided` lists the claims that an interrupted run has left without a verdict. Such a run
       may have a failing step in `provisional`, and steps for further claims in `other_provisional`.
     - `not_tried` lists the work that `--quick` has skipped, if that could change the report.
@@ -762,11 +769,13 @@ class Inference(Document, frozen=True, kw_only=True, tag="infer"):
     `text` has the inferred definitions and invariants, ready to add to the spec. `complete` says
     whether they prove all safety claims.
 
-    If they do, `proofs` has a result for each `eventually` claim. `outlined` may have the same
-    safety proof in the form of outlines, and the command then prints that form.
+    If `complete` is true, `proofs` has a result for each `eventually` claim. Some safety proofs can
+    also be written with outlines, which are `invariant` statements in a task's code. `outlined`
+    then has that form of the proof, and the command prints it.
 
-    If they do not, `proved` lists the claims that they do prove. `state` shows a state that
-    inference could not exclude, and `attempt` is the result of verifying with these invariants.
+    If `complete` is false, `proved` lists the claims that the invariants do prove. `state` shows a
+    state that inference could not exclude, and `attempt` is the result of verifying with these
+    invariants.
     """
 
     complete: bool

@@ -135,9 +135,9 @@ class VerifySettings(ProofSettings):
     )
     search: float | None = option(
         SECONDS,
-        "search for a counterexample for about this long; the limit counts work, not elapsed time "
-        "(default: as long as inference may take, or without inference 60 seconds for each "
-        "unproved property)",
+        "search for a counterexample for about this long. The search counts its work instead of "
+        "reading a clock, so it goes equally far on any machine. By default, it may take as long "
+        "as inference does. Without inference, it gets 60 seconds for each unproved property",
     )
     infer: bool = option(FLAG, "do not infer missing invariants", True)
     infer_time: float | None = option(
@@ -232,6 +232,12 @@ class CoverageSettings(Settings):
     strict: bool = option(
         FLAG, "fail if any finding is not marked with a comment `# unclaimed: REASON`", False
     )
+    search: float = option(
+        SECONDS,
+        "if an edit breaks only a lemma, search for a violated claim for about this long; the "
+        "limit counts work, not elapsed time",
+        2.0,
+    )
     timeout: float | None = option(SECONDS, f"{TIME_LIMIT} (default: none)")
     jobs: int | None = _jobs()
     cache: bool | Path = _cache()
@@ -243,9 +249,9 @@ class ExploreSettings(Settings):
 
     size: tuple[tuple[str, int], ...] = option(
         kinds.SIZES,
-        "numbers of nodes and values, values of parameters, int=N for integers within N of zero "
-        "or of a literal or parameter, and list=N for lists of up to N elements; the sizes that "
-        "you leave out grow during the search",
+        "numbers of nodes and values, and values of parameters. With int=N, each integer is at "
+        "most N away from zero, from a number in the spec, or from a parameter. With list=N, "
+        "each list has at most N elements. The sizes that you leave out grow during the search",
         (),
     )
     time: float | None = option(
@@ -295,7 +301,7 @@ class SimulateSettings(Settings):
         "the values of constants: a TOML table for each role or node, and `[constants]` for shared "
         "ones (default: random for each seed)",
     )
-    seeds: int = option(COUNT, "number of seeds to run; with `--maelstrom` the default is 2", 100)
+    seeds: int = option(COUNT, "number of seeds to run", 100)
     steps: int = option(COUNT, "handler steps per seed", 200)
     first_seed: int = option(INTEGER, "the first seed", 0)
     check: Literal["every", "end", "off"] = option(
@@ -316,7 +322,7 @@ class SimulateSettings(Settings):
     )
     call_time: int | Mapping[str, int] | str | None = option(
         unchecked("[NAME=]MS,…"),
-        "milliseconds that a call takes while liveness is tested, in the stable phase of a run; "
+        "milliseconds that a call takes while liveness is tested, after the faults have stopped; "
         "NAME is a service or `Service.operation` (default 0)",
     )
     spec: Path | None = _module_spec()
@@ -343,7 +349,7 @@ class SimulateSettings(Settings):
     maelstrom: bool = option(
         FLAG,
         "with `--play`: run an unmodified Maelstrom program in real time, and check what its "
-        "clients see; MODULE may then be a spec",
+        "clients see; `--seeds` then defaults to 2",
         False,
     )
     duration: float | None = option(
@@ -443,7 +449,8 @@ class LogSettings(ConformanceSettings):
     )
     logged: Iterable[str] | str = option(
         unchecked("EVENT,…", repeatable=True),
-        "for logs: events that the program always logs, so that no line means no event; or `all`",
+        "for logs: events that the program always logs, or `all`; if such an event is not in the "
+        "log, it did not happen",
         (),
     )
     optional: Iterable[str] | str = option(
@@ -477,7 +484,10 @@ class HistorySettings(Settings):
         unchecked("JSON"), "the initial value of the model `register`, `kv` or `mutex`"
     )
     independent: bool = option(
-        FLAG, "each value begins with a key, and each key has an object of its own", False
+        FLAG,
+        "check each key as a separate object; the key comes first in each operation's value "
+        "or arguments, as in [KEY, VALUE]",
+        False,
     )
     search: int = option(COUNT, "how many steps of the model to try", 10_000_000)
     timeout: float = option(SECONDS, TIME_LIMIT, 300.0)

@@ -87,10 +87,14 @@ class Plan:
     stop_early: bool = True
     """Skip the seeds after one with a violation. The smallest failing seed is found either way.
 
-    A stuck run does not stop the search for a violation of safety, which is reported first.
+    If a run only fails a liveness claim, the later seeds are still tested for safety. If one of
+    them violates safety, it is reported instead.
     """
     call_times: Mapping[str, int] = field(default_factory=dict)
-    """The milliseconds that calls take in a stable phase, by `Service.operation`."""
+    """The milliseconds that calls take in a stable phase, by `Service.operation`.
+
+    That is the last part of a run, in which the faults have stopped and liveness is tested.
+    """
 
     def liveness(self, module: Module) -> list[str]:
         """Return the `eventually` claims that are checked, each in a stable phase of its own."""

@@ -51,8 +51,8 @@ _SECTIONS = (
                 "accordant.typecheck.tasks.segments.LARGEST",
             ),
             _Limit(
-                "statements in a loop that awaits for only some elements, after the compiler has "
-                "copied them into each branch",
+                "statements in a `for` loop that awaits for some elements and skips others; the "
+                "code after an `if` counts once for each branch that reaches it",
                 "accordant.typecheck.code.skipped_passes.LARGEST",
             ),
             _Limit(
@@ -116,7 +116,8 @@ _SECTIONS = (
                 "values of a type that one statement creates with `fresh`", f"{_GREATEST}.fresh"
             ),
             _Limit(
-                "`int`: how far an integer may be from zero, from a literal or from a parameter",
+                "`int`: integers that are tried on each side of zero, of each number in the spec, "
+                "and of each parameter",
                 f"{_GREATEST}.integer",
             ),
             _Limit("`list`: elements of a list", f"{_GREATEST}.length"),
@@ -131,12 +132,14 @@ _SECTIONS = (
                 "accordant.modelcheck.instances.initial_states._CONSTANTS",
             ),
             _Limit(
-                "such combinations, if there are shared constants and their values can be listed",
+                "combinations that are tried instead if a top-level `const` gets its value at "
+                "deployment. This applies only if the constants have at most 20,000 possible "
+                "combinations, and none involves an `int` or a list",
                 "accordant.modelcheck.instances.shared_constants.CLASSES",
             ),
             _Limit(
-                "values of a setting that the code can tell apart; beyond this, only some are "
-                "tried",
+                "values of a setting that make the code behave differently; beyond this, only "
+                "some are tried",
                 "accordant.finite.domains.settings.KINDS",
             ),
             _Limit(
@@ -144,7 +147,8 @@ _SECTIONS = (
                 "accordant.finite.domains.settings.WIDEST",
             ),
             _Limit(
-                "combinations of one step's integer inputs when all values of a setting are tried",
+                "combinations of values for the integer inputs of one step; beyond this, only some "
+                "values of a setting are tried",
                 "accordant.finite.domains.settings._COMBINATIONS",
             ),
             _Limit("sets of one type that messages can carry", "accordant.finite.unbounded.SETS"),
@@ -152,7 +156,10 @@ _SECTIONS = (
                 "states of a larger instance that are searched for a livelock",
                 "accordant.modelcheck.liveness.labelled.STAGE",
             ),
-            _Limit("messages on a link in `step`", "accordant.modelcheck.interactive._LINK"),
+            _Limit(
+                "messages in flight on a link in the command `step`",
+                "accordant.modelcheck.interactive._LINK",
+            ),
             _Limit(
                 "steps that `step` offers for a handler whose input has a list, map or union",
                 "accordant.modelcheck.interactive._OFFERS",
@@ -200,9 +207,14 @@ _SECTIONS = (
             ),
             _Limit("bits of an integer in a message", "accordant_runtime.integers.MESSAGE_BITS"),
             _Limit(
-                "levels of tuples in a plain opaque value", "accordant_runtime.wire.values._DEEPEST"
+                "levels of nesting in an opaque value that is sent as a plain tuple; a deeper "
+                "tuple is sent as a payload, to which the next row applies",
+                "accordant_runtime.wire.values._DEEPEST",
             ),
-            _Limit("levels of nesting in a payload", "accordant_runtime.payloads.DEEPEST"),
+            _Limit(
+                "levels of nesting in a payload, such as a dict that you pass as an opaque value",
+                "accordant_runtime.payloads.DEEPEST",
+            ),
             _Limit(
                 "connections whose handshake is pending",
                 "accordant_runtime.host.network.peers.MOST_STRANGERS",

@@ -713,7 +713,10 @@ class Host:
         return None if self.config.clients is None else str(self.config.clients)
 
     def request(self, request: Message, *, packed: bool = False) -> asyncio.Future[bool]:
-        """Queue a request, whose payloads may be `packed` already; see `Node.request`."""
+        """Queue a request; see `Node.request`.
+
+        `packed` says that the request's opaque values are already encoded.
+        """
         request, size = self.requests.normalize(request, self.request_limit, packed=packed)
         if size >= LARGE:
             self.service_calls.check_size(request)
@@ -752,7 +755,10 @@ class Host:
         return Hello(NEWEST, self.module.PROTOCOL, self.module.SPEC_SHA256, self.id, peer)
 
     def introduce(self, peer: NodeId) -> dict[str, str]:
-        """Return the identifiers of disks that the handshake sends to a peer."""
+        """Return the ids of this node's disk and of the peer's disk, as this node knows them.
+
+        Nodes exchange these ids when they connect, to detect that one of them has lost its disk.
+        """
         return self._disks.introduce(peer)
 
     def meet(self, peer: NodeId, disk: str, known: str) -> str | None:

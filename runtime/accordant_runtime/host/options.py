@@ -53,32 +53,36 @@ class Options:
     call_timeout: float = 5.0
     """The seconds after which the outcome of a call to a service is unknown."""
     rebind: Mapping[str, str] = field(default_factory=dict, repr=False, hash=False)
-    """Accept that a service's URL now leads to a different instance. This moves no data.
+    """Accept that a service's URL now leads to a different database. This moves no data.
 
-    It maps the service's name to the old instance, which the node names when it refuses to start.
+    A service's stored data has an id, called its *instance*. A node refuses to start if that id has
+    changed, and its error shows the old one. Map the service's name to that old id.
     """
     stop_on_older_state: bool = False
     """Stop the node if a service has gone back to an older state than the node has seen."""
     queue_limit: int = 1000
-    """The most calls with one key that wait for their turn."""
+    """How many calls with `queue=True` may wait for one `by` key. More raise `Unavailable`."""
     stop_timeout: float | None = None
     """The seconds that a stopping node gives its tasks to end.
 
-    None means 5 seconds for `accordant node`, a blocking node and a node without a name. Any other
-    node then does not wait.
+    By default, `accordant node`, a `BlockingNode` and a node without a name wait up to 5 seconds. A
+    named node that you run with `async with` waits only if you set this option.
     """
     show_keys: bool = False
     """Put the keys of tasks into logs and metrics."""
     submissions: object = field(default=True, repr=False)
     """The URL of the database that has the role's submitted requests.
 
-    By default it is True, which means the first service in a database that the role calls. False
-    turns submitted requests off.
+    By default it is True: the node uses the database of the role's first service that runs on
+    SQLite or PostgreSQL. False turns submitted requests off.
     """
     submission_lease: float = 10.0
     """The seconds for which a node claims a submitted request at a time."""
     submission_delay: float = 0.25
-    """The seconds before a failed request is tried again. This doubles with each failure."""
+    """The seconds before a failed request is tried again.
+
+    The delay doubles with each failure, but is never more than 5 minutes.
+    """
     submission_attempts: int = 20
     """The number of failures after which a submitted request is set aside."""
 

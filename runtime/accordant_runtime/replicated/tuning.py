@@ -10,8 +10,8 @@ class Tuning:
     """Timeouts and sizes of a state machine on Raft. Times are in seconds.
 
     Commands are sent in batches, because one large batch costs less than many small ones.
-    `gathering` lets a batch wait for more commands. `spacing` limits how long it waits for the
-    previous batch, which matters on a slow disk.
+    `gathering` lets a batch wait for more commands. A batch also keeps filling while the previous
+    one is under way. That can take long on a slow disk, so `spacing` limits this wait.
 
     A node takes a snapshot when its log has grown by both `log_bytes` and `log_factor` times the
     size of the state.
@@ -20,8 +20,8 @@ class Tuning:
     patience: float = 4.0
     """How long a client waits for a leader before it gets an error.
 
-    Client libraries give up after 5 seconds, and some then repeat the command as a new one. So keep
-    this below 5.
+    For the key-value store, keep this below 5. Client libraries give up after 5 seconds, and some
+    then repeat the command as a new one. A replicated class uses the `timeout` of `start` instead.
     """
     resend: float = 0.5
     """The time after which a batch or read without an answer is sent again."""
@@ -30,9 +30,10 @@ class Tuning:
     in_flight: int = 8
     """The most batches that are under way at once."""
     gathering: float = 0.01
-    """How long a batch waits for further commands from clients that were just answered.
+    """The longest time that a batch waits for more commands.
 
-    This applies only if no other batch is under way.
+    Clients that were just answered often send their next command at once, so a short wait fills the
+    batch. This applies only if no other batch is under way.
     """
     spacing: float = 0.005
     """If a batch has been under way for longer than this, another is sent."""

@@ -376,7 +376,8 @@ _TABLE: Final = (
     Builtin(
         "old",
         ("old(e: T): T",),
-        "In a property or a migration, the value before the step.",
+        "The value before the step. Use it in a `safety` claim, a named `invariant` or a "
+        "migration.",
         "forall n: Node: old(n.term) <= n.term",
         _old,
     ),
@@ -390,7 +391,8 @@ _TABLE: Final = (
     Builtin(
         "deadline",
         ("deadline(n.timer): option int",),
-        "In a formula, the time on the node's clock at which a timer is due; `none` if disarmed.",
+        "The time on the node's clock at which a timer is due, or `none` if it is disarmed. Claims "
+        "and proofs can use it, but code cannot. The spec must declare `clocks`.",
         "forall n: Node: n.term = 0 implies deadline(n.retry) is none",
         lambda place, call, _: clocks.deadline(place, call),
         contextual=True,
@@ -398,8 +400,9 @@ _TABLE: Final = (
     Builtin(
         "age",
         ("age(sent M(…) from a to b): int", "age(pending M(…) from a to b): int"),
-        "The real time since a message was sent, in milliseconds. Use it only in an inequality in "
-        "an invariant.",
+        "The milliseconds since a message was sent, in real time and not on a node's clock. Use it "
+        "only in an invariant, and compare it with `<`, `<=`, `>` or `>=`. The spec must declare "
+        "`messages within`.",
         "forall n: Node: not age(sent Ping to n) < 0",
         lambda place, call, _: time_bounds.age(place, call),
         contextual=True,

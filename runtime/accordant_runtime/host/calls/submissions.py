@@ -339,7 +339,8 @@ class Submissions:
         counts = self.counts
         rows = GaugeMetricFamily(
             "accordant_submitted_requests",
-            "Submitted requests of the whole role. The state is open or set_aside.",
+            "Requests that `submit` has stored, for all nodes of the role. The state is open (not "
+            "yet ended) or set_aside (failed too often).",
             labels=["state"],
         )
         rows.add_metric(["open"], counts.open)
@@ -347,7 +348,8 @@ class Submissions:
         yield rows
         yield GaugeMetricFamily(
             "accordant_oldest_submitted_seconds",
-            "The age of the oldest open submitted request.",
+            "The age of the oldest request that `submit` has stored and that has neither ended "
+            "nor been set aside.",
             counts.oldest,
         )
         attempts = CounterMetricFamily(
