@@ -121,11 +121,15 @@ class FolderStore(AsyncStore):
             await membership.enlist(lock, group, absolute(url, self.folder))
 
     def default_url(self, group: str) -> str | None:
-        """Return a file in the folder for a new group, if the store is on one machine anyway."""
+        """Return a file in the folder for a new group, unless the first can join the directory."""
         groups = self.session.layout.groups
         urls = self._urls.directory, *(member.url for member in groups.values())
-        if group in groups or "sqlite" not in map(scheme, urls) or not self.folder.is_dir():
+        if group in groups or not self.folder.is_dir():
             return None
+        if "sqlite" not in map(scheme, urls):
+            if not groups and scheme(self._urls.directory) != "raft":
+                return None
+            log.warning("the group %s is a SQLite file, which other machines cannot reach", group)
         return absolute(f"sqlite:///group-{group}.db", self.folder)
 
     def save(self) -> None:

@@ -23,7 +23,13 @@ def test_a_password_stays_with_its_client_and_its_server(url):
     assert urls.private("a", public) == f"{public}&password=s%40cret"
 
 
-@pytest.mark.ci
+def test_groups_on_the_directorys_server_are_recognized():
+    urls = Urls("postgresql://ada:secret@db:5432/directory", {})
+    assert urls.is_with_directory("postgresql+psycopg://bob@DB/a?sslmode=require")
+    assert not urls.is_with_directory("postgresql://ada@db:5433/directory")
+
+
+@pytest.mark.slow
 def test_status_and_metrics_show_the_groups_that_take_no_writes():
     server = postgresql.shared()
     directory = server.database()

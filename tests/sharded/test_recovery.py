@@ -16,6 +16,7 @@ from accordant_runtime.sharded import (
     UsageError,
     locking,
     rebalancing,
+    repairing,
     session,
 )
 
@@ -116,6 +117,7 @@ def test_a_group_that_goes_back_with_the_directory_is_refused(hasty):
             assert list(everything(store).values()).count(7) == rows("b")
 
 
+@pytest.mark.ci_cases("get")
 @pytest.mark.parametrize("first", ["get", "keys", "backup", "check"])
 def test_a_directory_that_goes_back_is_reminded_of_a_restore(store, hasty, calls, first):
     store.backup("file")
@@ -148,6 +150,7 @@ def test_the_later_state_ends_the_alarm(store):
     assert store.get("k0") == 1
 
 
+@pytest.mark.ci_cases("death1")
 @pytest.mark.parametrize("death", [None, ("install", 1), ("drop", 1), ("begin", 1)])
 def test_an_old_copy_of_a_slot_never_wins(store, calls, death):
     copy("group-a.db", "saved")
@@ -167,6 +170,7 @@ def test_an_old_copy_of_a_slot_never_wins(store, calls, death):
     assert_is_whole(store, found)
 
 
+@pytest.mark.ci_cases("drop")
 @pytest.mark.parametrize("operation", ["freeze", "install", "drop"])
 def test_a_target_that_got_nothing_is_removed_without_loss(store, calls, operation):
     with calls.dying(operation):
@@ -176,6 +180,7 @@ def test_a_target_that_got_nothing_is_removed_without_loss(store, calls, operati
     assert_is_whole(store, FULL)
 
 
+@pytest.mark.ci_cases("2-*")
 @pytest.mark.parametrize(("lost", "left"), ["ab", "ba"])
 @pytest.mark.parametrize("pages", [0, 2])
 def test_abandoning_one_end_of_a_move_keeps_the_others_keys(store, calls, lost, left, pages):
@@ -267,14 +272,92 @@ def test_only_whole_backups_are_read_and_no_file_is_overwritten(store):
     assert store.restore("saved", accept_loss=True).keys == len(NAMES)
 
 
-def test_a_client_that_has_missed_a_loss_does_not_hide_it(store):
+def test_a_client_that_was_idle_during_a_loss_notices_it(store):
     copy("group-a.db", "saved")
     with Store(URL) as other:
         other.put("k0", 1)
     copy("saved", "group-a.db")
-    store.put("k1", 1)
+    time.sleep(session.FRESH)
+    with pytest.raises(Damaged, match="gone back"):
+        store.put("k1", 1)
+
+
+def test_a_note_that_has_failed_is_repeated(store, calls, monkeypatch):
     store.close()
+    copy("group-a.db", "saved")
+    monkeypatch.setattr(session, "_REPORT_AFTER", 0.01)
+    calls.lose("configure", has_run=False)
+    store.put("k0", 1)
+    while calls.instead:
+        time.sleep(0.01)
+    store.close()
+    copy("saved", "group-a.db")
     assert "gone back" in store.check()[0]
+
+
+def test_a_directory_that_goes_back_is_reminded_that_a_restore_has_ended(store, calls):
+    store.backup("file")
+    with calls.dying("scan"):
+        store.restore("file", accept_loss=True)
+    copy("directory.db", "saved")
+    store.restore("file")
+    store.put("later", 5)
+    store.close()
+    copy("saved", "directory.db")
+    with pytest.raises(DataLoss, match="not empty"):
+        store.restore("file")
+    assert store.get("later") == 5
+
+
+def test_a_directory_that_goes_back_is_reminded_of_a_url(store):
+    store.add("b")
+    store.close()
+    copy("directory.db", "saved")
+    copy("group-a.db", "new")
+    destroy("a")
+    store.set_url("a", "sqlite:///new")
+    store.close()
+    copy("new", "group-a.db")
+    copy("saved", "directory.db")
+    store.check()
+    assert store.status()[0].url == "sqlite:///new"
+
+
+def test_a_forgotten_group_brings_no_old_rows_back(store):
+    store.close()
+    copy("directory.db", "saved")
+    store.add("b")
+    store.add("c")
+    store.remove("b")
+    store.close()
+    copy("saved", "directory.db")
+    store.repair(accept_loss=True)
+    for name in "bc":
+        with pytest.raises(UsageError, match=r"was abandoned|does not know of"):
+            store.add(name)
+    assert store.check() == []
+
+
+def test_remove_keeps_a_group_that_gets_data_while_it_seems_lost(store, calls, monkeypatch):
+    real = repairing._survey
+
+    async def survey_and_move_on(*arguments):
+        states = await real(*arguments)
+        copy("away", "group-b.db")
+        async with AsyncStore(URL) as client:
+            await client.keys()
+        return states
+
+    with calls.dying("install"):
+        store.add("b")
+    store.close()
+    copy("group-b.db", "away")
+    destroy("b")
+    monkeypatch.setattr(repairing, "_survey", survey_and_move_on)
+    with pytest.raises(Damaged, match="b is missing"):
+        store.remove("b")
+    assert rows("b") > 0
+    assert (store.check(), everything(store)) == ([], FULL)
 
 
 def test_a_client_finishes_the_move_that_keeps_its_lock_from_being_resolved(store, calls):

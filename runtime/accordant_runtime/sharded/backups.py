@@ -67,10 +67,11 @@ async def restore(lock: Lock, wanted: Mapping[str, Any], *, accept_loss: bool) -
     def end(layout: Layout) -> None:
         layout.is_restoring = False
 
-    async def tell_groups(unfinished: int) -> None:
+    async def tell_groups(*, is_restoring: bool) -> None:
         def change(notes: Notes) -> None:
-            if notes.restore <= number:  # or else this restore has stalled, and another has begun
-                notes.restore = unfinished
+            if notes.restores <= number:  # or else this restore has stalled, and another has begun
+                notes.restores = number
+                notes.is_restoring = is_restoring
 
         async def tell(group: str) -> None:
             await answered(lambda: session.annotate(group, change), session.timeout)
@@ -84,7 +85,7 @@ async def restore(lock: Lock, wanted: Mapping[str, Any], *, accept_loss: bool) -
     async with lock.paused():
         await require_empty()
         await lock.update(begin)
-        await tell_groups(number)
+        await tell_groups(is_restoring=True)
         await session.wait_for_clients()
         changed = set(wanted)
         async for name, content in contents(keys):
@@ -93,5 +94,5 @@ async def restore(lock: Lock, wanted: Mapping[str, Any], *, accept_loss: bool) -
             else:
                 changed.add(name)
         await each(write, changed, 128)
-        await tell_groups(0)
+        await tell_groups(is_restoring=False)
         await lock.update(end)

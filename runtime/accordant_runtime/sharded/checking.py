@@ -100,15 +100,20 @@ def contradictions(layout: Layout, states: Sequence[SlotState]) -> Iterator[str]
         )
 
 
-def unlisted(layout: Layout, states: Sequence[SlotState]) -> Iterator[str]:
-    """Yield the groups that have got slots, but that the directory does not know."""
+def forgotten(layout: Layout, states: Sequence[SlotState]) -> dict[str, list[int]]:
+    """Return the groups that the directory does not know, with the slots that they have got."""
     known = {*layout.groups, *layout.abandoned, *NOWHERE}
     slots = defaultdict[str, list[int]](list)
-    for state in states if not layout.is_repairing else ():
+    for state in states:
         heirs = {one.heir for one in state.holdings.values() if one.epoch == state.newest}
         for group in (heirs | state.needed) - known - {None}:
             slots[group].append(state.slot)
-    for group, own in sorted(slots.items()):
+    return slots
+
+
+def unlisted(layout: Layout, states: Sequence[SlotState]) -> Iterator[str]:
+    """Yield the advice for each `forgotten` group."""
+    for group, own in sorted(forgotten(layout, states).items()):
         yield (
             f"the group {group} has got {listed(own)}, but the directory does not list it. Run "
             f"`set-url {group} URL`, and then `repair`"

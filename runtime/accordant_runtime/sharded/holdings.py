@@ -86,9 +86,9 @@ class SlotState:
         """How many pages have their latest state in none of the surveyed groups."""
         if self.newest == 0 or (self.newest == 1 and self.route and not has_ended(self.route)):
             return 0  # no client has been sent anywhere yet
-        return PAGES - len({page for group in self.keepers for page in self._current(group)})
+        return PAGES - len({page for group in self.keepers for page in self.current(group)})
 
-    def _current(self, group: str) -> range:
+    def current(self, group: str) -> range:
         """Return the pages of a group that are not known to have been served elsewhere since."""
         own = self.holdings[group]
         if self.newest > own.epoch + 1:

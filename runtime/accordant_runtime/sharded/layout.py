@@ -27,7 +27,8 @@ class Member(msgspec.Struct, omit_defaults=True):
 
     `seen` marks a write that it has acknowledged (`Connection.seen`). `damage` says how it was
     found to lack one, and keeps all clients away. The `generation` grows when an operator ends
-    that. Clients then connect again, and forget what they have seen of the group.
+    that. Clients then connect again, and forget what they have seen of the group. `url_since`
+    orders its URLs. It is a time, since a counter would go back with the directory.
     """
 
     url: str
@@ -36,6 +37,7 @@ class Member(msgspec.Struct, omit_defaults=True):
     seen: str | None = None
     damage: str | None = None
     generation: int = 0
+    url_since: float = 0.0
 
 
 class Lease(msgspec.Struct):

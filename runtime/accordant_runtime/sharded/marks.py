@@ -23,3 +23,12 @@ def merged(one: str | None, other: str | None) -> str | None:
         return max(one, other, key=int)
     latest = Counter[str](json.loads(one)) | Counter[str](json.loads(other))
     return json.dumps(dict(latest.most_common(_WRITERS)), separators=(",", ":"))
+
+
+def covers(seen: str | None, mark: str | None) -> bool:
+    """Whether one mark shows all that another does. If not, only the group can tell."""
+    if seen is None or mark is None:
+        return mark is None
+    if seen.isdecimal():
+        return int(seen) >= int(mark)
+    return Counter[str](json.loads(seen)) >= Counter[str](json.loads(mark))

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from contextlib import aclosing, suppress
 from pathlib import Path
+from time import time
 from typing import Final
 
 from msgspec.structs import replace
@@ -23,6 +24,7 @@ from accordant_runtime.sharded.errors import Damaged, DataLoss, StoreError, Usag
 from accordant_runtime.sharded.layout import FORMAT, MOST_SLOTS, Layout, Member
 from accordant_runtime.sharded.links import Link, log
 from accordant_runtime.sharded.locking import Lock
+from accordant_runtime.sharded.notes import Address, Notes
 from accordant_runtime.sharded.placement import SLOTS
 from accordant_runtime.sharded.protocol import has_ended, require_assertions
 from accordant_runtime.sharded.rebalancing import Progress, rebalance
@@ -146,14 +148,30 @@ async def _enrol(session: Session, name: str, url: str, *, may_create: bool) -> 
         if instance is None and not may_create:
             raise UsageError(f"the store has no group {name}, and {link.shown} leads to no state")
         await answered(link.open, session.timeout)
+        if instance is not None and may_create:
+            await _require_no_pages(session, link, name)
 
     def record(identity: Identity) -> Identity:
         return replace(identity, founding={entry: str(link.instance)} | dict(identity.founding))
 
     await answered(lambda: session.directory.update_identity(record), session.timeout)
     session.urls.remember(name, url)
-    # Notes may remain from an earlier time in the store, so its generation must be above theirs.
-    return Member(session.urls.public(url), link.instance, generation=session.layout.revision)
+    # Notes may remain from an earlier time in the store, and must count as older.
+    public = session.urls.public(url)
+    return Member(public, link.instance, generation=session.layout.revision, url_since=time())
+
+
+async def _require_no_pages(session: Session, link: Link, name: str) -> None:
+    async def has_pages(slot: int) -> bool:
+        _, pages = await answered(lambda: link.call("survey", (name, slot)), session.timeout)
+        return bool(pages)
+
+    if any(await each(has_pages, range(session.layout.slots))):
+        raise UsageError(
+            f"{link.shown} leads to slots of this store that the directory does not know of. If "
+            f"the directory has just gone back, run `set-url {name} URL` and `repair`; otherwise "
+            "give the new group another name and an empty database"
+        )
 
 
 async def _instance(session: Session, link: Link) -> str | None:
@@ -208,7 +226,8 @@ async def set_url(lock: Lock, name: str, url: object, *, accept_loss: bool) -> N
         member = session.layout.groups[name]
         generation = member.generation if member.damage is None else member.generation + 1
         public = session.urls.public(place)
-        member = replace(member, url=public, damage=damage, generation=generation)
+        since = max(time(), member.url_since + 0.001)
+        member = replace(member, url=public, url_since=since, damage=damage, generation=generation)
     else:
         member = await _enrol(session, name, place, may_create=False)
     session.urls.remember(name, place)
@@ -217,7 +236,15 @@ async def set_url(lock: Lock, name: str, url: object, *, accept_loss: bool) -> N
         layout.groups[name] = member
         layout.removed.discard(name)
 
+    def note(notes: Notes) -> None:
+        notes.addresses[name] = Address(member.url, member.url_since)
+
+    async def tell(group: str) -> None:
+        with suppress(StoreError):  # it may be down too, and wait for its own new URL
+            await session.annotate(group, note)
+
     await lock.update(change)
+    await each(tell, session.layout.groups.keys() - {name})
     await session.wait_for_clients()
     if member.damage is not None:
         await repair(lock, (), accept_loss=True)

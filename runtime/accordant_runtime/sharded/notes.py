@@ -1,7 +1,7 @@
 """The JSON document in each group with what the directory must not forget when it goes back.
 
-A directory that has lost a move is noticed by the groups' epochs. But it would silently lose that
-a restore has begun, and the marks of the groups that go back together with it.
+A directory that has lost a move is noticed by the groups' epochs. But it would silently lose the
+state of a restore, a new URL, and the marks of the groups that go back together with it.
 """
 
 from __future__ import annotations
@@ -24,15 +24,25 @@ class Mark(msgspec.Struct):
     seen: str | None
 
 
+class Address(msgspec.Struct):
+    """A copy of these fields of a `Member`."""
+
+    url: str
+    url_since: float
+
+
 class Notes(msgspec.Struct, omit_defaults=True):
     """The `revision` counts all changes, so that a late compare-and-set has no effect.
 
-    `restore` is the number of one that is unfinished, or 0. Only the `witness` needs `marks`.
+    `restores` and `is_restoring` are as in a `Layout`. `addresses` has the URLs that `set-url` has
+    given. Only the `witness` needs `marks`.
     """
 
     format: int
     revision: int = 0
-    restore: int = 0
+    restores: int = 0
+    is_restoring: bool = False
+    addresses: dict[str, Address] = {}
     marks: dict[str, Mark] = {}
 
     def copy_marks(self, layout: Layout, groups: list[str]) -> None:
@@ -52,16 +62,32 @@ class Notes(msgspec.Struct, omit_defaults=True):
 
     def are_ahead_of(self, layout: Layout) -> bool:
         """Whether `remind` would change a layout."""
-        return self.restore > layout.restores or bool(self._later_generations(layout))
+        has_news = self._later_generations(layout) or self._later_addresses(layout)
+        return bool(has_news) or self._has_later_restore(layout)
 
     def remind(self, layout: Layout) -> None:
-        """Give a layout the restore and the generations that it has forgotten."""
-        if self.restore > layout.restores:
-            layout.restores = self.restore
-            layout.is_restoring = True
+        """Give a layout what it has forgotten."""
+        if self._has_later_restore(layout):
+            layout.restores = self.restores
+            layout.is_restoring = self.is_restoring
+        for name, address in self._later_addresses(layout).items():
+            layout.groups[name].url = address.url
+            layout.groups[name].url_since = address.url_since
         for name, own in self._later_generations(layout).items():
             layout.groups[name].generation = own.generation
             layout.groups[name].seen = own.seen
+
+    def _has_later_restore(self, layout: Layout) -> bool:
+        if self.restores == layout.restores:
+            return layout.is_restoring and not self.is_restoring
+        return self.restores > layout.restores
+
+    def _later_addresses(self, layout: Layout) -> dict[str, Address]:
+        return {
+            name: own
+            for name, own in self.addresses.items()
+            if name in layout.groups and own.url_since > layout.groups[name].url_since
+        }
 
     def _later_generations(self, layout: Layout) -> dict[str, Mark]:
         return {

@@ -57,7 +57,7 @@ async def repair(lock: Lock, lost: Collection[str], *, accept_loss: bool) -> int
     def begin(layout: Layout) -> None:
         layout.is_repairing = True
         layout.assessed = assessed
-        layout.abandoned.update(lost)
+        layout.removed.update(lost)  # `set-url` can list them again until the loss is known
         layout.groups = {name: one for name, one in layout.groups.items() if name in groups}
         for name, member in layout.groups.items():
             member.is_leaving = False  # it may have to take a slot back
@@ -65,6 +65,19 @@ async def repair(lock: Lock, lost: Collection[str], *, accept_loss: bool) -> int
                 member.damage = None
                 member.seen = None
                 member.generation += 1
+
+    before = session.layout
+
+    def undo(layout: Layout) -> None:
+        layout.is_repairing = was_interrupted
+        layout.groups = before.groups | layout.groups
+        layout.removed -= before.groups.keys()
+
+    def give_up(layout: Layout) -> None:
+        layout.assessed.update(one.slot for one in broken)
+        with_losses = [one for one in broken if one.lost_pages]
+        layout.abandoned.update(lost, checking.forgotten(layout, with_losses))
+        layout.removed -= layout.abandoned
 
     def end(layout: Layout) -> None:
         layout.is_repairing = False
@@ -76,10 +89,11 @@ async def repair(lock: Lock, lost: Collection[str], *, accept_loss: bool) -> int
     async with lock.paused():
         states = await checking.survey(session, groups)
         broken = _broken(states)
-        later = list(_losses(session.layout, (), _broken(states, but=assessed)))
+        later = list(_losses(before, (), _broken(states, but=assessed)))
         if later and not accept_loss:
+            await lock.update(undo)
             raise DataLoss("\n".join(later))  # a lost group has come back, and has taken pages
-        await lock.update(lambda layout: layout.assessed.update(one.slot for one in broken))
+        await lock.update(give_up)
         heirs = _heirs(states, groups)
         await each(lambda state: _settle(lock, state, heirs[state.slot]), broken, 16)
         if left := _broken(await checking.survey(session, groups)):
@@ -94,7 +108,8 @@ async def repair(lock: Lock, lost: Collection[str], *, accept_loss: bool) -> int
 
 async def _survivors(session: Session, lost: Collection[str]) -> list[str]:
     """Return the groups that remain. The probes also find those that have gone back."""
-    for name in set(lost) - session.layout.abandoned:
+    unlisted = session.layout.removed if session.layout.is_repairing else set()
+    for name in set(lost) - session.layout.abandoned - unlisted:
         session.layout.member(name)
     groups = await health.status(session)
     for group in groups:
@@ -171,6 +186,7 @@ async def _settle(lock: Lock, state: SlotState, heir: str) -> None:
         await lock.update(lambda layout: layout.assessed.discard(slot))
         raise Damaged(f"a page of slot {slot} has moved meanwhile; run `repair` again")
     lacking = {page for group in others for page in pages[group]} - pages[heir]
+    lacking = {page for page in lacking if page.number not in state.current(heir)}
     for page in sorted({*lacking, spec.PAGE_ZERO}, reverse=True):
         keeper = next((group for group in epochs if page in pages[group]), heir)
         _, rows = await session.ask(keeper, "scan", slot, page)

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from math import inf
@@ -30,7 +30,7 @@ from accordant_runtime.sharded.errors import (
 )
 from accordant_runtime.sharded.layout import Layout, Member, decode, encode
 from accordant_runtime.sharded.links import Link, log, went_back
-from accordant_runtime.sharded.marks import merged
+from accordant_runtime.sharded.marks import covers, merged
 from accordant_runtime.sharded.notes import Notes, neighbours, notes_in, witness
 from accordant_runtime.sharded.protocol import Node, require_assertions
 from accordant_runtime.sharded.urls import Urls
@@ -39,6 +39,8 @@ from accordant_runtime.sharded.waiting import answered, each
 FRESH = 1.0
 
 _REPORT_AFTER: Final = 2.0
+_WITHOUT_WITNESS: Final = 60.0
+"""Seconds for which a witness that has failed is not asked, since each attempt delays a call."""
 _ON_PAGES: Final = frozenset({"freeze", "install", "drop", "scan"})
 
 
@@ -67,8 +69,9 @@ class Session:
         self._is_cut_off = False
         self._in_order = asyncio.Lock()
         self._links: dict[str, Link] = {}
-        self._recalled: set[str] = set()
-        self._witnessed: set[str] = set()
+        self._called_at: dict[str, float] = {}
+        self._witness_failed_at = -inf
+        self._untold: set[str] = set()
         self._reading: asyncio.Task[None] | None = None
         self._reporting: asyncio.Task[None] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
@@ -148,7 +151,7 @@ class Session:
     def _adopt(self, text: str, moment: float) -> None:
         # Any restore shows in the layout for `FRESH` seconds before it changes a value.
         if moment - self._read_at > FRESH or self.layout.is_restoring:
-            self._recalled.clear()
+            self._called_at.clear()
         if text != self._text:
             layout = decode(text)
             if self._text is not None and layout.placement != self.layout.placement:
@@ -168,13 +171,13 @@ class Session:
     async def reconnect(self) -> None:
         """Have each group compared with all clients' marks again, before its next call."""
         layout = await self.read()
-        self._recalled.clear()
-        self._witnessed.clear()
+        self._called_at.clear()
+        self._witness_failed_at = -inf
         for name in self._links:
             self._relink(name, layout.groups[name])
 
     def _relink(self, name: str, member: Member, noted: str | None = None) -> None:
-        old = self._links.get(name) or self._link(name)
+        old = self._links[name]
         seen = merged(merged(member.seen, old.seen), noted)
         self._links[name] = self.new_link(name, member.url, member.instance, seen)
         self._links[name].written = old.written
@@ -219,13 +222,12 @@ class Session:
         group = str(arguments[0])
         if operation == "ping":  # which begins each step of a move
             require_assertions()
-        if group not in self._recalled:
-            restores = self.layout.restores
-            await self._ask_witness(group)
-            await self._recall(group)
-            self._recalled.add(group)
-            if self.layout.restores > restores and operation != "set_pause":
-                raise Unavailable("a `restore` has begun")
+        was_restoring = self.layout.is_restoring
+        if self._was_away(group):
+            await self._catch_up(group)
+        self._called_at[group] = monotonic()
+        if self.layout.is_restoring and not was_restoring and operation != "set_pause":
+            raise Unavailable("a `restore` has begun")
         return await self._call(operation, arguments)
 
     async def _call(self, operation: str, arguments: Values) -> Any:
@@ -236,14 +238,15 @@ class Session:
             result = await link.call(operation, arguments, seconds)
         except StoreError:
             self.calls[group, "failed"] += 1
+            self._called_at.pop(group, None)
             if link.went_back is not None:
                 await self._report()
             raise
         self.calls[group, "answered"] += 1
         if (successor := self._links.get(group, link)) is not link:
             successor.written = merged(successor.written, link.written)
-        if link.written is not None and self._reporting is None:
-            self._reporting = self.in_background(self._report_soon())
+        if link.written is not None:
+            self._plan_report()
         return result
 
     async def ask(self, group: str, operation: str, *arguments: object) -> Any:
@@ -274,17 +277,30 @@ class Session:
             raise Unavailable(str(error)) from None
         return notes
 
-    async def _ask_witness(self, group: str) -> None:
-        """Have a neighbour of the directory compared with the mark that is kept elsewhere."""
-        if group in self._witnessed:
-            return
+    def _was_away(self, group: str) -> bool:
+        return monotonic() - self._called_at.get(group, -inf) > FRESH
+
+    async def _catch_up(self, group: str) -> None:
+        """Compare a group with the marks of writes that it may have taken and lost meanwhile."""
+        kept = await self._ask_witness(group)
+        await self._recall(group)  # after a read, the link has all marks that the group has
+        link = self._link(group)
+        member = self.layout.groups[group]
+        mark = merged(member.seen, kept.seen(self.layout, group) if kept else None)
+        if self._was_away(group) and not covers(link.seen, mark):
+            self._relink(group, member, mark)
+
+    async def _ask_witness(self, group: str) -> Notes | None:
+        """Return the notes that cover a neighbour of the directory, if they can be read."""
         other = witness(self.layout, self.urls)
-        if other is not None and group in neighbours(self.layout, self.urls):
-            with suppress(StoreError):  # a witness that is down stops no other group
-                notes = await self._recall(other)
-                if group in self.layout.groups and group not in self._witnessed:
-                    self._relink(group, self.layout.groups[group], notes.seen(self.layout, group))
-        self._witnessed.add(group)
+        is_down = monotonic() - self._witness_failed_at < _WITHOUT_WITNESS
+        if other is None or is_down or group not in neighbours(self.layout, self.urls):
+            return None
+        try:
+            return await self._recall(other)
+        except StoreError:  # a witness that is down stops no other group
+            self._witness_failed_at = monotonic()
+            return None
 
     async def annotate(self, group: str, change: Callable[[Notes], object]) -> None:
         """Change a group's notes, as `try_update` changes the layout."""
@@ -298,7 +314,7 @@ class Session:
             if found == wanted:
                 return
 
-    async def _tell_witness(self, written: Collection[str]) -> None:
+    async def _tell_witness(self, written: set[str]) -> None:
         layout = self.layout
         groups = [name for name in neighbours(layout, self.urls) if name in written]
         if groups and (other := witness(layout, self.urls)):
@@ -306,12 +322,26 @@ class Session:
 
     # --- in the background ---
 
+    def _plan_report(self) -> None:
+        if self._reporting is None:
+            self._reporting = self.in_background(self._report_soon())
+
+    def _unreported(self) -> set[str]:
+        return {name for name, link in self._links.items() if link.written is not None}
+
     async def _report_soon(self) -> None:
         await self._sleep(_REPORT_AFTER)
         self._reporting = None
-        written = [name for name, link in self._links.items() if link.written is not None]
+        is_last = self._closing.is_set()
+        written = self._untold | self._unreported()
+        self._untold.clear()
         await self._report()
-        await self._tell_witness(written)
+        try:
+            await self._tell_witness(written)
+        except StoreError:
+            self._untold |= written
+        if not is_last and (self._untold or self._unreported()):
+            self._plan_report()
 
     async def _report(self) -> None:
         """Store the marks of this client's writes, and the groups that lack one."""
