@@ -132,9 +132,10 @@ _SECTIONS = (
                 "accordant.modelcheck.instances.initial_states._CONSTANTS",
             ),
             _Limit(
-                "combinations that are tried instead if a top-level `const` gets its value at "
-                "deployment. This applies only if the constants have at most 20,000 possible "
-                "combinations, and none involves an `int` or a list",
+                "combinations of values that are tried for the constants, if a top-level `const` "
+                "gets its value at deployment. The lower limit in the previous row still applies "
+                "if there are more than 20,000 possible combinations. It also applies if the type "
+                "of any constant that you choose at deployment contains an `int` or a list",
                 "accordant.modelcheck.instances.shared_constants.CLASSES",
             ),
             _Limit(
