@@ -2,7 +2,7 @@
 
 import pytest
 
-from .specs import covered, outcomes
+from .specs import covered, found, outcomes
 
 DOOR = """\
 protocol Door
@@ -26,7 +26,59 @@ scenario rings:
 
 @pytest.mark.ci
 def test_a_scenario_notices_another_state_or_first_handler():
-    found = outcomes(covered(DOOR))
-    assert found["delete `rung := true`"] == "caught"
-    assert found["treat `locked` as true"] == "caught"
-    assert found["delete `tried := true`"] == "unclaimed"
+    results = outcomes(covered(DOOR))
+    assert results["delete `rung := true`"] == "caught"
+    assert results["treat `locked` as true"] == "caught"
+    assert results["delete `tried := true`"] == "unclaimed"
+
+
+@pytest.mark.ci
+def test_an_earlier_handler_that_asks_can_take_the_event():
+    text = """\
+protocol Asks
+ask wants(): bool
+request Go
+request Open
+role N:
+    durable opened: bool
+    durable fell: bool
+    on request Open: opened := true
+    on request Go when opened:
+        if ask wants(): opened := false
+    on request Go: fell := true
+safety stays:
+    forall n: N: old(n.fell) implies n.fell
+scenario falls:
+    with n: N
+    n: request Go
+    expect n.fell
+"""
+    assert outcomes(covered(text))["treat `opened` as true"] == "caught"
+
+
+@pytest.mark.ci
+def test_a_scenario_that_only_needs_more_values_does_not_catch_an_edit():
+    text = """\
+protocol More
+counter Round
+enum Step: S0, S1, S2, S3, S4, S5, Done
+request Go
+role N:
+    durable r: Round
+    durable s: Step = S0
+    on request Go:
+        r := r.next
+        if s = S0: s := Done
+        elif s = S1: s := S2
+        elif s = S2: s := S3
+        elif s = S3: s := S4
+        elif s = S4: s := S5
+        else: s := Done
+safety grows:
+    forall n: N: old(n.r) <= n.r
+scenario ends:
+    with n: N
+    ...
+    expect n.s = Done
+"""
+    assert "change `Done` to `S1`" in found(covered(text))

@@ -72,6 +72,8 @@ def is_same_in(model: Model, original: Model, trace: Trace) -> bool:
     known = {action.name: action for action in original.actions}
     if [*actions] != [*known] or model.timers != original.timers:
         return False
+    if any(action.questions and action != known[name] for name, action in actions.items()):
+        return False  # whether it now takes a step's event depends on answers that the trace lacks
     steps = []
     for step, (before, after) in zip(trace.steps, pairwise(trace.states), strict=True):
         old = known[step.action.name]

@@ -16,7 +16,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import chain
 from math import inf
 from pathlib import Path
@@ -327,12 +327,19 @@ class _Mutant:
             trace, work = self._original.scenarios[scenario.name]
             is_comparable = scenario in original.scenarios and self._has_same_frame
             if trace is None or not (is_comparable and is_same_in(self._model, original, trace)):
-                verdict = decide(self._model, scenario, _SCENARIO + _SLOWER * work, trace).verdict
+                search = partial(decide, self._model, scenario, _SCENARIO + _SLOWER * work)
+                verdict = search(like=trace).verdict
+                if isinstance(verdict, Unknown) and self._is_easily_proved():
+                    verdict = search().verdict  # a finding is at stake, so try larger instances
                 if not isinstance(verdict, Reachable):
                     yield EditResult("caught", scenario.name)
                     continue
                 trace = verdict.trace
             self._taken.update(step.action.name for step in trace.steps)
+
+    def _is_easily_proved(self) -> bool:
+        goals = self._changed(self._model, self._original.model)
+        return goals.first_failure(self._claims, Attempts.BRIEF) is None
 
     @cached_property
     def _has_same_frame(self) -> bool:
