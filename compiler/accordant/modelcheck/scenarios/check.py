@@ -75,11 +75,17 @@ _NO_CALL = (
 )
 """Why one of the `CallSite.requests` is not enabled."""
 
+_OPEN_PARAMETERS = 12
+"""With more of them, a step's false condition is not looked for, since that tries all values."""
+
 _AGAIN = 0.75
 """The work of the evaluator in an instance, once a smaller one was seen whole."""
 
 _ALONE = 1.0
 """The work after which the native engine is asked, which takes about as much to compile."""
+
+_ALONE_IF_GIVEN = 4.0
+"""The same if all steps are given. There are few states then, so the engine seldom helps."""
 
 _SHARE = 0.6
 """How much of the work the engine has for an instance, if more values may help."""
@@ -335,7 +341,7 @@ class _Search:
         with closing(ScenarioVisit(self.derived, start, self.spare)) as visit:
             if compiler() is not None and not has_ticks(self.model):
                 with suppress(OutOfTime):
-                    return self._evaluated(visit, _ALONE)
+                    return self._evaluated(visit, _ALONE if self.derived.open else _ALONE_IF_GIVEN)
                 self.deadline.check()
                 with suppress(NoCompiler):
                     return self._compiled(visit)
@@ -394,7 +400,9 @@ class _Search:
         if line == len(lines):
             return self.scenario.end, "this does not hold after the preceding steps"
         span = lines[line].span
-        if any(isinstance(earlier, OpenSteps) for earlier in lines[:line]):
+        left_open = (len(c.origin.parameters) - len(c.fixed) for c in self.derived.given[line])
+        is_wide = max(left_open, default=0) > _OPEN_PARAMETERS
+        if is_wide or any(isinstance(earlier, OpenSteps) for earlier in lines[:line]):
             return span, "this step is not enabled after the preceding steps"
         found: list[tuple[int, str]] = []
         for copy in self.derived.given[line]:
