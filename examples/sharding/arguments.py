@@ -102,7 +102,9 @@ def _for_keys(command: Callable[[str, str], ArgumentParser]) -> None:
 def _for_groups(command: Callable[[str, str], ArgumentParser]) -> None:
     add = command("add", "add a group, and move its share of the slots to it")
     add.add_argument("group")
-    add.add_argument("url", nargs="?", help="default for a store on SQLite: a new file")
+    add.add_argument(
+        "url", nargs="?", help="default: a SQLite file; a first group shares a PostgreSQL directory"
+    )
     command("remove", "move all slots out of a group").add_argument("group")
     command("rebalance", "finish an `add` or `remove` that was interrupted")
     set_url = command("set-url", "have all clients reach a group at another URL")

@@ -320,7 +320,7 @@ def test_a_directory_that_goes_back_is_reminded_of_a_url(store):
     copy("new", "group-a.db")
     copy("saved", "directory.db")
     store.check()
-    assert store.status()[0].url == "sqlite:///new"
+    assert store.status()[0].url == f"sqlite:///{Path.cwd()}/new"
 
 
 def test_a_forgotten_group_brings_no_old_rows_back(store):

@@ -53,7 +53,8 @@ def _blocking(
 class Store:
     """A client with the arguments and methods of `AsyncStore`, which block.
 
-    Any number of threads can share it. After a fork, the child makes connections of its own.
+    Any number of threads can share it. After a fork, the child makes connections of its own. A
+    `with` block closes it.
     """
 
     def __init__(

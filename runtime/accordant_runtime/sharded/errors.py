@@ -33,4 +33,7 @@ class Damaged(StoreError):
 
 
 class DataLoss(StoreError):
-    """Nothing was done, since data would be given up. The message says which."""
+    """Nothing was done, since data would be given up. The message says which.
+
+    To act anyway, repeat the call with `accept_loss=True`.
+    """

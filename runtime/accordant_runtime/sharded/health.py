@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 from collections import Counter
+from contextlib import suppress
 from typing import Final, Literal, TypeAlias
 
 from accordant_runtime.sharded import links
@@ -42,7 +43,14 @@ async def probe(session: Session, group: str) -> tuple[State, str]:
 
 async def status(session: Session) -> list[GroupStatus]:
     """Return the groups in the order of their names."""
-    layout = await session.read()
+
+    async def recall(name: str) -> None:
+        with suppress(StoreError):
+            await session.call("recall", (name,))
+
+    # One group's notes may have another's new URL, and no probe should write to the old one.
+    await each(recall, (await session.read()).groups)
+    layout = session.layout
     routes = [route for route in await session.routes() if route is not None]
     slots = Counter(route.target for route in routes)
     arriving = Counter(route.target for route in routes if not has_ended(route))
@@ -50,8 +58,7 @@ async def status(session: Session) -> list[GroupStatus]:
     async def of_group(name: str) -> GroupStatus:
         member = layout.groups[name]
         state, reason = await probe(session, name)
-        return GroupStatus(
-            name, member.url, slots[name], arriving[name], member.is_leaving, state, reason
-        )
+        url = session.urls.resolved(member.url)
+        return GroupStatus(name, url, slots[name], arriving[name], member.is_leaving, state, reason)
 
     return await each(of_group, sorted(layout.groups))

@@ -126,6 +126,7 @@ class Link:
             advice = "Restore its database from a dump"
             if self.declaration.group is not None:
                 advice += ", correct its URL with `set-url`, or give it up with `abandon`"
+                advice += " and then `restore` a backup"
             return Damaged(f"{self.title} is missing: {self.shown} leads to {found}. {advice}")
         return Damaged(f"cannot use {self.title}: {self._reason(error)}")
 

@@ -37,7 +37,7 @@ class Totals:
 
 @dataclass(frozen=True, slots=True)
 class GroupStatus:
-    """A group with so many `slots`, of which some are still `arriving`.
+    """A group's state. `slots` counts its slots, and `arriving` those still moving to it.
 
     `reason` explains any `state` but `ok`. The `url` has no password.
     """

@@ -35,7 +35,7 @@ class AsyncStore:
     """A client of the store whose `directory` is at a URL, for the tasks of one event loop.
 
     It connects at its first use. An operation makes no new attempt after `timeout` seconds without
-    progress. `passwords` has those of the groups by their names. All methods raise `StoreError`.
+    progress. `passwords` maps a group's name to its password. Any method can raise `StoreError`.
     """
 
     def __init__(
@@ -127,7 +127,8 @@ class AsyncStore:
     async def transfer(self, payer: str, payee: str, amount: int, *, id: str | None = None) -> bool:
         """Move an amount atomically; return False if the payer has less. A missing key counts as 0.
 
-        If the payer has already made the transfer with this `id`, it only returns True.
+        If the payer has already made the transfer with this `id`, it only returns True. Raises
+        `UsageError` if the amount is below 1, the keys are equal, or a value is not an integer.
         """
         payer = checked_name(payer)
         payee = checked_name(payee)
@@ -139,11 +140,14 @@ class AsyncStore:
         return await self._keys.transfer(payer, payee, amount, id)
 
     async def outcome(self, payer: str, id: str) -> Receipt | None:
-        """Return the receipt of a transfer. After None, only a call that still runs can make it."""
+        """Return the receipt of a transfer, or None if it has not paid.
+
+        It first cancels the attempts that have ended with an unknown outcome, so none pays later.
+        """
         return await self._keys.outcome(checked_name(payer), checked_name(id, "an id"))
 
     async def prune(self, days: float) -> int:
-        """Delete the receipts that are so many days old, which frees their ids; return how many."""
+        """Delete the receipts at least so many days old, which frees their ids; return how many."""
         if not isinstance(days, int | float) or not days >= 0:
             raise UsageError("the age must be a number of days, 0 or more")
         keys = self._keys
@@ -163,7 +167,8 @@ class AsyncStore:
     ) -> None:
         """Create the store with its first group, unless it exists. It has 256 `slots` by default.
 
-        Without a `url`, the group is in the directory's database, or in a SQLite file beside it.
+        Without a `url`, the group is a file beside a SQLite directory, or shares the database of a
+        PostgreSQL directory. Raises `UsageError` if the store exists with other `slots`.
         """
         session = self._session
         await membership.found(session, slots, is_beside=url is None)
@@ -183,7 +188,7 @@ class AsyncStore:
     ) -> int:
         """Add a group, and move its share of the slots to it; return how many have moved.
 
-        Only a store on SQLite needs no `url`. `progress` gets the slots moved and those to move.
+        Only a store on SQLite needs no `url`. `progress` gets the slots moved, and their total.
         """
         await membership.found(self._session, None, is_beside=url is None)
         async with self._locked("add") as lock:
@@ -202,7 +207,10 @@ class AsyncStore:
             return await rebalancing.rebalance(lock, progress)
 
     async def set_url(self, group: str, url: object, *, accept_loss: bool = False) -> None:
-        """Have all clients reach a group at another URL. Raises `DataLoss` if that lacks writes."""
+        """Have all clients reach a group at another URL.
+
+        Raises `DataLoss` if the database there lacks recent writes, unless you accept that.
+        """
         async with self._locked("set-url") as lock:
             await membership.set_url(lock, group, url, accept_loss=accept_loss)
 
@@ -236,7 +244,10 @@ class AsyncStore:
             return await repairing.repair(lock, groups, accept_loss=accept_loss)
 
     async def backup(self, file: str | os.PathLike[str]) -> Totals:
-        """Write all values and receipts, as of one moment, to a new file. Writes wait meanwhile."""
+        """Write all values and receipts, as of one moment, to a new file. Writes wait meanwhile.
+
+        Raises `UsageError` if the file exists or cannot be written.
+        """
         async with self._locked("backup") as lock:
             return await backups.backup(lock, Path(file))
 

@@ -96,10 +96,14 @@ class Urls:
             return _server(url) == _server(self.directory)
         return url == self.public(self.directory)
 
+    def resolved(self, url: str) -> str:
+        """Return a `public` URL in a form that holds in any working directory."""
+        return absolute(url, self.folder or Path())
+
     def private(self, group: str, url: str) -> str:
         """Return the URL with which this client reaches a group."""
         if scheme(url) not in _POSTGRESQL or _split(url)[1]:
-            return absolute(url, self.folder or Path())
+            return self.resolved(url)
         directory, own = _split(self.directory)
         secrets = self._secrets.get(group, own if _login(directory) == _login(url) else {})
         for name, value in secrets.items():
