@@ -133,9 +133,10 @@ _SECTIONS = (
             ),
             _Limit(
                 "combinations of values that are tried for the constants, if a top-level `const` "
-                "gets its value at deployment. The lower limit in the previous row still applies "
+                "gets its value at deployment. The previous row's limit applies instead "
                 "if there are more than 20,000 possible combinations. It also applies if the type "
-                "of any constant that you choose at deployment contains an `int` or a list",
+                "of any constant that you choose at deployment contains an `int` or a list, or "
+                "nests a collection as in `set set Node` or `option set Node`",
                 "accordant.modelcheck.instances.shared_constants.CLASSES",
             ),
             _Limit(
