@@ -54,7 +54,7 @@ Claims: `one_group`, `served_after_the_move`, `routes_lead_to_the_keys`,
 `reads_find_the_last_write`, `transfers_are_atomic`, `refusals_are_final`, `receipts_are_kept`,
 `moves_end`, `the_source_keeps_the_rest`, `heirs_are_targets`, `only_a_credit_is_late`,
 `no_transfer_overdraws`, `a_slot_moves_and_is_served`, `a_transfer_pays`,
-`an_operator_leaves_records`.
+`a_lock_holds_until_its_transfer_is_aborted`, `an_operator_leaves_records`.
 Upgrade from version 33044ddc: proved after a full stop. Rollback: not proved.
 Proof checked: yes. The proof checker has confirmed every obligation with cvc5.
 Validated: yes. Z3 has shown that every step of this code is a step of the spec's model.
@@ -175,33 +175,33 @@ SPEC: Final = "../specs/sharded_documents.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "ba187720bc21247eea3815747c491f7213084f67fc5757ac8a319f6cf2456b1a"
 # Identifies the same spec in the data, traces and handshakes of older modules.
-LEGACY_SHA256: Final = "cc53abaf1006a0a31a410c8a079c0b1377b6a6e61e09dd2ac7f1754090e82147"
+LEGACY_SHA256: Final = "eaa0fb2c4a89f9ff9f878144affdf6342b02a256bacabab20146aadd0447bae7"
 PROVED: Final = True
 
 # --- what the spec says of its claims ---
 
-# sharded_documents.accord:572  safety routes_lead_to_the_keys:
+# sharded_documents.accord:583  safety routes_lead_to_the_keys:
 # A current route can fail only at the source of a move that is under way.
 
-# sharded_documents.accord:578  safety reads_find_the_last_write:
+# sharded_documents.accord:589  safety reads_find_the_last_write:
 # The assertions of `Put` and `Get` carry this over to what clients are told.
 
-# sharded_documents.accord:582  safety transfers_are_atomic:
+# sharded_documents.accord:593  safety transfers_are_atomic:
 # Only `replace` and `decide` change `balance`, and a client sees only rows without a lock.
 
-# sharded_documents.accord:586  safety refusals_are_final:
+# sharded_documents.accord:597  safety refusals_are_final:
 # No late call commits a transfer that its client was told to repeat.
 
-# sharded_documents.accord:590  safety receipts_are_kept:
+# sharded_documents.accord:601  safety receipts_are_kept:
 # So `decide` can assert that no two transfers commit with one receipt.
 
-# sharded_documents.accord:714  safety the_source_keeps_the_rest:
+# sharded_documents.accord:725  safety the_source_keeps_the_rest:
 # So losing the target of a move loses only the pages that have reached it.
 
-# sharded_documents.accord:732  safety heirs_are_targets:
+# sharded_documents.accord:743  safety heirs_are_targets:
 # So a source can name a group that a restored directory has forgotten.
 
-# sharded_documents.accord:920  safety no_transfer_overdraws:
+# sharded_documents.accord:931  safety no_transfer_overdraws:
 # A payer's row is `Committed` from the step that debits it. `Put` may store any value.
 
 NodeId: TypeAlias = str
@@ -400,7 +400,7 @@ class Vote(enum.Enum):
     NO = "No"
 
 
-# sharded_documents.accord:407  async on timeout refresh(slot) by slot:
+# sharded_documents.accord:415  async on timeout refresh(slot) by slot:
 class RouterRefreshAwaits(enum.Enum):
     """The values of Router.refresh."""
 
@@ -408,7 +408,7 @@ class RouterRefreshAwaits(enum.Enum):
     DIRECTORY_LOCATE = "Directory.locate"
 
 
-# sharded_documents.accord:410  async on request Put(id, key, value) by id when table[key.slot] is …
+# sharded_documents.accord:418  async on request Put(id, key, value) by id when table[key.slot] is …
 class RouterPutAwaits(enum.Enum):
     """The values of Router.Put."""
 
@@ -416,7 +416,7 @@ class RouterPutAwaits(enum.Enum):
     STORE_PUT = "Store.put"
 
 
-# sharded_documents.accord:420  async on request Get(id, key) by id when table[key.slot] is some r …
+# sharded_documents.accord:428  async on request Get(id, key) by id when table[key.slot] is some r …
 class RouterGetAwaits(enum.Enum):
     """The values of Router.Get."""
 
@@ -424,7 +424,7 @@ class RouterGetAwaits(enum.Enum):
     STORE_READ = "Store.read"
 
 
-# sharded_documents.accord:431  async on request Transfer(id, payer, payee, amount, receipt) by id …
+# sharded_documents.accord:439  async on request Transfer(id, payer, payee, amount, receipt) by id …
 class RouterTransferAwaits(enum.Enum):
     """The values of Router.Transfer."""
 
@@ -436,7 +436,7 @@ class RouterTransferAwaits(enum.Enum):
     STORE_FORGET = "Store.forget"
 
 
-# sharded_documents.accord:488  async on timeout resolve(key, version) by key when table[key.slot] …
+# sharded_documents.accord:498  async on timeout resolve(key, version) by key when table[key.slot] …
 class RouterResolveAwaits(enum.Enum):
     """The values of Router.resolve."""
 
@@ -449,7 +449,7 @@ class RouterResolveAwaits(enum.Enum):
     STORE_FORGET_2 = "Store.forget_2"
 
 
-# sharded_documents.accord:503  async on request Fetch(id, key) by id:
+# sharded_documents.accord:513  async on request Fetch(id, key) by id:
 class RouterFetchAwaits(enum.Enum):
     """The values of Router.Fetch."""
 
@@ -457,7 +457,7 @@ class RouterFetchAwaits(enum.Enum):
     STORE_READ_3 = "Store.read_3"
 
 
-# sharded_documents.accord:511  async on request Swap(id, key, expected, wanted, pauser) by id:
+# sharded_documents.accord:521  async on request Swap(id, key, expected, wanted, pauser) by id:
 class RouterSwapAwaits(enum.Enum):
     """The values of Router.Swap."""
 
@@ -465,7 +465,7 @@ class RouterSwapAwaits(enum.Enum):
     STORE_SWAP = "Store.swap"
 
 
-# sharded_documents.accord:522  async on request Move(slot, target) by slot:
+# sharded_documents.accord:532  async on request Move(slot, target) by slot:
 class MoverMoveAwaits(enum.Enum):
     """The values of Mover.Move."""
 
@@ -473,7 +473,7 @@ class MoverMoveAwaits(enum.Enum):
     DIRECTORY_BEGIN = "Directory.begin"
 
 
-# sharded_documents.accord:526  async on request Locate(slot) by slot:
+# sharded_documents.accord:536  async on request Locate(slot) by slot:
 class MoverLocateAwaits(enum.Enum):
     """The values of Mover.Locate."""
 
@@ -481,7 +481,7 @@ class MoverLocateAwaits(enum.Enum):
     DIRECTORY_LOCATE = "Directory.locate"
 
 
-# sharded_documents.accord:529  every 500 to 1000:
+# sharded_documents.accord:539  every 500 to 1000:
 class MoverEveryAwaits(enum.Enum):
     """The values of Mover.every."""
 
@@ -489,7 +489,7 @@ class MoverEveryAwaits(enum.Enum):
     DIRECTORY_UNFINISHED = "Directory.unfinished"
 
 
-# sharded_documents.accord:532  async on timeout copy(slot) by slot:
+# sharded_documents.accord:542  async on timeout copy(slot) by slot:
 class MoverCopyAwaits(enum.Enum):
     """The values of Mover.copy."""
 
@@ -502,7 +502,7 @@ class MoverCopyAwaits(enum.Enum):
     DIRECTORY_ADVANCE = "Directory.advance"
 
 
-# sharded_documents.accord:545  async on request Describe: output Described(await Directory.descri …
+# sharded_documents.accord:556  async on request Describe: output Described(await Directory.descri …
 class MoverDescribeAwaits(enum.Enum):
     """The values of Mover.Describe."""
 
@@ -510,7 +510,7 @@ class MoverDescribeAwaits(enum.Enum):
     DIRECTORY_DESCRIBE = "Directory.describe"
 
 
-# sharded_documents.accord:547  async on request Configure(expected, wanted, leaving):
+# sharded_documents.accord:558  async on request Configure(expected, wanted, leaving):
 class MoverConfigureAwaits(enum.Enum):
     """The values of Mover.Configure."""
 
@@ -518,7 +518,7 @@ class MoverConfigureAwaits(enum.Enum):
     DIRECTORY_CONFIGURE = "Directory.configure"
 
 
-# sharded_documents.accord:550  async on request Pause(group, expected, wanted):
+# sharded_documents.accord:561  async on request Pause(group, expected, wanted):
 class MoverPauseAwaits(enum.Enum):
     """The values of Mover.Pause."""
 
@@ -526,7 +526,7 @@ class MoverPauseAwaits(enum.Enum):
     STORE_SET_PAUSE = "Store.set_pause"
 
 
-# sharded_documents.accord:553  async on request Annotate(group, wanted):
+# sharded_documents.accord:564  async on request Annotate(group, wanted):
 class MoverAnnotateAwaits(enum.Enum):
     """The values of Mover.Annotate."""
 
@@ -535,7 +535,7 @@ class MoverAnnotateAwaits(enum.Enum):
     STORE_ANNOTATE = "Store.annotate"
 
 
-# sharded_documents.accord:557  async on request Survey(group, slot):
+# sharded_documents.accord:568  async on request Survey(group, slot):
 class MoverSurveyAwaits(enum.Enum):
     """The values of Mover.Survey."""
 
@@ -543,7 +543,7 @@ class MoverSurveyAwaits(enum.Enum):
     STORE_SURVEY = "Store.survey"
 
 
-# sharded_documents.accord:561  async on request Scan(group, slot, page):
+# sharded_documents.accord:572  async on request Scan(group, slot, page):
 class MoverScanAwaits(enum.Enum):
     """The values of Mover.Scan."""
 
@@ -902,7 +902,7 @@ Question: TypeAlias = Never
 # --- timers ---
 
 
-# sharded_documents.accord:385  timer refresh(slot: Slot) after 0 to 0
+# sharded_documents.accord:393  timer refresh(slot: Slot) after 0 to 0
 @dataclass(frozen=True, slots=True)
 class RefreshTimer:
     """The Router timer refresh."""
@@ -910,7 +910,7 @@ class RefreshTimer:
     slot: Slot
 
 
-# sharded_documents.accord:386  timer resolve(key: Key, version: Version) after 200 to 400
+# sharded_documents.accord:394  timer resolve(key: Key, version: Version) after 200 to 400
 @dataclass(frozen=True, slots=True)
 class ResolveTimer:
     """The Router timer resolve."""
@@ -919,7 +919,7 @@ class ResolveTimer:
     version: Version
 
 
-# sharded_documents.accord:520  timer copy(slot: Slot) after 1 to 1
+# sharded_documents.accord:530  timer copy(slot: Slot) after 1 to 1
 @dataclass(frozen=True, slots=True)
 class CopyTimer:
     """The Mover timer copy."""
@@ -927,7 +927,7 @@ class CopyTimer:
     slot: Slot
 
 
-# sharded_documents.accord:529  every 500 to 1000:
+# sharded_documents.accord:539  every 500 to 1000:
 @dataclass(frozen=True, slots=True)
 class EveryTimer:
     """`every 500 to 1000` starts its task."""
@@ -1127,25 +1127,25 @@ class Directory:
         """Take the first step after a crash."""
         return None
 
-    # sharded_documents.accord:408  table[slot] := await Directory.locate(slot)
+    # sharded_documents.accord:416  table[slot] := await Directory.locate(slot)
     def locate_of_router_runs(self, request: RouterDirectoryLocateRuns) -> Effects | None:
-        """`await Directory.locate(slot)` in line 408 takes effect."""
+        """`await Directory.locate(slot)` in line 416 takes effect."""
         slot = request.slot
         effects: Effects = []
         self.locate(slot, effects)
         return effects
 
-    # sharded_documents.accord:494  if await Directory.locate(partner.slot) is some found:
+    # sharded_documents.accord:504  if await Directory.locate(partner.slot) is some found:
     def locate_2_of_router_runs(self, request: RouterDirectoryLocate2Runs) -> Effects | None:
-        """`await Directory.locate(partner.slot)` in line 494 takes effect."""
+        """`await Directory.locate(partner.slot)` in line 504 takes effect."""
         slot = request.slot
         effects: Effects = []
         self.locate(slot, effects)
         return effects
 
-    # sharded_documents.accord:523  output Located(slot, await Directory.begin(slot, target))
+    # sharded_documents.accord:533  output Located(slot, await Directory.begin(slot, target))
     def begin_of_mover_runs(self, request: MoverDirectoryBeginRuns) -> Effects | None:
-        """`await Directory.begin(slot, target)` in line 523 takes effect."""
+        """`await Directory.begin(slot, target)` in line 533 takes effect."""
         slot = request.slot
         target = request.target
         writes: Writes = {}
@@ -1167,37 +1167,37 @@ class Directory:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:523  output Located(slot, await Directory.begin(slot, target))
+    # sharded_documents.accord:533  output Located(slot, await Directory.begin(slot, target))
     def begin_of_mover_delayed(self, request: MoverDirectoryBeginDelayed) -> Effects | None:
-        """`await Directory.begin(slot, target)` in line 523 is held up."""
+        """`await Directory.begin(slot, target)` in line 533 is held up."""
         return []
 
-    # sharded_documents.accord:527  output Located(slot, await Directory.locate(slot))
+    # sharded_documents.accord:537  output Located(slot, await Directory.locate(slot))
     def locate_of_mover_runs(self, request: MoverDirectoryLocateRuns) -> Effects | None:
-        """`await Directory.locate(slot)` in line 527 takes effect."""
+        """`await Directory.locate(slot)` in line 537 takes effect."""
         slot = request.slot
         effects: Effects = []
         self.locate(slot, effects)
         return effects
 
-    # sharded_documents.accord:530  for slot in await Directory.unfinished(): arm copy(slot) if idle
+    # sharded_documents.accord:540  for slot in await Directory.unfinished(): arm copy(slot) if idle
     def unfinished_of_mover_runs(self, request: MoverDirectoryUnfinishedRuns) -> Effects | None:
-        """`await Directory.unfinished()` in line 530 takes effect."""
+        """`await Directory.unfinished()` in line 540 takes effect."""
         effects: Effects = []
         self.unfinished(effects)
         return effects
 
-    # sharded_documents.accord:534  let route = await Directory.locate(slot)
+    # sharded_documents.accord:544  let route = await Directory.locate(slot)
     def locate_2_of_mover_runs(self, request: MoverDirectoryLocate2Runs) -> Effects | None:
-        """`await Directory.locate(slot)` in line 534 takes effect."""
+        """`await Directory.locate(slot)` in line 544 takes effect."""
         slot = request.slot
         effects: Effects = []
         self.locate(slot, effects)
         return effects
 
-    # sharded_documents.accord:542  await Directory.advance(slot, move, page)
+    # sharded_documents.accord:553  await Directory.advance(slot, move, page)
     def advance_of_mover_runs(self, request: MoverDirectoryAdvanceRuns) -> Effects | None:
-        """`await Directory.advance(slot, move, page)` in line 542 takes effect."""
+        """`await Directory.advance(slot, move, page)` in line 553 takes effect."""
         slot = request.slot
         move = request.move
         page = request.page
@@ -1221,21 +1221,21 @@ class Directory:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:542  await Directory.advance(slot, move, page)
+    # sharded_documents.accord:553  await Directory.advance(slot, move, page)
     def advance_of_mover_delayed(self, request: MoverDirectoryAdvanceDelayed) -> Effects | None:
-        """`await Directory.advance(slot, move, page)` in line 542 is held up."""
+        """`await Directory.advance(slot, move, page)` in line 553 is held up."""
         return []
 
-    # sharded_documents.accord:545  async on request Describe: output Described(await Directory.de …
+    # sharded_documents.accord:556  async on request Describe: output Described(await Directory.de …
     def describe_of_mover_runs(self, request: MoverDirectoryDescribeRuns) -> Effects | None:
-        """`await Directory.describe()` in line 545 takes effect."""
+        """`await Directory.describe()` in line 556 takes effect."""
         effects: Effects = []
         self.describe(effects)
         return effects
 
-    # sharded_documents.accord:548  output Described(await Directory.configure(expected, wanted, l …
+    # sharded_documents.accord:559  output Described(await Directory.configure(expected, wanted, l …
     def configure_of_mover_runs(self, request: MoverDirectoryConfigureRuns) -> Effects | None:
-        """`await Directory.configure(expected, wanted, leaving)` in line 548 takes effect."""
+        """`await Directory.configure(expected, wanted, leaving)` in line 559 takes effect."""
         expected = request.expected
         wanted = request.wanted
         leaving = request.leaving
@@ -1259,9 +1259,9 @@ class Directory:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:548  output Described(await Directory.configure(expected, wanted, l …
+    # sharded_documents.accord:559  output Described(await Directory.configure(expected, wanted, l …
     def configure_of_mover_delayed(self, request: MoverDirectoryConfigureDelayed) -> Effects | None:
-        """`await Directory.configure(expected, wanted, leaving)` in line 548 is held up."""
+        """`await Directory.configure(expected, wanted, leaving)` in line 559 is held up."""
         return []
 
     # sharded_documents.accord:129  operation locate(slot: Slot): option Route = routes[slot]
@@ -1889,9 +1889,9 @@ class Store:
         """Take the first step after a crash."""
         return None
 
-    # sharded_documents.accord:412  let row = await Store[holder(route, key.page)].put(key, value)
+    # sharded_documents.accord:420  let row = await Store[holder(route, key.page)].put(key, value)
     def put_of_router_runs(self, request: RouterStorePutRuns) -> Effects | None:
-        """`await Store[holder(route, key.page)].put(key, value)` in line 412 takes effect."""
+        """`await Store[holder(route, key.page)].put(key, value)` in line 420 takes effect."""
         group = request.group
         key = request.key
         value = request.value
@@ -1902,7 +1902,7 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:227  operation put(key: Key, value: int): option Row:
+    # sharded_documents.accord:228  operation put(key: Key, value: int): option Row:
     def put_lands(self, request: StorePutLands) -> Effects | None:
         """A call of Store.put takes effect although nobody waits for it."""
         group = request.group
@@ -1915,23 +1915,23 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:412  let row = await Store[holder(route, key.page)].put(key, value)
+    # sharded_documents.accord:420  let row = await Store[holder(route, key.page)].put(key, value)
     def put_of_router_delayed(self, request: RouterStorePutDelayed) -> Effects | None:
-        """`await Store[holder(route, key.page)].put(key, value)` in line 412 is held up."""
+        """`await Store[holder(route, key.page)].put(key, value)` in line 420 is held up."""
         return []
 
-    # sharded_documents.accord:423  let row = await Store[holder(route, key.page)].read(key)
+    # sharded_documents.accord:431  let row = await Store[holder(route, key.page)].read(key)
     def read_of_router_runs(self, request: RouterStoreReadRuns) -> Effects | None:
-        """`await Store[holder(route, key.page)].read(key)` in line 423 takes effect."""
+        """`await Store[holder(route, key.page)].read(key)` in line 431 takes effect."""
         group = request.group
         key = request.key
         effects: Effects = []
         self.read(group, key, effects)
         return effects
 
-    # sharded_documents.accord:439  let found = await Store[paying].examine(payer, receipt)
+    # sharded_documents.accord:447  let found = await Store[paying].examine(payer, receipt)
     def examine_of_router_runs(self, request: RouterStoreExamineRuns) -> Effects | None:
-        """`await Store[paying].examine(payer, receipt)` in line 439 takes effect."""
+        """`await Store[paying].examine(payer, receipt)` in line 447 takes effect."""
         group = request.group
         payer = request.payer
         receipt = request.receipt
@@ -1939,7 +1939,7 @@ class Store:
         self.examine(group, payer, receipt, effects)
         return effects
 
-    # sharded_documents.accord:246  operation examine(payer: Key, receipt: option Receipt): option …
+    # sharded_documents.accord:247  operation examine(payer: Key, receipt: option Receipt): option …
     def examine_lands(self, request: StoreExamineLands) -> Effects | None:
         """A call of Store.examine takes effect although nobody waits for it."""
         group = request.group
@@ -1949,14 +1949,14 @@ class Store:
         self.examine(group, payer, receipt, effects)
         return effects
 
-    # sharded_documents.accord:439  let found = await Store[paying].examine(payer, receipt)
+    # sharded_documents.accord:447  let found = await Store[paying].examine(payer, receipt)
     def examine_of_router_delayed(self, request: RouterStoreExamineDelayed) -> Effects | None:
-        """`await Store[paying].examine(payer, receipt)` in line 439 is held up."""
+        """`await Store[paying].examine(payer, receipt)` in line 447 is held up."""
         return []
 
-    # sharded_documents.accord:456  match await Store[paid].prepare(payee, payer, seen, amount):
+    # sharded_documents.accord:464  match await Store[paid].prepare(payee, payer, seen, amount):
     def prepare_of_router_runs(self, request: RouterStorePrepareRuns) -> Effects | None:
-        """`await Store[paid].prepare(payee, payer, seen, amount)` in line 456 takes effect."""
+        """`await Store[paid].prepare(payee, payer, seen, amount)` in line 464 takes effect."""
         group = request.group
         payee = request.payee
         payer = request.payer
@@ -1969,7 +1969,7 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:254  operation prepare(payee: Key, payer: Key, seen: Version, amoun …
+    # sharded_documents.accord:255  operation prepare(payee: Key, payer: Key, seen: Version, amoun …
     def prepare_lands(self, request: StorePrepareLands) -> Effects | None:
         """A call of Store.prepare takes effect although nobody waits for it."""
         group = request.group
@@ -1984,14 +1984,14 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:456  match await Store[paid].prepare(payee, payer, seen, amount):
+    # sharded_documents.accord:464  match await Store[paid].prepare(payee, payer, seen, amount):
     def prepare_of_router_delayed(self, request: RouterStorePrepareDelayed) -> Effects | None:
-        """`await Store[paid].prepare(payee, payer, seen, amount)` in line 456 is held up."""
+        """`await Store[paid].prepare(payee, payer, seen, amount)` in line 464 is held up."""
         return []
 
-    # sharded_documents.accord:462  let fate = await Store[paying].decide(
+    # sharded_documents.accord:470  let fate = await Store[paying].decide(
     def decide_of_router_runs(self, request: RouterStoreDecideRuns) -> Effects | None:
-        """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 462 takes effect."""  # noqa: E501
+        """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 470 takes effect."""  # noqa: E501
         group = request.group
         payer = request.payer
         seen = request.seen
@@ -2007,7 +2007,7 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:269  operation decide(
+    # sharded_documents.accord:270  operation decide(
     def decide_lands(self, request: StoreDecideLands) -> Effects | None:
         """A call of Store.decide takes effect although nobody waits for it."""
         group = request.group
@@ -2025,14 +2025,14 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:462  let fate = await Store[paying].decide(
+    # sharded_documents.accord:470  let fate = await Store[paying].decide(
     def decide_of_router_delayed(self, request: RouterStoreDecideDelayed) -> Effects | None:
-        """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 462 is held up."""  # noqa: E501
+        """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 470 is held up."""  # noqa: E501
         return []
 
-    # sharded_documents.accord:471  if await Store[paid].unlock(payee, prepared, committed):
+    # sharded_documents.accord:479  if await Store[paid].unlock(payee, prepared, committed):
     def unlock_of_router_runs(self, request: RouterStoreUnlockRuns) -> Effects | None:
-        """`await Store[paid].unlock(payee, prepared, committed)` in line 471 takes effect."""
+        """`await Store[paid].unlock(payee, prepared, committed)` in line 479 takes effect."""
         group = request.group
         key = request.key
         version = request.version
@@ -2044,7 +2044,7 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:300  operation unlock(key: Key, version: Version, committed: bool): …
+    # sharded_documents.accord:304  operation unlock(key: Key, version: Version, committed: bool): …
     def unlock_lands(self, request: StoreUnlockLands) -> Effects | None:
         """A call of Store.unlock takes effect although nobody waits for it."""
         group = request.group
@@ -2058,14 +2058,14 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:471  if await Store[paid].unlock(payee, prepared, committed):
+    # sharded_documents.accord:479  if await Store[paid].unlock(payee, prepared, committed):
     def unlock_of_router_delayed(self, request: RouterStoreUnlockDelayed) -> Effects | None:
-        """`await Store[paid].unlock(payee, prepared, committed)` in line 471 is held up."""
+        """`await Store[paid].unlock(payee, prepared, committed)` in line 479 is held up."""
         return []
 
-    # sharded_documents.accord:472  await Store[paying].forget(payer, payee, prepared)
+    # sharded_documents.accord:480  await Store[paying].forget(payer, payee, prepared)
     def forget_of_router_runs(self, request: RouterStoreForgetRuns) -> Effects | None:
-        """`await Store[paying].forget(payer, payee, prepared)` in line 472 takes effect."""
+        """`await Store[paying].forget(payer, payee, prepared)` in line 480 takes effect."""
         group = request.group
         payer = request.payer
         payee = request.payee
@@ -2077,7 +2077,7 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:307  operation forget(payer: Key, payee: Key, prepared: Version):
+    # sharded_documents.accord:312  operation forget(payer: Key, payee: Key, prepared: Version):
     def forget_lands(self, request: StoreForgetLands) -> Effects | None:
         """A call of Store.forget takes effect although nobody waits for it."""
         group = request.group
@@ -2091,23 +2091,23 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:472  await Store[paying].forget(payer, payee, prepared)
+    # sharded_documents.accord:480  await Store[paying].forget(payer, payee, prepared)
     def forget_of_router_delayed(self, request: RouterStoreForgetDelayed) -> Effects | None:
-        """`await Store[paying].forget(payer, payee, prepared)` in line 472 is held up."""
+        """`await Store[paying].forget(payer, payee, prepared)` in line 480 is held up."""
         return []
 
-    # sharded_documents.accord:491  let row = await Store[here].read(key)
+    # sharded_documents.accord:501  let row = await Store[here].read(key)
     def read_2_of_router_runs(self, request: RouterStoreRead2Runs) -> Effects | None:
-        """`await Store[here].read(key)` in line 491 takes effect."""
+        """`await Store[here].read(key)` in line 501 takes effect."""
         group = request.group
         key = request.key
         effects: Effects = []
         self.read(group, key, effects)
         return effects
 
-    # sharded_documents.accord:497  let fate = await Store[there].decide(
+    # sharded_documents.accord:507  let fate = await Store[there].decide(
     def decide_2_of_router_runs(self, request: RouterStoreDecide2Runs) -> Effects | None:
-        """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 497 takes effect."""  # noqa: E501
+        """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 507 takes effect."""  # noqa: E501
         group = request.group
         payer = request.payer
         seen = request.seen
@@ -2123,14 +2123,14 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:497  let fate = await Store[there].decide(
+    # sharded_documents.accord:507  let fate = await Store[there].decide(
     def decide_2_of_router_delayed(self, request: RouterStoreDecide2Delayed) -> Effects | None:
-        """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 497 is held up."""  # noqa: E501
+        """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 507 is held up."""  # noqa: E501
         return []
 
-    # sharded_documents.accord:499  if fate is some committed: await Store[here].unlock(key, versi …
+    # sharded_documents.accord:509  if fate is some committed: await Store[here].unlock(key, versi …
     def unlock_2_of_router_runs(self, request: RouterStoreUnlock2Runs) -> Effects | None:
-        """`await Store[here].unlock(key, version, committed)` in line 499 takes effect."""
+        """`await Store[here].unlock(key, version, committed)` in line 509 takes effect."""
         group = request.group
         key = request.key
         version = request.version
@@ -2142,14 +2142,14 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:499  if fate is some committed: await Store[here].unlock(key, versi …
+    # sharded_documents.accord:509  if fate is some committed: await Store[here].unlock(key, versi …
     def unlock_2_of_router_delayed(self, request: RouterStoreUnlock2Delayed) -> Effects | None:
-        """`await Store[here].unlock(key, version, committed)` in line 499 is held up."""
+        """`await Store[here].unlock(key, version, committed)` in line 509 is held up."""
         return []
 
-    # sharded_documents.accord:500  elif await Store[there].unlock(partner, other, true):
+    # sharded_documents.accord:510  elif await Store[there].unlock(partner, other, true):
     def unlock_3_of_router_runs(self, request: RouterStoreUnlock3Runs) -> Effects | None:
-        """`await Store[there].unlock(partner, other, true)` in line 500 takes effect."""
+        """`await Store[there].unlock(partner, other, true)` in line 510 takes effect."""
         group = request.group
         key = request.key
         version = request.version
@@ -2161,14 +2161,14 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:500  elif await Store[there].unlock(partner, other, true):
+    # sharded_documents.accord:510  elif await Store[there].unlock(partner, other, true):
     def unlock_3_of_router_delayed(self, request: RouterStoreUnlock3Delayed) -> Effects | None:
-        """`await Store[there].unlock(partner, other, true)` in line 500 is held up."""
+        """`await Store[there].unlock(partner, other, true)` in line 510 is held up."""
         return []
 
-    # sharded_documents.accord:501  await Store[here].forget(key, partner, other)
+    # sharded_documents.accord:511  await Store[here].forget(key, partner, other)
     def forget_2_of_router_runs(self, request: RouterStoreForget2Runs) -> Effects | None:
-        """`await Store[here].forget(key, partner, other)` in line 501 takes effect."""
+        """`await Store[here].forget(key, partner, other)` in line 511 takes effect."""
         group = request.group
         payer = request.payer
         payee = request.payee
@@ -2180,23 +2180,23 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:501  await Store[here].forget(key, partner, other)
+    # sharded_documents.accord:511  await Store[here].forget(key, partner, other)
     def forget_2_of_router_delayed(self, request: RouterStoreForget2Delayed) -> Effects | None:
-        """`await Store[here].forget(key, partner, other)` in line 501 is held up."""
+        """`await Store[here].forget(key, partner, other)` in line 511 is held up."""
         return []
 
-    # sharded_documents.accord:506  let row = await Store[holder(route, key.page)].read(key)
+    # sharded_documents.accord:516  let row = await Store[holder(route, key.page)].read(key)
     def read_3_of_router_runs(self, request: RouterStoreRead3Runs) -> Effects | None:
-        """`await Store[holder(route, key.page)].read(key)` in line 506 takes effect."""
+        """`await Store[holder(route, key.page)].read(key)` in line 516 takes effect."""
         group = request.group
         key = request.key
         effects: Effects = []
         self.read(group, key, effects)
         return effects
 
-    # sharded_documents.accord:514  let row = await Store[holder(route, key.page)].swap(key, expec …
+    # sharded_documents.accord:524  let row = await Store[holder(route, key.page)].swap(key, expec …
     def swap_of_router_runs(self, request: RouterStoreSwapRuns) -> Effects | None:
-        """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 514 takes effect."""  # noqa: E501
+        """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 524 takes effect."""  # noqa: E501
         group = request.group
         key = request.key
         expected = request.expected
@@ -2209,7 +2209,7 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:234  operation swap(
+    # sharded_documents.accord:235  operation swap(
     def swap_lands(self, request: StoreSwapLands) -> Effects | None:
         """A call of Store.swap takes effect although nobody waits for it."""
         group = request.group
@@ -2224,14 +2224,14 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:514  let row = await Store[holder(route, key.page)].swap(key, expec …
+    # sharded_documents.accord:524  let row = await Store[holder(route, key.page)].swap(key, expec …
     def swap_of_router_delayed(self, request: RouterStoreSwapDelayed) -> Effects | None:
-        """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 514 is held up."""  # noqa: E501
+        """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 524 is held up."""  # noqa: E501
         return []
 
-    # sharded_documents.accord:537  await Store[target].ping(slot, move, boundary)
+    # sharded_documents.accord:548  await Store[target].ping(slot, move, boundary)
     def ping_of_mover_runs(self, request: MoverStorePingRuns) -> Effects | None:
-        """`await Store[target].ping(slot, move, boundary)` in line 537 takes effect."""
+        """`await Store[target].ping(slot, move, boundary)` in line 548 takes effect."""
         group = request.group
         slot = request.slot
         move = request.move
@@ -2240,7 +2240,7 @@ class Store:
         self.ping(group, slot, move, boundary, effects)
         return effects
 
-    # sharded_documents.accord:338  operation ping(slot: Slot, move: Epoch, boundary: option Page):
+    # sharded_documents.accord:344  operation ping(slot: Slot, move: Epoch, boundary: option Page):
     def ping_lands(self, request: StorePingLands) -> Effects | None:
         """A call of Store.ping takes effect although nobody waits for it."""
         group = request.group
@@ -2251,14 +2251,14 @@ class Store:
         self.ping(group, slot, move, boundary, effects)
         return effects
 
-    # sharded_documents.accord:537  await Store[target].ping(slot, move, boundary)
+    # sharded_documents.accord:548  await Store[target].ping(slot, move, boundary)
     def ping_of_mover_delayed(self, request: MoverStorePingDelayed) -> Effects | None:
-        """`await Store[target].ping(slot, move, boundary)` in line 537 is held up."""
+        """`await Store[target].ping(slot, move, boundary)` in line 548 is held up."""
         return []
 
-    # sharded_documents.accord:538  let (page, batch, is_latest) = await Store[source].freeze(slot …
+    # sharded_documents.accord:549  let (page, batch, is_latest) = await Store[source].freeze(slot …
     def freeze_of_mover_runs(self, request: MoverStoreFreezeRuns) -> Effects | None:
-        """`await Store[source].freeze(slot, move, target)` in line 538 takes effect."""
+        """`await Store[source].freeze(slot, move, target)` in line 549 takes effect."""
         group = request.group
         slot = request.slot
         move = request.move
@@ -2270,7 +2270,7 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:343  operation freeze(slot: Slot, move: Epoch, target: Group): (Pag …
+    # sharded_documents.accord:349  operation freeze(slot: Slot, move: Epoch, target: Group): (Pag …
     def freeze_lands(self, request: StoreFreezeLands) -> Effects | None:
         """A call of Store.freeze takes effect although nobody waits for it."""
         group = request.group
@@ -2284,14 +2284,14 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:538  let (page, batch, is_latest) = await Store[source].freeze(slot …
+    # sharded_documents.accord:549  let (page, batch, is_latest) = await Store[source].freeze(slot …
     def freeze_of_mover_delayed(self, request: MoverStoreFreezeDelayed) -> Effects | None:
-        """`await Store[source].freeze(slot, move, target)` in line 538 is held up."""
+        """`await Store[source].freeze(slot, move, target)` in line 549 is held up."""
         return []
 
-    # sharded_documents.accord:540  await Store[target].install(slot, move, page, batch)
+    # sharded_documents.accord:551  await Store[target].install(slot, move, page, batch)
     def install_of_mover_runs(self, request: MoverStoreInstallRuns) -> Effects | None:
-        """`await Store[target].install(slot, move, page, batch)` in line 540 takes effect."""
+        """`await Store[target].install(slot, move, page, batch)` in line 551 takes effect."""
         group = request.group
         slot = request.slot
         move = request.move
@@ -2304,7 +2304,7 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:364  operation install(slot: Slot, move: Epoch, page: Page, batch: …
+    # sharded_documents.accord:371  operation install(slot: Slot, move: Epoch, page: Page, batch: …
     def install_lands(self, request: StoreInstallLands) -> Effects | None:
         """A call of Store.install takes effect although nobody waits for it."""
         group = request.group
@@ -2319,14 +2319,14 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:540  await Store[target].install(slot, move, page, batch)
+    # sharded_documents.accord:551  await Store[target].install(slot, move, page, batch)
     def install_of_mover_delayed(self, request: MoverStoreInstallDelayed) -> Effects | None:
-        """`await Store[target].install(slot, move, page, batch)` in line 540 is held up."""
+        """`await Store[target].install(slot, move, page, batch)` in line 551 is held up."""
         return []
 
-    # sharded_documents.accord:541  await Store[source].drop(slot, move, page)
+    # sharded_documents.accord:552  await Store[source].drop(slot, move, page)
     def drop_of_mover_runs(self, request: MoverStoreDropRuns) -> Effects | None:
-        """`await Store[source].drop(slot, move, page)` in line 541 takes effect."""
+        """`await Store[source].drop(slot, move, page)` in line 552 takes effect."""
         group = request.group
         slot = request.slot
         move = request.move
@@ -2338,7 +2338,7 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:374  operation drop(slot: Slot, move: Epoch, page: Page):
+    # sharded_documents.accord:381  operation drop(slot: Slot, move: Epoch, page: Page):
     def drop_lands(self, request: StoreDropLands) -> Effects | None:
         """A call of Store.drop takes effect although nobody waits for it."""
         group = request.group
@@ -2352,14 +2352,14 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:541  await Store[source].drop(slot, move, page)
+    # sharded_documents.accord:552  await Store[source].drop(slot, move, page)
     def drop_of_mover_delayed(self, request: MoverStoreDropDelayed) -> Effects | None:
-        """`await Store[source].drop(slot, move, page)` in line 541 is held up."""
+        """`await Store[source].drop(slot, move, page)` in line 552 is held up."""
         return []
 
-    # sharded_documents.accord:551  output Paused(await Store[group].set_pause(expected, wanted))
+    # sharded_documents.accord:562  output Paused(await Store[group].set_pause(expected, wanted))
     def set_pause_of_mover_runs(self, request: MoverStoreSetPauseRuns) -> Effects | None:
-        """`await Store[group].set_pause(expected, wanted)` in line 551 takes effect."""
+        """`await Store[group].set_pause(expected, wanted)` in line 562 takes effect."""
         group = request.group
         expected = request.expected
         wanted = request.wanted
@@ -2370,7 +2370,7 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:312  operation set_pause(expected: option Id, wanted: option Id): o …
+    # sharded_documents.accord:318  operation set_pause(expected: option Id, wanted: option Id): o …
     def set_pause_lands(self, request: StoreSetPauseLands) -> Effects | None:
         """A call of Store.set_pause takes effect although nobody waits for it."""
         group = request.group
@@ -2383,22 +2383,22 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:551  output Paused(await Store[group].set_pause(expected, wanted))
+    # sharded_documents.accord:562  output Paused(await Store[group].set_pause(expected, wanted))
     def set_pause_of_mover_delayed(self, request: MoverStoreSetPauseDelayed) -> Effects | None:
-        """`await Store[group].set_pause(expected, wanted)` in line 551 is held up."""
+        """`await Store[group].set_pause(expected, wanted)` in line 562 is held up."""
         return []
 
-    # sharded_documents.accord:554  let expected = await Store[group].recall()
+    # sharded_documents.accord:565  let expected = await Store[group].recall()
     def recall_of_mover_runs(self, request: MoverStoreRecallRuns) -> Effects | None:
-        """`await Store[group].recall()` in line 554 takes effect."""
+        """`await Store[group].recall()` in line 565 takes effect."""
         group = request.group
         effects: Effects = []
         self.recall(group, effects)
         return effects
 
-    # sharded_documents.accord:555  output Annotated(await Store[group].annotate(expected, wanted))
+    # sharded_documents.accord:566  output Annotated(await Store[group].annotate(expected, wanted))
     def annotate_of_mover_runs(self, request: MoverStoreAnnotateRuns) -> Effects | None:
-        """`await Store[group].annotate(expected, wanted)` in line 555 takes effect."""
+        """`await Store[group].annotate(expected, wanted)` in line 566 takes effect."""
         group = request.group
         expected = request.expected
         wanted = request.wanted
@@ -2409,7 +2409,7 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:321  operation annotate(expected: option Document, wanted: Document …
+    # sharded_documents.accord:327  operation annotate(expected: option Document, wanted: Document …
     def annotate_lands(self, request: StoreAnnotateLands) -> Effects | None:
         """A call of Store.annotate takes effect although nobody waits for it."""
         group = request.group
@@ -2422,23 +2422,23 @@ class Store:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # sharded_documents.accord:555  output Annotated(await Store[group].annotate(expected, wanted))
+    # sharded_documents.accord:566  output Annotated(await Store[group].annotate(expected, wanted))
     def annotate_of_mover_delayed(self, request: MoverStoreAnnotateDelayed) -> Effects | None:
-        """`await Store[group].annotate(expected, wanted)` in line 555 is held up."""
+        """`await Store[group].annotate(expected, wanted)` in line 566 is held up."""
         return []
 
-    # sharded_documents.accord:558  let (holding, pages) = await Store[group].survey(slot)
+    # sharded_documents.accord:569  let (holding, pages) = await Store[group].survey(slot)
     def survey_of_mover_runs(self, request: MoverStoreSurveyRuns) -> Effects | None:
-        """`await Store[group].survey(slot)` in line 558 takes effect."""
+        """`await Store[group].survey(slot)` in line 569 takes effect."""
         group = request.group
         slot = request.slot
         effects: Effects = []
         self.survey(group, slot, effects)
         return effects
 
-    # sharded_documents.accord:562  let (is_served, rows) = await Store[group].scan(slot, page)
+    # sharded_documents.accord:573  let (is_served, rows) = await Store[group].scan(slot, page)
     def scan_of_mover_runs(self, request: MoverStoreScanRuns) -> Effects | None:
-        """`await Store[group].scan(slot, page)` in line 562 takes effect."""
+        """`await Store[group].scan(slot, page)` in line 573 takes effect."""
         group = request.group
         slot = request.slot
         page = request.page
@@ -2506,7 +2506,7 @@ class Store:
         )
         self.pages.setdefault(group, {}).setdefault(key.slot, set()).add(key.page)
 
-    # sharded_documents.accord:193  procedure write(key: Key, before: Row, value: int, lock: optio …
+    # sharded_documents.accord:194  procedure write(key: Key, before: Row, value: int, lock: optio …
     def write(
         self, group: Group, key: Key, before: Row, value: int, lock: Lock | None, writes: Writes
     ) -> None:
@@ -2516,7 +2516,7 @@ class Store:
         written = Row(value, version, lock, before.document, is_blank)
         self.keep(group, key, written, writes)
 
-    # sharded_documents.accord:204  procedure replace(key: Key, wanted: Content):
+    # sharded_documents.accord:205  procedure replace(key: Key, wanted: Content):
     def replace(self, group: Group, key: Key, wanted: Content, writes: Writes) -> None:
         """Only transfers need versions, so a key that was never a balance is deleted entirely."""
         before = self.row(group, key)
@@ -2537,13 +2537,13 @@ class Store:
                 initial=True,
             )
 
-    # sharded_documents.accord:225  operation read(key: Key): option Row = some row(key) if serves …
+    # sharded_documents.accord:226  operation read(key: Key): option Row = some row(key) if serves …
     def read(self, group: Group, key: Key, effects: Effects) -> None:
         """The operation read."""
         result = self.row(group, key) if self.serves(group, key) else None
         effects.append(Tell(StoreReadReturns(result)))
 
-    # sharded_documents.accord:227  operation put(key: Key, value: int): option Row:
+    # sharded_documents.accord:228  operation put(key: Key, value: int): option Row:
     def put(self, group: Group, key: Key, value: int, writes: Writes, effects: Effects) -> None:
         """The operation put."""
         if not self.serves(group, key) or self.pause.get(group) is not None:
@@ -2555,7 +2555,7 @@ class Store:
             result_ = self.row(group, key)
             effects.append(Tell(StorePutReturns(result_)))
 
-    # sharded_documents.accord:234  operation swap(
+    # sharded_documents.accord:235  operation swap(
     def swap(
         self,
         group: Group,
@@ -2577,7 +2577,7 @@ class Store:
             result_ = before
             effects.append(Tell(StoreSwapReturns(result_)))
 
-    # sharded_documents.accord:246  operation examine(payer: Key, receipt: option Receipt): option …
+    # sharded_documents.accord:247  operation examine(payer: Key, receipt: option Receipt): option …
     def examine(self, group: Group, payer: Key, receipt: Receipt | None, effects: Effects) -> None:
         """Return the payer's row, and the note of an earlier transfer with this receipt."""
         if not self.serves(group, payer) or self.pause.get(group) is not None:
@@ -2598,7 +2598,7 @@ class Store:
                     )
                     effects.append(Tell(StoreExamineReturns(result___)))
 
-    # sharded_documents.accord:254  operation prepare(payee: Key, payer: Key, seen: Version, amoun …
+    # sharded_documents.accord:255  operation prepare(payee: Key, payer: Key, seen: Version, amoun …
     def prepare(
         self,
         group: Group,
@@ -2634,7 +2634,7 @@ class Store:
             result_ = (vote, self.row(group, payee).version)
             effects.append(Tell(StorePrepareReturns(result_)))
 
-    # sharded_documents.accord:269  operation decide(
+    # sharded_documents.accord:270  operation decide(
     def decide(
         self,
         group: Group,
@@ -2677,7 +2677,7 @@ class Store:
             result_ = committed
             effects.append(Tell(StoreDecideReturns(result_)))
 
-    # sharded_documents.accord:300  operation unlock(key: Key, version: Version, committed: bool): …
+    # sharded_documents.accord:304  operation unlock(key: Key, version: Version, committed: bool): …
     def unlock(
         self,
         group: Group,
@@ -2707,7 +2707,7 @@ class Store:
             result = True
             effects.append(Tell(StoreUnlockReturns(result)))
 
-    # sharded_documents.accord:307  operation forget(payer: Key, payee: Key, prepared: Version):
+    # sharded_documents.accord:312  operation forget(payer: Key, payee: Key, prepared: Version):
     def forget(
         self,
         group: Group,
@@ -2724,7 +2724,7 @@ class Store:
             )
         effects.append(Tell(StoreForgetReturns()))
 
-    # sharded_documents.accord:312  operation set_pause(expected: option Id, wanted: option Id): o …
+    # sharded_documents.accord:318  operation set_pause(expected: option Id, wanted: option Id): o …
     def set_pause(
         self, group: Group, expected: Id | None, wanted: Id | None, writes: Writes, effects: Effects
     ) -> None:
@@ -2737,13 +2737,13 @@ class Store:
         result = before
         effects.append(Tell(StoreSetPauseReturns(result)))
 
-    # sharded_documents.accord:319  operation recall(): option Document = notes
+    # sharded_documents.accord:325  operation recall(): option Document = notes
     def recall(self, group: Group, effects: Effects) -> None:
         """The operation recall."""
         result = self.notes.get(group)
         effects.append(Tell(StoreRecallReturns(result)))
 
-    # sharded_documents.accord:321  operation annotate(expected: option Document, wanted: Document …
+    # sharded_documents.accord:327  operation annotate(expected: option Document, wanted: Document …
     def annotate(
         self,
         group: Group,
@@ -2761,7 +2761,7 @@ class Store:
         result = self.notes.get(group)
         effects.append(Tell(StoreAnnotateReturns(result)))
 
-    # sharded_documents.accord:328  operation survey(slot: Slot): (Holding, set Page):
+    # sharded_documents.accord:334  operation survey(slot: Slot): (Holding, set Page):
     def survey(self, group: Group, slot: Slot, effects: Effects) -> None:
         """The operation survey."""
         move = self.epoch.get(group, {}).get(slot, EPOCH_ZERO) + 1
@@ -2775,7 +2775,7 @@ class Store:
         result = (holding, frozenset(self.pages.get(group, {}).get(slot, set())))
         effects.append(Tell(StoreSurveyReturns(result)))
 
-    # sharded_documents.accord:334  operation scan(slot: Slot, page: Page): (bool, map Name to Row):
+    # sharded_documents.accord:340  operation scan(slot: Slot, page: Page): (bool, map Name to Row):
     def scan(self, group: Group, slot: Slot, page: Page, effects: Effects) -> None:
         """Return whether this group serves a page, and the rows that it has of it."""
         result = (
@@ -2787,7 +2787,7 @@ class Store:
         )
         effects.append(Tell(StoreScanReturns(result)))
 
-    # sharded_documents.accord:338  operation ping(slot: Slot, move: Epoch, boundary: option Page):
+    # sharded_documents.accord:344  operation ping(slot: Slot, move: Epoch, boundary: option Page):
     def ping(
         self, group: Group, slot: Slot, move: Epoch, boundary: Page | None, effects: Effects
     ) -> None:
@@ -2802,7 +2802,7 @@ class Store:
         )
         effects.append(Tell(StorePingReturns()))
 
-    # sharded_documents.accord:343  operation freeze(slot: Slot, move: Epoch, target: Group): (Pag …
+    # sharded_documents.accord:349  operation freeze(slot: Slot, move: Epoch, target: Group): (Pag …
     def freeze(
         self, group: Group, slot: Slot, move: Epoch, target: Group, writes: Writes, effects: Effects
     ) -> None:
@@ -2848,7 +2848,7 @@ class Store:
             )
             effects.append(Tell(StoreFreezeReturns(result_)))
 
-    # sharded_documents.accord:364  operation install(slot: Slot, move: Epoch, page: Page, batch: …
+    # sharded_documents.accord:371  operation install(slot: Slot, move: Epoch, page: Page, batch: …
     def install(
         self,
         group: Group,
@@ -2884,7 +2884,7 @@ class Store:
             self.pages.setdefault(group, {}).setdefault(slot, set()).add(page)
             effects.append(Tell(StoreInstallReturns()))
 
-    # sharded_documents.accord:374  operation drop(slot: Slot, move: Epoch, page: Page):
+    # sharded_documents.accord:381  operation drop(slot: Slot, move: Epoch, page: Page):
     def drop(
         self, group: Group, slot: Slot, move: Epoch, page: Page, writes: Writes, effects: Effects
     ) -> None:
@@ -2939,7 +2939,7 @@ class Store:
         return None
 
 
-# sharded_documents.accord:382  role Router:
+# sharded_documents.accord:390  role Router:
 class Router:
     """A node of the role Router."""
 
@@ -3468,7 +3468,7 @@ class Router:
         """Take the first step after a crash."""
         return None
 
-    # sharded_documents.accord:407  async on timeout refresh(slot) by slot:
+    # sharded_documents.accord:415  async on timeout refresh(slot) by slot:
     def on_timeout_refresh(self, timer: RefreshTimer) -> Effects | None:
         """When the timer refresh has run out."""
         slot = timer.slot
@@ -3477,9 +3477,9 @@ class Router:
         self.refresh_awaits[slot] = RouterRefreshAwaits.DIRECTORY_LOCATE
         return [Tell(RouterDirectoryLocateCall(slot, slot))]
 
-    # sharded_documents.accord:408  table[slot] := await Directory.locate(slot)
+    # sharded_documents.accord:416  table[slot] := await Directory.locate(slot)
     def refresh_after_locate(self, request: RouterDirectoryLocateAnswered) -> Effects | None:
-        """`await Directory.locate(slot)` in line 408 is answered."""
+        """`await Directory.locate(slot)` in line 416 is answered."""
         by_slot = request.by_slot
         result = request.result
         if (
@@ -3492,9 +3492,9 @@ class Router:
         self.refresh_awaits.pop(by_slot, None)
         return []
 
-    # sharded_documents.accord:408  table[slot] := await Directory.locate(slot)
+    # sharded_documents.accord:416  table[slot] := await Directory.locate(slot)
     def refresh_locate_unknown(self, request: RouterDirectoryLocateUnknown) -> Effects | None:
-        """`await Directory.locate(slot)` in line 408 has an unknown outcome."""
+        """`await Directory.locate(slot)` in line 416 has an unknown outcome."""
         by_slot = request.by_slot
         if (
             self.refresh_awaits.get(by_slot, RouterRefreshAwaits.NONE)
@@ -3504,7 +3504,7 @@ class Router:
         self.refresh_awaits.pop(by_slot, None)
         return []
 
-    # sharded_documents.accord:410  async on request Put(id, key, value) by id when table[key.slot …
+    # sharded_documents.accord:418  async on request Put(id, key, value) by id when table[key.slot …
     def on_request_put(self, request: Put) -> Effects | None:
         """On the request Put."""
         id_ = request.id
@@ -3522,9 +3522,9 @@ class Router:
         self.put_awaits[id_] = RouterPutAwaits.STORE_PUT
         return [Tell(RouterStorePutCall(id_, put_group, key, value))]
 
-    # sharded_documents.accord:412  let row = await Store[holder(route, key.page)].put(key, value)
+    # sharded_documents.accord:420  let row = await Store[holder(route, key.page)].put(key, value)
     def put_after_put(self, request: RouterStorePutAnswered) -> Effects | None:
-        """`await Store[holder(route, key.page)].put(key, value)` in line 412 is answered."""
+        """`await Store[holder(route, key.page)].put(key, value)` in line 420 is answered."""
         by_id = request.by_id
         result = request.result
         if self.put_awaits.get(by_id, RouterPutAwaits.NONE) != RouterPutAwaits.STORE_PUT:
@@ -3546,9 +3546,9 @@ class Router:
         self.put_awaits.pop(by_id, None)
         return effects
 
-    # sharded_documents.accord:412  let row = await Store[holder(route, key.page)].put(key, value)
+    # sharded_documents.accord:420  let row = await Store[holder(route, key.page)].put(key, value)
     def put_put_unknown(self, request: RouterStorePutUnknown) -> Effects | None:
-        """`await Store[holder(route, key.page)].put(key, value)` in line 412 has an unknown outcome."""  # noqa: E501
+        """`await Store[holder(route, key.page)].put(key, value)` in line 420 has an unknown outcome."""  # noqa: E501
         by_id = request.by_id
         if self.put_awaits.get(by_id, RouterPutAwaits.NONE) != RouterPutAwaits.STORE_PUT:
             return None
@@ -3561,7 +3561,7 @@ class Router:
         self.put_awaits.pop(by_id, None)
         return [Arm(RefreshTimer(key.slot), 0, 0, if_idle=True)]
 
-    # sharded_documents.accord:420  async on request Get(id, key) by id when table[key.slot] is so …
+    # sharded_documents.accord:428  async on request Get(id, key) by id when table[key.slot] is so …
     def on_request_get(self, request: Get) -> Effects | None:
         """On the request Get."""
         id_ = request.id
@@ -3577,9 +3577,9 @@ class Router:
         self.get_awaits[id_] = RouterGetAwaits.STORE_READ
         return [Tell(RouterStoreReadCall(id_, read_group, key))]
 
-    # sharded_documents.accord:423  let row = await Store[holder(route, key.page)].read(key)
+    # sharded_documents.accord:431  let row = await Store[holder(route, key.page)].read(key)
     def get_after_read(self, request: RouterStoreReadAnswered) -> Effects | None:
-        """`await Store[holder(route, key.page)].read(key)` in line 423 is answered."""
+        """`await Store[holder(route, key.page)].read(key)` in line 431 is answered."""
         by_id = request.by_id
         result = request.result
         if self.get_awaits.get(by_id, RouterGetAwaits.NONE) != RouterGetAwaits.STORE_READ:
@@ -3600,9 +3600,9 @@ class Router:
         self.get_awaits.pop(by_id, None)
         return effects
 
-    # sharded_documents.accord:423  let row = await Store[holder(route, key.page)].read(key)
+    # sharded_documents.accord:431  let row = await Store[holder(route, key.page)].read(key)
     def get_read_unknown(self, request: RouterStoreReadUnknown) -> Effects | None:
-        """`await Store[holder(route, key.page)].read(key)` in line 423 has an unknown outcome."""
+        """`await Store[holder(route, key.page)].read(key)` in line 431 has an unknown outcome."""
         by_id = request.by_id
         if self.get_awaits.get(by_id, RouterGetAwaits.NONE) != RouterGetAwaits.STORE_READ:
             return None
@@ -3616,7 +3616,7 @@ class Router:
         self.get_awaits.pop(by_id, None)
         return effects
 
-    # sharded_documents.accord:431  async on request Transfer(id, payer, payee, amount, receipt) b …
+    # sharded_documents.accord:439  async on request Transfer(id, payer, payee, amount, receipt) b …
     def on_request_transfer(self, request: Transfer) -> Effects | None:
         """On the request Transfer."""
         id_ = request.id
@@ -3647,9 +3647,9 @@ class Router:
         self.transfer_awaits[id_] = RouterTransferAwaits.STORE_EXAMINE
         return [Tell(RouterStoreExamineCall(id_, paying, payer, receipt))]
 
-    # sharded_documents.accord:439  let found = await Store[paying].examine(payer, receipt)
+    # sharded_documents.accord:447  let found = await Store[paying].examine(payer, receipt)
     def transfer_after_examine(self, request: RouterStoreExamineAnswered) -> Effects | None:
-        """`await Store[paying].examine(payer, receipt)` in line 439 is answered."""
+        """`await Store[paying].examine(payer, receipt)` in line 447 is answered."""
         by_id = request.by_id
         result = request.result
         if (
@@ -3726,9 +3726,9 @@ class Router:
                 )
         return effects
 
-    # sharded_documents.accord:439  let found = await Store[paying].examine(payer, receipt)
+    # sharded_documents.accord:447  let found = await Store[paying].examine(payer, receipt)
     def transfer_examine_unknown(self, request: RouterStoreExamineUnknown) -> Effects | None:
-        """`await Store[paying].examine(payer, receipt)` in line 439 has an unknown outcome."""
+        """`await Store[paying].examine(payer, receipt)` in line 447 has an unknown outcome."""
         by_id = request.by_id
         if (
             self.transfer_awaits.get(by_id, RouterTransferAwaits.NONE)
@@ -3753,9 +3753,9 @@ class Router:
         self.transfer_awaits.pop(by_id, None)
         return effects
 
-    # sharded_documents.accord:456  match await Store[paid].prepare(payee, payer, seen, amount):
+    # sharded_documents.accord:464  match await Store[paid].prepare(payee, payer, seen, amount):
     def transfer_after_prepare(self, request: RouterStorePrepareAnswered) -> Effects | None:
-        """`await Store[paid].prepare(payee, payer, seen, amount)` in line 456 is answered."""
+        """`await Store[paid].prepare(payee, payer, seen, amount)` in line 464 is answered."""
         by_id = request.by_id
         result = request.result
         if (
@@ -3775,9 +3775,9 @@ class Router:
         amount = self.transfer_amount.get(by_id, 0)
         receipt = self.transfer_receipt.get(by_id)
         seen = self.transfer_seen.get(by_id, VERSION_ZERO)
-        answer_456_23 = result
+        answer_464_23 = result
         effects: Effects = []
-        if answer_456_23 is None:
+        if answer_464_23 is None:
             self.misrouted(by_id, payee, effects)
             self.transfer_payer.pop(by_id, None)
             self.transfer_payee.pop(by_id, None)
@@ -3787,8 +3787,8 @@ class Router:
             self.transfer_paid.pop(by_id, None)
             self.transfer_seen.pop(by_id, None)
             self.transfer_awaits.pop(by_id, None)
-        elif answer_456_23 is not None and answer_456_23[0] == Vote.BUSY:
-            _, version = answer_456_23
+        elif answer_464_23 is not None and answer_464_23[0] == Vote.BUSY:
+            _, version = answer_464_23
             self.locked(by_id, payee, version, effects)
             self.transfer_payer.pop(by_id, None)
             self.transfer_payee.pop(by_id, None)
@@ -3798,7 +3798,7 @@ class Router:
             self.transfer_paid.pop(by_id, None)
             self.transfer_seen.pop(by_id, None)
             self.transfer_awaits.pop(by_id, None)
-        elif answer_456_23 is not None and answer_456_23[0] == Vote.NO:
+        elif answer_464_23 is not None and answer_464_23[0] == Vote.NO:
             effects.append(Tell(NoBalance(by_id, payee)))
             self.transfer_payer.pop(by_id, None)
             self.transfer_payee.pop(by_id, None)
@@ -3808,8 +3808,8 @@ class Router:
             self.transfer_paid.pop(by_id, None)
             self.transfer_seen.pop(by_id, None)
             self.transfer_awaits.pop(by_id, None)
-        elif answer_456_23 is not None and answer_456_23[0] == Vote.YES:
-            _, prepared = answer_456_23
+        elif answer_464_23 is not None and answer_464_23[0] == Vote.YES:
+            _, prepared = answer_464_23
             self.transfer_prepared[by_id] = prepared
             self.transfer_awaits[by_id] = RouterTransferAwaits.STORE_DECIDE
             effects.append(
@@ -3830,9 +3830,9 @@ class Router:
             self.transfer_awaits.pop(by_id, None)
         return effects
 
-    # sharded_documents.accord:456  match await Store[paid].prepare(payee, payer, seen, amount):
+    # sharded_documents.accord:464  match await Store[paid].prepare(payee, payer, seen, amount):
     def transfer_prepare_unknown(self, request: RouterStorePrepareUnknown) -> Effects | None:
-        """`await Store[paid].prepare(payee, payer, seen, amount)` in line 456 has an unknown outcome."""  # noqa: E501
+        """`await Store[paid].prepare(payee, payer, seen, amount)` in line 464 has an unknown outcome."""  # noqa: E501
         by_id = request.by_id
         if (
             self.transfer_awaits.get(by_id, RouterTransferAwaits.NONE)
@@ -3858,9 +3858,9 @@ class Router:
         self.transfer_awaits.pop(by_id, None)
         return effects
 
-    # sharded_documents.accord:462  let fate = await Store[paying].decide(
+    # sharded_documents.accord:470  let fate = await Store[paying].decide(
     def transfer_after_decide(self, request: RouterStoreDecideAnswered) -> Effects | None:
-        """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 462 is answered."""  # noqa: E501
+        """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 470 is answered."""  # noqa: E501
         by_id = request.by_id
         result = request.result
         if (
@@ -3900,9 +3900,9 @@ class Router:
             self.transfer_awaits.pop(by_id, None)
         return effects
 
-    # sharded_documents.accord:462  let fate = await Store[paying].decide(
+    # sharded_documents.accord:470  let fate = await Store[paying].decide(
     def transfer_decide_unknown(self, request: RouterStoreDecideUnknown) -> Effects | None:
-        """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 462 has an unknown outcome."""  # noqa: E501
+        """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 470 has an unknown outcome."""  # noqa: E501
         by_id = request.by_id
         if (
             self.transfer_awaits.get(by_id, RouterTransferAwaits.NONE)
@@ -3923,9 +3923,9 @@ class Router:
         self.transfer_awaits.pop(by_id, None)
         return [Arm(RefreshTimer(payer.slot), 0, 0, if_idle=True)]
 
-    # sharded_documents.accord:471  if await Store[paid].unlock(payee, prepared, committed):
+    # sharded_documents.accord:479  if await Store[paid].unlock(payee, prepared, committed):
     def transfer_after_unlock(self, request: RouterStoreUnlockAnswered) -> Effects | None:
-        """`await Store[paid].unlock(payee, prepared, committed)` in line 471 is answered."""
+        """`await Store[paid].unlock(payee, prepared, committed)` in line 479 is answered."""
         by_id = request.by_id
         result = request.result
         if (
@@ -3943,8 +3943,8 @@ class Router:
         if paying is None:
             return None
         prepared = self.transfer_prepared.get(by_id, VERSION_ZERO)
-        answer_471_36 = result
-        if answer_471_36:
+        answer_479_36 = result
+        if answer_479_36:
             self.transfer_awaits[by_id] = RouterTransferAwaits.STORE_FORGET
             return [Tell(RouterStoreForgetCall(by_id, paying, payer, payee, prepared))]
         self.transfer_payer.pop(by_id, None)
@@ -3959,9 +3959,9 @@ class Router:
         self.transfer_awaits.pop(by_id, None)
         return []
 
-    # sharded_documents.accord:471  if await Store[paid].unlock(payee, prepared, committed):
+    # sharded_documents.accord:479  if await Store[paid].unlock(payee, prepared, committed):
     def transfer_unlock_unknown(self, request: RouterStoreUnlockUnknown) -> Effects | None:
-        """`await Store[paid].unlock(payee, prepared, committed)` in line 471 has an unknown outcome."""  # noqa: E501
+        """`await Store[paid].unlock(payee, prepared, committed)` in line 479 has an unknown outcome."""  # noqa: E501
         by_id = request.by_id
         if (
             self.transfer_awaits.get(by_id, RouterTransferAwaits.NONE)
@@ -3983,9 +3983,9 @@ class Router:
         self.transfer_awaits.pop(by_id, None)
         return [Arm(RefreshTimer(payer.slot), 0, 0, if_idle=True)]
 
-    # sharded_documents.accord:472  await Store[paying].forget(payer, payee, prepared)
+    # sharded_documents.accord:480  await Store[paying].forget(payer, payee, prepared)
     def transfer_after_forget(self, request: RouterStoreForgetAnswered) -> Effects | None:
-        """`await Store[paying].forget(payer, payee, prepared)` in line 472 is answered."""
+        """`await Store[paying].forget(payer, payee, prepared)` in line 480 is answered."""
         by_id = request.by_id
         if (
             self.transfer_awaits.get(by_id, RouterTransferAwaits.NONE)
@@ -4004,9 +4004,9 @@ class Router:
         self.transfer_awaits.pop(by_id, None)
         return []
 
-    # sharded_documents.accord:472  await Store[paying].forget(payer, payee, prepared)
+    # sharded_documents.accord:480  await Store[paying].forget(payer, payee, prepared)
     def transfer_forget_unknown(self, request: RouterStoreForgetUnknown) -> Effects | None:
-        """`await Store[paying].forget(payer, payee, prepared)` in line 472 has an unknown outcome."""  # noqa: E501
+        """`await Store[paying].forget(payer, payee, prepared)` in line 480 has an unknown outcome."""  # noqa: E501
         by_id = request.by_id
         if (
             self.transfer_awaits.get(by_id, RouterTransferAwaits.NONE)
@@ -4028,7 +4028,7 @@ class Router:
         self.transfer_awaits.pop(by_id, None)
         return [Arm(RefreshTimer(payer.slot), 0, 0, if_idle=True)]
 
-    # sharded_documents.accord:478  on request Put(id, key, _) when key.slot not in table: unroute …
+    # sharded_documents.accord:486  on request Put(id, key, _) when key.slot not in table: unroute …
     def on_request_put_2(self, request: Put) -> Effects | None:
         """On the request Put."""
         id_ = request.id
@@ -4039,7 +4039,7 @@ class Router:
         self.unrouted(id_, key, effects)
         return effects
 
-    # sharded_documents.accord:479  on request Get(id, key) when key.slot not in table: unrouted(i …
+    # sharded_documents.accord:487  on request Get(id, key) when key.slot not in table: unrouted(i …
     def on_request_get_2(self, request: Get) -> Effects | None:
         """On the request Get."""
         id_ = request.id
@@ -4050,7 +4050,7 @@ class Router:
         self.unrouted(id_, key, effects)
         return effects
 
-    # sharded_documents.accord:480  on request Transfer(id, payer, payee, amount, _):
+    # sharded_documents.accord:488  on request Transfer(id, payer, payee, amount, _):
     def on_request_transfer_2(self, request: Transfer) -> Effects | None:
         """On the request Transfer."""
         id_ = request.id
@@ -4066,7 +4066,7 @@ class Router:
             self.unrouted(id_, payee, effects)
         return effects
 
-    # sharded_documents.accord:488  async on timeout resolve(key, version) by key when table[key.s …
+    # sharded_documents.accord:498  async on timeout resolve(key, version) by key when table[key.s …
     def on_timeout_resolve(self, timer: ResolveTimer) -> Effects | None:
         """Finish the transfer that still holds a lock, since its router may have crashed."""
         key = timer.key
@@ -4082,9 +4082,9 @@ class Router:
         self.resolve_awaits[key] = RouterResolveAwaits.STORE_READ_2
         return [Tell(RouterStoreRead2Call(key, here, key))]
 
-    # sharded_documents.accord:491  let row = await Store[here].read(key)
+    # sharded_documents.accord:501  let row = await Store[here].read(key)
     def resolve_after_read_2(self, request: RouterStoreRead2Answered) -> Effects | None:
-        """`await Store[here].read(key)` in line 491 is answered."""
+        """`await Store[here].read(key)` in line 501 is answered."""
         by_key = request.by_key
         result = request.result
         if (
@@ -4116,9 +4116,9 @@ class Router:
         self.resolve_awaits.pop(by_key, None)
         return []
 
-    # sharded_documents.accord:491  let row = await Store[here].read(key)
+    # sharded_documents.accord:501  let row = await Store[here].read(key)
     def resolve_read_2_unknown(self, request: RouterStoreRead2Unknown) -> Effects | None:
-        """`await Store[here].read(key)` in line 491 has an unknown outcome."""
+        """`await Store[here].read(key)` in line 501 has an unknown outcome."""
         by_key = request.by_key
         if (
             self.resolve_awaits.get(by_key, RouterResolveAwaits.NONE)
@@ -4130,9 +4130,9 @@ class Router:
         self.resolve_awaits.pop(by_key, None)
         return []
 
-    # sharded_documents.accord:494  if await Directory.locate(partner.slot) is some found:
+    # sharded_documents.accord:504  if await Directory.locate(partner.slot) is some found:
     def resolve_after_locate_2(self, request: RouterDirectoryLocate2Answered) -> Effects | None:
-        """`await Directory.locate(partner.slot)` in line 494 is answered."""
+        """`await Directory.locate(partner.slot)` in line 504 is answered."""
         by_key = request.by_key
         result = request.result
         if (
@@ -4149,8 +4149,8 @@ class Router:
         version = self.resolve_version.get(by_key, VERSION_ZERO)
         other = self.resolve_other.get(by_key, VERSION_ZERO)
         credit = self.resolve_credit.get(by_key, 0)
-        answer_494_16 = result
-        if (found := answer_494_16) is not None:
+        answer_504_16 = result
+        if (found := answer_504_16) is not None:
             there = holder(found, partner.page)
             if phase == Phase.PREPARED:
                 self.resolve_there[by_key] = there
@@ -4174,9 +4174,9 @@ class Router:
         self.resolve_awaits.pop(by_key, None)
         return []
 
-    # sharded_documents.accord:494  if await Directory.locate(partner.slot) is some found:
+    # sharded_documents.accord:504  if await Directory.locate(partner.slot) is some found:
     def resolve_locate_2_unknown(self, request: RouterDirectoryLocate2Unknown) -> Effects | None:
-        """`await Directory.locate(partner.slot)` in line 494 has an unknown outcome."""
+        """`await Directory.locate(partner.slot)` in line 504 has an unknown outcome."""
         by_key = request.by_key
         if (
             self.resolve_awaits.get(by_key, RouterResolveAwaits.NONE)
@@ -4192,9 +4192,9 @@ class Router:
         self.resolve_awaits.pop(by_key, None)
         return []
 
-    # sharded_documents.accord:497  let fate = await Store[there].decide(
+    # sharded_documents.accord:507  let fate = await Store[there].decide(
     def resolve_after_decide_2(self, request: RouterStoreDecide2Answered) -> Effects | None:
-        """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 497 is answered."""  # noqa: E501
+        """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 507 is answered."""  # noqa: E501
         by_key = request.by_key
         result = request.result
         if (
@@ -4221,9 +4221,9 @@ class Router:
         self.resolve_awaits.pop(by_key, None)
         return []
 
-    # sharded_documents.accord:497  let fate = await Store[there].decide(
+    # sharded_documents.accord:507  let fate = await Store[there].decide(
     def resolve_decide_2_unknown(self, request: RouterStoreDecide2Unknown) -> Effects | None:
-        """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 497 has an unknown outcome."""  # noqa: E501
+        """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 507 has an unknown outcome."""  # noqa: E501
         by_key = request.by_key
         if (
             self.resolve_awaits.get(by_key, RouterResolveAwaits.NONE)
@@ -4240,9 +4240,9 @@ class Router:
         self.resolve_awaits.pop(by_key, None)
         return []
 
-    # sharded_documents.accord:499  if fate is some committed: await Store[here].unlock(key, versi …
+    # sharded_documents.accord:509  if fate is some committed: await Store[here].unlock(key, versi …
     def resolve_after_unlock_2(self, request: RouterStoreUnlock2Answered) -> Effects | None:
-        """`await Store[here].unlock(key, version, committed)` in line 499 is answered."""
+        """`await Store[here].unlock(key, version, committed)` in line 509 is answered."""
         by_key = request.by_key
         if (
             self.resolve_awaits.get(by_key, RouterResolveAwaits.NONE)
@@ -4260,9 +4260,9 @@ class Router:
         self.resolve_awaits.pop(by_key, None)
         return []
 
-    # sharded_documents.accord:499  if fate is some committed: await Store[here].unlock(key, versi …
+    # sharded_documents.accord:509  if fate is some committed: await Store[here].unlock(key, versi …
     def resolve_unlock_2_unknown(self, request: RouterStoreUnlock2Unknown) -> Effects | None:
-        """`await Store[here].unlock(key, version, committed)` in line 499 has an unknown outcome."""  # noqa: E501
+        """`await Store[here].unlock(key, version, committed)` in line 509 has an unknown outcome."""  # noqa: E501
         by_key = request.by_key
         if (
             self.resolve_awaits.get(by_key, RouterResolveAwaits.NONE)
@@ -4280,9 +4280,9 @@ class Router:
         self.resolve_awaits.pop(by_key, None)
         return []
 
-    # sharded_documents.accord:500  elif await Store[there].unlock(partner, other, true):
+    # sharded_documents.accord:510  elif await Store[there].unlock(partner, other, true):
     def resolve_after_unlock_3(self, request: RouterStoreUnlock3Answered) -> Effects | None:
-        """`await Store[there].unlock(partner, other, true)` in line 500 is answered."""
+        """`await Store[there].unlock(partner, other, true)` in line 510 is answered."""
         by_key = request.by_key
         result = request.result
         if (
@@ -4297,8 +4297,8 @@ class Router:
         if partner is None:
             return None
         other = self.resolve_other.get(by_key, VERSION_ZERO)
-        answer_500_22 = result
-        if answer_500_22:
+        answer_510_22 = result
+        if answer_510_22:
             self.resolve_awaits[by_key] = RouterResolveAwaits.STORE_FORGET_2
             return [Tell(RouterStoreForget2Call(by_key, here, by_key, partner, other))]
         self.resolve_version.pop(by_key, None)
@@ -4311,9 +4311,9 @@ class Router:
         self.resolve_awaits.pop(by_key, None)
         return []
 
-    # sharded_documents.accord:500  elif await Store[there].unlock(partner, other, true):
+    # sharded_documents.accord:510  elif await Store[there].unlock(partner, other, true):
     def resolve_unlock_3_unknown(self, request: RouterStoreUnlock3Unknown) -> Effects | None:
-        """`await Store[there].unlock(partner, other, true)` in line 500 has an unknown outcome."""
+        """`await Store[there].unlock(partner, other, true)` in line 510 has an unknown outcome."""
         by_key = request.by_key
         if (
             self.resolve_awaits.get(by_key, RouterResolveAwaits.NONE)
@@ -4330,9 +4330,9 @@ class Router:
         self.resolve_awaits.pop(by_key, None)
         return []
 
-    # sharded_documents.accord:501  await Store[here].forget(key, partner, other)
+    # sharded_documents.accord:511  await Store[here].forget(key, partner, other)
     def resolve_after_forget_2(self, request: RouterStoreForget2Answered) -> Effects | None:
-        """`await Store[here].forget(key, partner, other)` in line 501 is answered."""
+        """`await Store[here].forget(key, partner, other)` in line 511 is answered."""
         by_key = request.by_key
         if (
             self.resolve_awaits.get(by_key, RouterResolveAwaits.NONE)
@@ -4349,9 +4349,9 @@ class Router:
         self.resolve_awaits.pop(by_key, None)
         return []
 
-    # sharded_documents.accord:501  await Store[here].forget(key, partner, other)
+    # sharded_documents.accord:511  await Store[here].forget(key, partner, other)
     def resolve_forget_2_unknown(self, request: RouterStoreForget2Unknown) -> Effects | None:
-        """`await Store[here].forget(key, partner, other)` in line 501 has an unknown outcome."""
+        """`await Store[here].forget(key, partner, other)` in line 511 has an unknown outcome."""
         by_key = request.by_key
         if (
             self.resolve_awaits.get(by_key, RouterResolveAwaits.NONE)
@@ -4368,7 +4368,7 @@ class Router:
         self.resolve_awaits.pop(by_key, None)
         return []
 
-    # sharded_documents.accord:503  async on request Fetch(id, key) by id:
+    # sharded_documents.accord:513  async on request Fetch(id, key) by id:
     def on_request_fetch(self, request: Fetch) -> Effects | None:
         """On the request Fetch."""
         id_ = request.id
@@ -4386,9 +4386,9 @@ class Router:
             self.misrouted(id_, key, effects)
         return effects
 
-    # sharded_documents.accord:506  let row = await Store[holder(route, key.page)].read(key)
+    # sharded_documents.accord:516  let row = await Store[holder(route, key.page)].read(key)
     def fetch_after_read_3(self, request: RouterStoreRead3Answered) -> Effects | None:
-        """`await Store[holder(route, key.page)].read(key)` in line 506 is answered."""
+        """`await Store[holder(route, key.page)].read(key)` in line 516 is answered."""
         by_id = request.by_id
         result = request.result
         if self.fetch_awaits.get(by_id, RouterFetchAwaits.NONE) != RouterFetchAwaits.STORE_READ_3:
@@ -4404,9 +4404,9 @@ class Router:
         self.fetch_awaits.pop(by_id, None)
         return effects
 
-    # sharded_documents.accord:506  let row = await Store[holder(route, key.page)].read(key)
+    # sharded_documents.accord:516  let row = await Store[holder(route, key.page)].read(key)
     def fetch_read_3_unknown(self, request: RouterStoreRead3Unknown) -> Effects | None:
-        """`await Store[holder(route, key.page)].read(key)` in line 506 has an unknown outcome."""
+        """`await Store[holder(route, key.page)].read(key)` in line 516 has an unknown outcome."""
         by_id = request.by_id
         if self.fetch_awaits.get(by_id, RouterFetchAwaits.NONE) != RouterFetchAwaits.STORE_READ_3:
             return None
@@ -4420,7 +4420,7 @@ class Router:
         self.fetch_awaits.pop(by_id, None)
         return effects
 
-    # sharded_documents.accord:511  async on request Swap(id, key, expected, wanted, pauser) by id:
+    # sharded_documents.accord:521  async on request Swap(id, key, expected, wanted, pauser) by id:
     def on_request_swap(self, request: Swap) -> Effects | None:
         """On the request Swap."""
         id_ = request.id
@@ -4446,9 +4446,9 @@ class Router:
             self.misrouted(id_, key, effects)
         return effects
 
-    # sharded_documents.accord:514  let row = await Store[holder(route, key.page)].swap(key, expec …
+    # sharded_documents.accord:524  let row = await Store[holder(route, key.page)].swap(key, expec …
     def swap_after_swap(self, request: RouterStoreSwapAnswered) -> Effects | None:
-        """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 514 is answered."""  # noqa: E501
+        """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 524 is answered."""  # noqa: E501
         by_id = request.by_id
         result = request.result
         if self.swap_awaits.get(by_id, RouterSwapAwaits.NONE) != RouterSwapAwaits.STORE_SWAP:
@@ -4467,9 +4467,9 @@ class Router:
         self.swap_awaits.pop(by_id, None)
         return effects
 
-    # sharded_documents.accord:514  let row = await Store[holder(route, key.page)].swap(key, expec …
+    # sharded_documents.accord:524  let row = await Store[holder(route, key.page)].swap(key, expec …
     def swap_swap_unknown(self, request: RouterStoreSwapUnknown) -> Effects | None:
-        """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 514 has an unknown outcome."""  # noqa: E501
+        """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 524 has an unknown outcome."""  # noqa: E501
         by_id = request.by_id
         if self.swap_awaits.get(by_id, RouterSwapAwaits.NONE) != RouterSwapAwaits.STORE_SWAP:
             return None
@@ -4484,24 +4484,24 @@ class Router:
         self.swap_awaits.pop(by_id, None)
         return [Arm(RefreshTimer(key.slot), 0, 0, if_idle=True)]
 
-    # sharded_documents.accord:388  procedure misrouted(id: Id, key: Key):
+    # sharded_documents.accord:396  procedure misrouted(id: Id, key: Key):
     def misrouted(self, id_: Id, key: Key, effects: Effects) -> None:
         """The procedure misrouted."""
         effects.append(Arm(RefreshTimer(key.slot), 0, 0, if_idle=True))
         effects.append(Tell(Retry(id_)))
 
-    # sharded_documents.accord:392  procedure unrouted(id: Id, key: Key):
+    # sharded_documents.accord:400  procedure unrouted(id: Id, key: Key):
     def unrouted(self, id_: Id, key: Key, effects: Effects) -> None:
         """The procedure unrouted."""
         self.misrouted(id_, key, effects)
 
-    # sharded_documents.accord:396  procedure locked(id: Id, key: Key, version: Version):
+    # sharded_documents.accord:404  procedure locked(id: Id, key: Key, version: Version):
     def locked(self, id_: Id, key: Key, version: Version, effects: Effects) -> None:
         """The procedure locked."""
         effects.append(Arm(ResolveTimer(key, version), 200, 400, if_idle=True))
         effects.append(Tell(Retry(id_)))
 
-    # sharded_documents.accord:400  procedure answer(id: Id, key: Key, row: option Row):
+    # sharded_documents.accord:408  procedure answer(id: Id, key: Key, row: option Row):
     def answer(self, id_: Id, key: Key, row: Row | None, effects: Effects) -> None:
         """The procedure answer."""
         if row is None:
@@ -4512,7 +4512,7 @@ class Router:
             effects.append(Tell(Held(id_, content(_some(row)))))
 
 
-# sharded_documents.accord:519  role Mover:
+# sharded_documents.accord:529  role Mover:
 class Mover:
     """A node of the role Mover."""
 
@@ -4893,7 +4893,7 @@ class Mover:
         """Take the first step after a crash."""
         return self.on_recover()
 
-    # sharded_documents.accord:522  async on request Move(slot, target) by slot:
+    # sharded_documents.accord:532  async on request Move(slot, target) by slot:
     def on_request_move(self, request: Move) -> Effects | None:
         """On the request Move."""
         slot = request.slot
@@ -4904,21 +4904,21 @@ class Mover:
         self.move_awaits[slot] = MoverMoveAwaits.DIRECTORY_BEGIN
         return [Tell(MoverDirectoryBeginCall(slot, slot, target))]
 
-    # sharded_documents.accord:523  output Located(slot, await Directory.begin(slot, target))
+    # sharded_documents.accord:533  output Located(slot, await Directory.begin(slot, target))
     def move_after_begin(self, request: MoverDirectoryBeginAnswered) -> Effects | None:
-        """`await Directory.begin(slot, target)` in line 523 is answered."""
+        """`await Directory.begin(slot, target)` in line 533 is answered."""
         by_slot = request.by_slot
         result = request.result
         if self.move_awaits.get(by_slot, MoverMoveAwaits.NONE) != MoverMoveAwaits.DIRECTORY_BEGIN:
             return None
-        answer_523_30 = result
+        answer_533_30 = result
         self.move_target.pop(by_slot, None)
         self.move_awaits.pop(by_slot, None)
-        return [Tell(Located(by_slot, answer_523_30)), Arm(CopyTimer(by_slot), 1, 1, if_idle=True)]
+        return [Tell(Located(by_slot, answer_533_30)), Arm(CopyTimer(by_slot), 1, 1, if_idle=True)]
 
-    # sharded_documents.accord:523  output Located(slot, await Directory.begin(slot, target))
+    # sharded_documents.accord:533  output Located(slot, await Directory.begin(slot, target))
     def move_begin_unknown(self, request: MoverDirectoryBeginUnknown) -> Effects | None:
-        """`await Directory.begin(slot, target)` in line 523 has an unknown outcome."""
+        """`await Directory.begin(slot, target)` in line 533 has an unknown outcome."""
         by_slot = request.by_slot
         if self.move_awaits.get(by_slot, MoverMoveAwaits.NONE) != MoverMoveAwaits.DIRECTORY_BEGIN:
             return None
@@ -4926,7 +4926,7 @@ class Mover:
         self.move_awaits.pop(by_slot, None)
         return []
 
-    # sharded_documents.accord:526  async on request Locate(slot) by slot:
+    # sharded_documents.accord:536  async on request Locate(slot) by slot:
     def on_request_locate(self, request: Locate) -> Effects | None:
         """On the request Locate."""
         slot = request.slot
@@ -4935,9 +4935,9 @@ class Mover:
         self.locate_awaits[slot] = MoverLocateAwaits.DIRECTORY_LOCATE
         return [Tell(MoverDirectoryLocateCall(slot, slot))]
 
-    # sharded_documents.accord:527  output Located(slot, await Directory.locate(slot))
+    # sharded_documents.accord:537  output Located(slot, await Directory.locate(slot))
     def locate_after_locate(self, request: MoverDirectoryLocateAnswered) -> Effects | None:
-        """`await Directory.locate(slot)` in line 527 is answered."""
+        """`await Directory.locate(slot)` in line 537 is answered."""
         by_slot = request.by_slot
         result = request.result
         if (
@@ -4945,13 +4945,13 @@ class Mover:
             != MoverLocateAwaits.DIRECTORY_LOCATE
         ):
             return None
-        answer_527_30 = result
+        answer_537_30 = result
         self.locate_awaits.pop(by_slot, None)
-        return [Tell(Located(by_slot, answer_527_30))]
+        return [Tell(Located(by_slot, answer_537_30))]
 
-    # sharded_documents.accord:527  output Located(slot, await Directory.locate(slot))
+    # sharded_documents.accord:537  output Located(slot, await Directory.locate(slot))
     def locate_locate_unknown(self, request: MoverDirectoryLocateUnknown) -> Effects | None:
-        """`await Directory.locate(slot)` in line 527 has an unknown outcome."""
+        """`await Directory.locate(slot)` in line 537 has an unknown outcome."""
         by_slot = request.by_slot
         if (
             self.locate_awaits.get(by_slot, MoverLocateAwaits.NONE)
@@ -4961,7 +4961,7 @@ class Mover:
         self.locate_awaits.pop(by_slot, None)
         return []
 
-    # sharded_documents.accord:529  every 500 to 1000:
+    # sharded_documents.accord:539  every 500 to 1000:
     def every(self, timer: EveryTimer) -> Effects | None:
         """When the timer every has run out."""
         if self.every_awaits != MoverEveryAwaits.NONE:
@@ -4969,29 +4969,29 @@ class Mover:
         self.every_awaits = MoverEveryAwaits.DIRECTORY_UNFINISHED
         return [Tell(MoverDirectoryUnfinishedCall())]
 
-    # sharded_documents.accord:530  for slot in await Directory.unfinished(): arm copy(slot) if idle
+    # sharded_documents.accord:540  for slot in await Directory.unfinished(): arm copy(slot) if idle
     def every_after_unfinished(self, request: MoverDirectoryUnfinishedAnswered) -> Effects | None:
-        """`await Directory.unfinished()` in line 530 is answered."""
+        """`await Directory.unfinished()` in line 540 is answered."""
         result = request.result
         if self.every_awaits != MoverEveryAwaits.DIRECTORY_UNFINISHED:
             return None
-        answer_530_21 = result
+        answer_540_21 = result
         effects: Effects = []
-        for slot in sorted(answer_530_21, key=repr):
+        for slot in sorted(answer_540_21, key=repr):
             effects.append(Arm(CopyTimer(slot), 1, 1, if_idle=True))
         self.every_awaits = MoverEveryAwaits.NONE
         effects.append(Arm(EveryTimer(), 500, 1000))
         return effects
 
-    # sharded_documents.accord:530  for slot in await Directory.unfinished(): arm copy(slot) if idle
+    # sharded_documents.accord:540  for slot in await Directory.unfinished(): arm copy(slot) if idle
     def every_unfinished_unknown(self, request: MoverDirectoryUnfinishedUnknown) -> Effects | None:
-        """`await Directory.unfinished()` in line 530 has an unknown outcome."""
+        """`await Directory.unfinished()` in line 540 has an unknown outcome."""
         if self.every_awaits != MoverEveryAwaits.DIRECTORY_UNFINISHED:
             return None
         self.every_awaits = MoverEveryAwaits.NONE
         return [Arm(EveryTimer(), 500, 1000)]
 
-    # sharded_documents.accord:532  async on timeout copy(slot) by slot:
+    # sharded_documents.accord:542  async on timeout copy(slot) by slot:
     def on_timeout_copy(self, timer: CopyTimer) -> Effects | None:
         """Move the next page."""
         slot = timer.slot
@@ -5000,9 +5000,9 @@ class Mover:
         self.copy_awaits[slot] = MoverCopyAwaits.DIRECTORY_LOCATE_2
         return [Tell(MoverDirectoryLocate2Call(slot, slot))]
 
-    # sharded_documents.accord:534  let route = await Directory.locate(slot)
+    # sharded_documents.accord:544  let route = await Directory.locate(slot)
     def copy_after_locate_2(self, request: MoverDirectoryLocate2Answered) -> Effects | None:
-        """`await Directory.locate(slot)` in line 534 is answered."""
+        """`await Directory.locate(slot)` in line 544 is answered."""
         by_slot = request.by_slot
         result = request.result
         if (
@@ -5025,9 +5025,9 @@ class Mover:
         self.copy_awaits.pop(by_slot, None)
         return []
 
-    # sharded_documents.accord:534  let route = await Directory.locate(slot)
+    # sharded_documents.accord:544  let route = await Directory.locate(slot)
     def copy_locate_2_unknown(self, request: MoverDirectoryLocate2Unknown) -> Effects | None:
-        """`await Directory.locate(slot)` in line 534 has an unknown outcome."""
+        """`await Directory.locate(slot)` in line 544 has an unknown outcome."""
         by_slot = request.by_slot
         if (
             self.copy_awaits.get(by_slot, MoverCopyAwaits.NONE)
@@ -5037,9 +5037,9 @@ class Mover:
         self.copy_awaits.pop(by_slot, None)
         return []
 
-    # sharded_documents.accord:537  await Store[target].ping(slot, move, boundary)
+    # sharded_documents.accord:548  await Store[target].ping(slot, move, boundary)
     def copy_after_ping(self, request: MoverStorePingAnswered) -> Effects | None:
-        """`await Store[target].ping(slot, move, boundary)` in line 537 is answered."""
+        """`await Store[target].ping(slot, move, boundary)` in line 548 is answered."""
         by_slot = request.by_slot
         if self.copy_awaits.get(by_slot, MoverCopyAwaits.NONE) != MoverCopyAwaits.STORE_PING:
             return None
@@ -5053,9 +5053,9 @@ class Mover:
         self.copy_awaits[by_slot] = MoverCopyAwaits.STORE_FREEZE
         return [Tell(MoverStoreFreezeCall(by_slot, source, by_slot, move, target))]
 
-    # sharded_documents.accord:537  await Store[target].ping(slot, move, boundary)
+    # sharded_documents.accord:548  await Store[target].ping(slot, move, boundary)
     def copy_ping_unknown(self, request: MoverStorePingUnknown) -> Effects | None:
-        """`await Store[target].ping(slot, move, boundary)` in line 537 has an unknown outcome."""
+        """`await Store[target].ping(slot, move, boundary)` in line 548 has an unknown outcome."""
         by_slot = request.by_slot
         if self.copy_awaits.get(by_slot, MoverCopyAwaits.NONE) != MoverCopyAwaits.STORE_PING:
             return None
@@ -5066,9 +5066,9 @@ class Mover:
         self.copy_awaits.pop(by_slot, None)
         return []
 
-    # sharded_documents.accord:538  let (page, batch, is_latest) = await Store[source].freeze(slot …
+    # sharded_documents.accord:549  let (page, batch, is_latest) = await Store[source].freeze(slot …
     def copy_after_freeze(self, request: MoverStoreFreezeAnswered) -> Effects | None:
-        """`await Store[source].freeze(slot, move, target)` in line 538 is answered."""
+        """`await Store[source].freeze(slot, move, target)` in line 549 is answered."""
         by_slot = request.by_slot
         result = request.result
         if self.copy_awaits.get(by_slot, MoverCopyAwaits.NONE) != MoverCopyAwaits.STORE_FREEZE:
@@ -5090,9 +5090,9 @@ class Mover:
         self.copy_awaits[by_slot] = MoverCopyAwaits.STORE_INSTALL
         return [Tell(MoverStoreInstallCall(by_slot, target, by_slot, move, page, batch))]
 
-    # sharded_documents.accord:538  let (page, batch, is_latest) = await Store[source].freeze(slot …
+    # sharded_documents.accord:549  let (page, batch, is_latest) = await Store[source].freeze(slot …
     def copy_freeze_unknown(self, request: MoverStoreFreezeUnknown) -> Effects | None:
-        """`await Store[source].freeze(slot, move, target)` in line 538 has an unknown outcome."""
+        """`await Store[source].freeze(slot, move, target)` in line 549 has an unknown outcome."""
         by_slot = request.by_slot
         if self.copy_awaits.get(by_slot, MoverCopyAwaits.NONE) != MoverCopyAwaits.STORE_FREEZE:
             return None
@@ -5103,9 +5103,9 @@ class Mover:
         self.copy_awaits.pop(by_slot, None)
         return []
 
-    # sharded_documents.accord:540  await Store[target].install(slot, move, page, batch)
+    # sharded_documents.accord:551  await Store[target].install(slot, move, page, batch)
     def copy_after_install(self, request: MoverStoreInstallAnswered) -> Effects | None:
-        """`await Store[target].install(slot, move, page, batch)` in line 540 is answered."""
+        """`await Store[target].install(slot, move, page, batch)` in line 551 is answered."""
         by_slot = request.by_slot
         if self.copy_awaits.get(by_slot, MoverCopyAwaits.NONE) != MoverCopyAwaits.STORE_INSTALL:
             return None
@@ -5117,9 +5117,9 @@ class Mover:
         self.copy_awaits[by_slot] = MoverCopyAwaits.STORE_DROP
         return [Tell(MoverStoreDropCall(by_slot, source, by_slot, move, page))]
 
-    # sharded_documents.accord:540  await Store[target].install(slot, move, page, batch)
+    # sharded_documents.accord:551  await Store[target].install(slot, move, page, batch)
     def copy_install_unknown(self, request: MoverStoreInstallUnknown) -> Effects | None:
-        """`await Store[target].install(slot, move, page, batch)` in line 540 has an unknown outcome."""  # noqa: E501
+        """`await Store[target].install(slot, move, page, batch)` in line 551 has an unknown outcome."""  # noqa: E501
         by_slot = request.by_slot
         if self.copy_awaits.get(by_slot, MoverCopyAwaits.NONE) != MoverCopyAwaits.STORE_INSTALL:
             return None
@@ -5132,9 +5132,9 @@ class Mover:
         self.copy_awaits.pop(by_slot, None)
         return []
 
-    # sharded_documents.accord:541  await Store[source].drop(slot, move, page)
+    # sharded_documents.accord:552  await Store[source].drop(slot, move, page)
     def copy_after_drop(self, request: MoverStoreDropAnswered) -> Effects | None:
-        """`await Store[source].drop(slot, move, page)` in line 541 is answered."""
+        """`await Store[source].drop(slot, move, page)` in line 552 is answered."""
         by_slot = request.by_slot
         if self.copy_awaits.get(by_slot, MoverCopyAwaits.NONE) != MoverCopyAwaits.STORE_DROP:
             return None
@@ -5143,9 +5143,9 @@ class Mover:
         self.copy_awaits[by_slot] = MoverCopyAwaits.DIRECTORY_ADVANCE
         return [Tell(MoverDirectoryAdvanceCall(by_slot, by_slot, move, page))]
 
-    # sharded_documents.accord:541  await Store[source].drop(slot, move, page)
+    # sharded_documents.accord:552  await Store[source].drop(slot, move, page)
     def copy_drop_unknown(self, request: MoverStoreDropUnknown) -> Effects | None:
-        """`await Store[source].drop(slot, move, page)` in line 541 has an unknown outcome."""
+        """`await Store[source].drop(slot, move, page)` in line 552 has an unknown outcome."""
         by_slot = request.by_slot
         if self.copy_awaits.get(by_slot, MoverCopyAwaits.NONE) != MoverCopyAwaits.STORE_DROP:
             return None
@@ -5158,9 +5158,9 @@ class Mover:
         self.copy_awaits.pop(by_slot, None)
         return []
 
-    # sharded_documents.accord:542  await Directory.advance(slot, move, page)
+    # sharded_documents.accord:553  await Directory.advance(slot, move, page)
     def copy_after_advance(self, request: MoverDirectoryAdvanceAnswered) -> Effects | None:
-        """`await Directory.advance(slot, move, page)` in line 542 is answered."""
+        """`await Directory.advance(slot, move, page)` in line 553 is answered."""
         by_slot = request.by_slot
         if self.copy_awaits.get(by_slot, MoverCopyAwaits.NONE) != MoverCopyAwaits.DIRECTORY_ADVANCE:
             return None
@@ -5173,9 +5173,9 @@ class Mover:
         self.copy_awaits.pop(by_slot, None)
         return [Arm(CopyTimer(by_slot), 1, 1, if_idle=True)]
 
-    # sharded_documents.accord:542  await Directory.advance(slot, move, page)
+    # sharded_documents.accord:553  await Directory.advance(slot, move, page)
     def copy_advance_unknown(self, request: MoverDirectoryAdvanceUnknown) -> Effects | None:
-        """`await Directory.advance(slot, move, page)` in line 542 has an unknown outcome."""
+        """`await Directory.advance(slot, move, page)` in line 553 has an unknown outcome."""
         by_slot = request.by_slot
         if self.copy_awaits.get(by_slot, MoverCopyAwaits.NONE) != MoverCopyAwaits.DIRECTORY_ADVANCE:
             return None
@@ -5188,7 +5188,7 @@ class Mover:
         self.copy_awaits.pop(by_slot, None)
         return []
 
-    # sharded_documents.accord:545  async on request Describe: output Described(await Directory.de …
+    # sharded_documents.accord:556  async on request Describe: output Described(await Directory.de …
     def on_request_describe(self, request: Describe) -> Effects | None:
         """On the request Describe."""
         if self.describe_awaits != MoverDescribeAwaits.NONE:
@@ -5196,25 +5196,25 @@ class Mover:
         self.describe_awaits = MoverDescribeAwaits.DIRECTORY_DESCRIBE
         return [Tell(MoverDirectoryDescribeCall())]
 
-    # sharded_documents.accord:545  async on request Describe: output Described(await Directory.de …
+    # sharded_documents.accord:556  async on request Describe: output Described(await Directory.de …
     def describe_after_describe(self, request: MoverDirectoryDescribeAnswered) -> Effects | None:
-        """`await Directory.describe()` in line 545 is answered."""
+        """`await Directory.describe()` in line 556 is answered."""
         result = request.result
         if self.describe_awaits != MoverDescribeAwaits.DIRECTORY_DESCRIBE:
             return None
-        answer_545_49 = result
+        answer_556_49 = result
         self.describe_awaits = MoverDescribeAwaits.NONE
-        return [Tell(Described(answer_545_49))]
+        return [Tell(Described(answer_556_49))]
 
-    # sharded_documents.accord:545  async on request Describe: output Described(await Directory.de …
+    # sharded_documents.accord:556  async on request Describe: output Described(await Directory.de …
     def describe_describe_unknown(self, request: MoverDirectoryDescribeUnknown) -> Effects | None:
-        """`await Directory.describe()` in line 545 has an unknown outcome."""
+        """`await Directory.describe()` in line 556 has an unknown outcome."""
         if self.describe_awaits != MoverDescribeAwaits.DIRECTORY_DESCRIBE:
             return None
         self.describe_awaits = MoverDescribeAwaits.NONE
         return []
 
-    # sharded_documents.accord:547  async on request Configure(expected, wanted, leaving):
+    # sharded_documents.accord:558  async on request Configure(expected, wanted, leaving):
     def on_request_configure(self, request: Configure) -> Effects | None:
         """On the request Configure."""
         expected = request.expected
@@ -5228,24 +5228,24 @@ class Mover:
         self.configure_awaits = MoverConfigureAwaits.DIRECTORY_CONFIGURE
         return [Tell(MoverDirectoryConfigureCall(expected, wanted, leaving))]
 
-    # sharded_documents.accord:548  output Described(await Directory.configure(expected, wanted, l …
+    # sharded_documents.accord:559  output Described(await Directory.configure(expected, wanted, l …
     def configure_after_configure(self, request: MoverDirectoryConfigureAnswered) -> Effects | None:
-        """`await Directory.configure(expected, wanted, leaving)` in line 548 is answered."""
+        """`await Directory.configure(expected, wanted, leaving)` in line 559 is answered."""
         result = request.result
         if self.configure_awaits != MoverConfigureAwaits.DIRECTORY_CONFIGURE:
             return None
-        answer_548_26 = result
+        answer_559_26 = result
         self.configure_expected = None
         self.configure_wanted = None
         self.configure_leaving = set()
         self.configure_awaits = MoverConfigureAwaits.NONE
-        return [Tell(Described(answer_548_26))]
+        return [Tell(Described(answer_559_26))]
 
-    # sharded_documents.accord:548  output Described(await Directory.configure(expected, wanted, l …
+    # sharded_documents.accord:559  output Described(await Directory.configure(expected, wanted, l …
     def configure_configure_unknown(
         self, request: MoverDirectoryConfigureUnknown
     ) -> Effects | None:
-        """`await Directory.configure(expected, wanted, leaving)` in line 548 has an unknown outcome."""  # noqa: E501
+        """`await Directory.configure(expected, wanted, leaving)` in line 559 has an unknown outcome."""  # noqa: E501
         if self.configure_awaits != MoverConfigureAwaits.DIRECTORY_CONFIGURE:
             return None
         self.configure_expected = None
@@ -5254,7 +5254,7 @@ class Mover:
         self.configure_awaits = MoverConfigureAwaits.NONE
         return []
 
-    # sharded_documents.accord:550  async on request Pause(group, expected, wanted):
+    # sharded_documents.accord:561  async on request Pause(group, expected, wanted):
     def on_request_pause(self, request: Pause) -> Effects | None:
         """On the request Pause."""
         group = request.group
@@ -5268,22 +5268,22 @@ class Mover:
         self.pause_awaits = MoverPauseAwaits.STORE_SET_PAUSE
         return [Tell(MoverStoreSetPauseCall(group, expected, wanted))]
 
-    # sharded_documents.accord:551  output Paused(await Store[group].set_pause(expected, wanted))
+    # sharded_documents.accord:562  output Paused(await Store[group].set_pause(expected, wanted))
     def pause_after_set_pause(self, request: MoverStoreSetPauseAnswered) -> Effects | None:
-        """`await Store[group].set_pause(expected, wanted)` in line 551 is answered."""
+        """`await Store[group].set_pause(expected, wanted)` in line 562 is answered."""
         result = request.result
         if self.pause_awaits != MoverPauseAwaits.STORE_SET_PAUSE:
             return None
-        answer_551_23 = result
+        answer_562_23 = result
         self.pause_group = None
         self.pause_expected = None
         self.pause_wanted = None
         self.pause_awaits = MoverPauseAwaits.NONE
-        return [Tell(Paused(answer_551_23))]
+        return [Tell(Paused(answer_562_23))]
 
-    # sharded_documents.accord:551  output Paused(await Store[group].set_pause(expected, wanted))
+    # sharded_documents.accord:562  output Paused(await Store[group].set_pause(expected, wanted))
     def pause_set_pause_unknown(self, request: MoverStoreSetPauseUnknown) -> Effects | None:
-        """`await Store[group].set_pause(expected, wanted)` in line 551 has an unknown outcome."""
+        """`await Store[group].set_pause(expected, wanted)` in line 562 has an unknown outcome."""
         if self.pause_awaits != MoverPauseAwaits.STORE_SET_PAUSE:
             return None
         self.pause_group = None
@@ -5292,7 +5292,7 @@ class Mover:
         self.pause_awaits = MoverPauseAwaits.NONE
         return []
 
-    # sharded_documents.accord:553  async on request Annotate(group, wanted):
+    # sharded_documents.accord:564  async on request Annotate(group, wanted):
     def on_request_annotate(self, request: Annotate) -> Effects | None:
         """On the request Annotate."""
         group = request.group
@@ -5304,9 +5304,9 @@ class Mover:
         self.annotate_awaits = MoverAnnotateAwaits.STORE_RECALL
         return [Tell(MoverStoreRecallCall(group))]
 
-    # sharded_documents.accord:554  let expected = await Store[group].recall()
+    # sharded_documents.accord:565  let expected = await Store[group].recall()
     def annotate_after_recall(self, request: MoverStoreRecallAnswered) -> Effects | None:
-        """`await Store[group].recall()` in line 554 is answered."""
+        """`await Store[group].recall()` in line 565 is answered."""
         result = request.result
         if self.annotate_awaits != MoverAnnotateAwaits.STORE_RECALL:
             return None
@@ -5321,9 +5321,9 @@ class Mover:
         self.annotate_awaits = MoverAnnotateAwaits.STORE_ANNOTATE
         return [Tell(MoverStoreAnnotateCall(group, expected, wanted))]
 
-    # sharded_documents.accord:554  let expected = await Store[group].recall()
+    # sharded_documents.accord:565  let expected = await Store[group].recall()
     def annotate_recall_unknown(self, request: MoverStoreRecallUnknown) -> Effects | None:
-        """`await Store[group].recall()` in line 554 has an unknown outcome."""
+        """`await Store[group].recall()` in line 565 has an unknown outcome."""
         if self.annotate_awaits != MoverAnnotateAwaits.STORE_RECALL:
             return None
         self.annotate_group = None
@@ -5331,22 +5331,22 @@ class Mover:
         self.annotate_awaits = MoverAnnotateAwaits.NONE
         return []
 
-    # sharded_documents.accord:555  output Annotated(await Store[group].annotate(expected, wanted))
+    # sharded_documents.accord:566  output Annotated(await Store[group].annotate(expected, wanted))
     def annotate_after_annotate(self, request: MoverStoreAnnotateAnswered) -> Effects | None:
-        """`await Store[group].annotate(expected, wanted)` in line 555 is answered."""
+        """`await Store[group].annotate(expected, wanted)` in line 566 is answered."""
         result = request.result
         if self.annotate_awaits != MoverAnnotateAwaits.STORE_ANNOTATE:
             return None
-        answer_555_26 = result
+        answer_566_26 = result
         self.annotate_group = None
         self.annotate_wanted = None
         self.annotate_expected = None
         self.annotate_awaits = MoverAnnotateAwaits.NONE
-        return [Tell(Annotated(answer_555_26))]
+        return [Tell(Annotated(answer_566_26))]
 
-    # sharded_documents.accord:555  output Annotated(await Store[group].annotate(expected, wanted))
+    # sharded_documents.accord:566  output Annotated(await Store[group].annotate(expected, wanted))
     def annotate_annotate_unknown(self, request: MoverStoreAnnotateUnknown) -> Effects | None:
-        """`await Store[group].annotate(expected, wanted)` in line 555 has an unknown outcome."""
+        """`await Store[group].annotate(expected, wanted)` in line 566 has an unknown outcome."""
         if self.annotate_awaits != MoverAnnotateAwaits.STORE_ANNOTATE:
             return None
         self.annotate_group = None
@@ -5355,7 +5355,7 @@ class Mover:
         self.annotate_awaits = MoverAnnotateAwaits.NONE
         return []
 
-    # sharded_documents.accord:557  async on request Survey(group, slot):
+    # sharded_documents.accord:568  async on request Survey(group, slot):
     def on_request_survey(self, request: Survey) -> Effects | None:
         """On the request Survey."""
         group = request.group
@@ -5367,9 +5367,9 @@ class Mover:
         self.survey_awaits = MoverSurveyAwaits.STORE_SURVEY
         return [Tell(MoverStoreSurveyCall(group, slot))]
 
-    # sharded_documents.accord:558  let (holding, pages) = await Store[group].survey(slot)
+    # sharded_documents.accord:569  let (holding, pages) = await Store[group].survey(slot)
     def survey_after_survey(self, request: MoverStoreSurveyAnswered) -> Effects | None:
-        """`await Store[group].survey(slot)` in line 558 is answered."""
+        """`await Store[group].survey(slot)` in line 569 is answered."""
         result = request.result
         if self.survey_awaits != MoverSurveyAwaits.STORE_SURVEY:
             return None
@@ -5379,9 +5379,9 @@ class Mover:
         self.survey_awaits = MoverSurveyAwaits.NONE
         return [Tell(Surveyed(holding, pages))]
 
-    # sharded_documents.accord:558  let (holding, pages) = await Store[group].survey(slot)
+    # sharded_documents.accord:569  let (holding, pages) = await Store[group].survey(slot)
     def survey_survey_unknown(self, request: MoverStoreSurveyUnknown) -> Effects | None:
-        """`await Store[group].survey(slot)` in line 558 has an unknown outcome."""
+        """`await Store[group].survey(slot)` in line 569 has an unknown outcome."""
         if self.survey_awaits != MoverSurveyAwaits.STORE_SURVEY:
             return None
         self.survey_group = None
@@ -5389,7 +5389,7 @@ class Mover:
         self.survey_awaits = MoverSurveyAwaits.NONE
         return []
 
-    # sharded_documents.accord:561  async on request Scan(group, slot, page):
+    # sharded_documents.accord:572  async on request Scan(group, slot, page):
     def on_request_scan(self, request: Scan) -> Effects | None:
         """On the request Scan."""
         group = request.group
@@ -5403,9 +5403,9 @@ class Mover:
         self.scan_awaits = MoverScanAwaits.STORE_SCAN
         return [Tell(MoverStoreScanCall(group, slot, page))]
 
-    # sharded_documents.accord:562  let (is_served, rows) = await Store[group].scan(slot, page)
+    # sharded_documents.accord:573  let (is_served, rows) = await Store[group].scan(slot, page)
     def scan_after_scan(self, request: MoverStoreScanAnswered) -> Effects | None:
-        """`await Store[group].scan(slot, page)` in line 562 is answered."""
+        """`await Store[group].scan(slot, page)` in line 573 is answered."""
         result = request.result
         if self.scan_awaits != MoverScanAwaits.STORE_SCAN:
             return None
@@ -5416,9 +5416,9 @@ class Mover:
         self.scan_awaits = MoverScanAwaits.NONE
         return [Tell(Scanned(is_served, rows))]
 
-    # sharded_documents.accord:562  let (is_served, rows) = await Store[group].scan(slot, page)
+    # sharded_documents.accord:573  let (is_served, rows) = await Store[group].scan(slot, page)
     def scan_scan_unknown(self, request: MoverStoreScanUnknown) -> Effects | None:
-        """`await Store[group].scan(slot, page)` in line 562 has an unknown outcome."""
+        """`await Store[group].scan(slot, page)` in line 573 has an unknown outcome."""
         if self.scan_awaits != MoverScanAwaits.STORE_SCAN:
             return None
         self.scan_group = None
@@ -5427,12 +5427,12 @@ class Mover:
         self.scan_awaits = MoverScanAwaits.NONE
         return []
 
-    # sharded_documents.accord:529  every 500 to 1000:
+    # sharded_documents.accord:539  every 500 to 1000:
     def on_start(self) -> Effects | None:
         """At the first start."""
         return [Arm(EveryTimer(), 500, 1000)]
 
-    # sharded_documents.accord:529  every 500 to 1000:
+    # sharded_documents.accord:539  every 500 to 1000:
     def on_recover(self) -> Effects | None:
         """After a crash."""
         return [Arm(EveryTimer(), 500, 1000)]
@@ -5577,19 +5577,19 @@ class StoreAdapter(_Protocol):
 # --- calls to services: what a driver passes between the nodes; see `CALLS` ---
 
 
-# sharded_documents.accord:408  table[slot] := await Directory.locate(slot)
+# sharded_documents.accord:416  table[slot] := await Directory.locate(slot)
 @dataclass(frozen=True, slots=True)
 class RouterDirectoryLocateCall:
-    """`await Directory.locate(slot)` in line 408 makes its call."""
+    """`await Directory.locate(slot)` in line 416 makes its call."""
 
     by_slot: Slot
     slot: Slot
 
 
-# sharded_documents.accord:408  table[slot] := await Directory.locate(slot)
+# sharded_documents.accord:416  table[slot] := await Directory.locate(slot)
 @dataclass(frozen=True, slots=True)
 class RouterDirectoryLocateRuns:
-    """`await Directory.locate(slot)` in line 408 takes effect."""
+    """`await Directory.locate(slot)` in line 416 takes effect."""
 
     caller: RouterId
     by_slot: Slot
@@ -5604,29 +5604,29 @@ class DirectoryLocateReturns:
     result: Route | None
 
 
-# sharded_documents.accord:408  table[slot] := await Directory.locate(slot)
+# sharded_documents.accord:416  table[slot] := await Directory.locate(slot)
 @dataclass(frozen=True, slots=True)
 class RouterDirectoryLocateAnswered:
-    """`await Directory.locate(slot)` in line 408 is answered."""
+    """`await Directory.locate(slot)` in line 416 is answered."""
 
     by_slot: Slot
     slot: Slot
     result: Route | None
 
 
-# sharded_documents.accord:408  table[slot] := await Directory.locate(slot)
+# sharded_documents.accord:416  table[slot] := await Directory.locate(slot)
 @dataclass(frozen=True, slots=True)
 class RouterDirectoryLocateUnknown:
-    """`await Directory.locate(slot)` in line 408 has an unknown outcome."""
+    """`await Directory.locate(slot)` in line 416 has an unknown outcome."""
 
     by_slot: Slot
     slot: Slot
 
 
-# sharded_documents.accord:412  let row = await Store[holder(route, key.page)].put(key, value)
+# sharded_documents.accord:420  let row = await Store[holder(route, key.page)].put(key, value)
 @dataclass(frozen=True, slots=True)
 class RouterStorePutCall:
-    """`await Store[holder(route, key.page)].put(key, value)` in line 412 makes its call."""
+    """`await Store[holder(route, key.page)].put(key, value)` in line 420 makes its call."""
 
     by_id: Id
     group: Group
@@ -5634,10 +5634,10 @@ class RouterStorePutCall:
     value: int
 
 
-# sharded_documents.accord:412  let row = await Store[holder(route, key.page)].put(key, value)
+# sharded_documents.accord:420  let row = await Store[holder(route, key.page)].put(key, value)
 @dataclass(frozen=True, slots=True)
 class RouterStorePutRuns:
-    """`await Store[holder(route, key.page)].put(key, value)` in line 412 takes effect."""
+    """`await Store[holder(route, key.page)].put(key, value)` in line 420 takes effect."""
 
     caller: RouterId
     by_id: Id
@@ -5646,7 +5646,7 @@ class RouterStorePutRuns:
     value: int
 
 
-# sharded_documents.accord:227  operation put(key: Key, value: int): option Row:
+# sharded_documents.accord:228  operation put(key: Key, value: int): option Row:
 @dataclass(frozen=True, slots=True)
 class StorePutReturns:
     """Store.put has run."""
@@ -5654,10 +5654,10 @@ class StorePutReturns:
     result: Row | None
 
 
-# sharded_documents.accord:412  let row = await Store[holder(route, key.page)].put(key, value)
+# sharded_documents.accord:420  let row = await Store[holder(route, key.page)].put(key, value)
 @dataclass(frozen=True, slots=True)
 class RouterStorePutAnswered:
-    """`await Store[holder(route, key.page)].put(key, value)` in line 412 is answered."""
+    """`await Store[holder(route, key.page)].put(key, value)` in line 420 is answered."""
 
     by_id: Id
     group: Group
@@ -5666,10 +5666,10 @@ class RouterStorePutAnswered:
     result: Row | None
 
 
-# sharded_documents.accord:412  let row = await Store[holder(route, key.page)].put(key, value)
+# sharded_documents.accord:420  let row = await Store[holder(route, key.page)].put(key, value)
 @dataclass(frozen=True, slots=True)
 class RouterStorePutUnknown:
-    """`await Store[holder(route, key.page)].put(key, value)` in line 412 has an unknown outcome."""
+    """`await Store[holder(route, key.page)].put(key, value)` in line 420 has an unknown outcome."""
 
     by_id: Id
     group: Group
@@ -5677,20 +5677,20 @@ class RouterStorePutUnknown:
     value: int
 
 
-# sharded_documents.accord:423  let row = await Store[holder(route, key.page)].read(key)
+# sharded_documents.accord:431  let row = await Store[holder(route, key.page)].read(key)
 @dataclass(frozen=True, slots=True)
 class RouterStoreReadCall:
-    """`await Store[holder(route, key.page)].read(key)` in line 423 makes its call."""
+    """`await Store[holder(route, key.page)].read(key)` in line 431 makes its call."""
 
     by_id: Id
     group: Group
     key: Key
 
 
-# sharded_documents.accord:423  let row = await Store[holder(route, key.page)].read(key)
+# sharded_documents.accord:431  let row = await Store[holder(route, key.page)].read(key)
 @dataclass(frozen=True, slots=True)
 class RouterStoreReadRuns:
-    """`await Store[holder(route, key.page)].read(key)` in line 423 takes effect."""
+    """`await Store[holder(route, key.page)].read(key)` in line 431 takes effect."""
 
     caller: RouterId
     by_id: Id
@@ -5698,7 +5698,7 @@ class RouterStoreReadRuns:
     key: Key
 
 
-# sharded_documents.accord:225  operation read(key: Key): option Row = some row(key) if serves(key …
+# sharded_documents.accord:226  operation read(key: Key): option Row = some row(key) if serves(key …
 @dataclass(frozen=True, slots=True)
 class StoreReadReturns:
     """Store.read has run."""
@@ -5706,10 +5706,10 @@ class StoreReadReturns:
     result: Row | None
 
 
-# sharded_documents.accord:423  let row = await Store[holder(route, key.page)].read(key)
+# sharded_documents.accord:431  let row = await Store[holder(route, key.page)].read(key)
 @dataclass(frozen=True, slots=True)
 class RouterStoreReadAnswered:
-    """`await Store[holder(route, key.page)].read(key)` in line 423 is answered."""
+    """`await Store[holder(route, key.page)].read(key)` in line 431 is answered."""
 
     by_id: Id
     group: Group
@@ -5717,20 +5717,20 @@ class RouterStoreReadAnswered:
     result: Row | None
 
 
-# sharded_documents.accord:423  let row = await Store[holder(route, key.page)].read(key)
+# sharded_documents.accord:431  let row = await Store[holder(route, key.page)].read(key)
 @dataclass(frozen=True, slots=True)
 class RouterStoreReadUnknown:
-    """`await Store[holder(route, key.page)].read(key)` in line 423 has an unknown outcome."""
+    """`await Store[holder(route, key.page)].read(key)` in line 431 has an unknown outcome."""
 
     by_id: Id
     group: Group
     key: Key
 
 
-# sharded_documents.accord:439  let found = await Store[paying].examine(payer, receipt)
+# sharded_documents.accord:447  let found = await Store[paying].examine(payer, receipt)
 @dataclass(frozen=True, slots=True)
 class RouterStoreExamineCall:
-    """`await Store[paying].examine(payer, receipt)` in line 439 makes its call."""
+    """`await Store[paying].examine(payer, receipt)` in line 447 makes its call."""
 
     by_id: Id
     group: Group
@@ -5738,10 +5738,10 @@ class RouterStoreExamineCall:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:439  let found = await Store[paying].examine(payer, receipt)
+# sharded_documents.accord:447  let found = await Store[paying].examine(payer, receipt)
 @dataclass(frozen=True, slots=True)
 class RouterStoreExamineRuns:
-    """`await Store[paying].examine(payer, receipt)` in line 439 takes effect."""
+    """`await Store[paying].examine(payer, receipt)` in line 447 takes effect."""
 
     caller: RouterId
     by_id: Id
@@ -5750,7 +5750,7 @@ class RouterStoreExamineRuns:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:246  operation examine(payer: Key, receipt: option Receipt): option (Ro …
+# sharded_documents.accord:247  operation examine(payer: Key, receipt: option Receipt): option (Ro …
 @dataclass(frozen=True, slots=True)
 class StoreExamineReturns:
     """Store.examine has run."""
@@ -5758,10 +5758,10 @@ class StoreExamineReturns:
     result: tuple[Row, Document | None] | None
 
 
-# sharded_documents.accord:439  let found = await Store[paying].examine(payer, receipt)
+# sharded_documents.accord:447  let found = await Store[paying].examine(payer, receipt)
 @dataclass(frozen=True, slots=True)
 class RouterStoreExamineAnswered:
-    """`await Store[paying].examine(payer, receipt)` in line 439 is answered."""
+    """`await Store[paying].examine(payer, receipt)` in line 447 is answered."""
 
     by_id: Id
     group: Group
@@ -5770,10 +5770,10 @@ class RouterStoreExamineAnswered:
     result: tuple[Row, Document | None] | None
 
 
-# sharded_documents.accord:439  let found = await Store[paying].examine(payer, receipt)
+# sharded_documents.accord:447  let found = await Store[paying].examine(payer, receipt)
 @dataclass(frozen=True, slots=True)
 class RouterStoreExamineUnknown:
-    """`await Store[paying].examine(payer, receipt)` in line 439 has an unknown outcome."""
+    """`await Store[paying].examine(payer, receipt)` in line 447 has an unknown outcome."""
 
     by_id: Id
     group: Group
@@ -5781,10 +5781,10 @@ class RouterStoreExamineUnknown:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:456  match await Store[paid].prepare(payee, payer, seen, amount):
+# sharded_documents.accord:464  match await Store[paid].prepare(payee, payer, seen, amount):
 @dataclass(frozen=True, slots=True)
 class RouterStorePrepareCall:
-    """`await Store[paid].prepare(payee, payer, seen, amount)` in line 456 makes its call."""
+    """`await Store[paid].prepare(payee, payer, seen, amount)` in line 464 makes its call."""
 
     by_id: Id
     group: Group
@@ -5794,10 +5794,10 @@ class RouterStorePrepareCall:
     amount: int
 
 
-# sharded_documents.accord:456  match await Store[paid].prepare(payee, payer, seen, amount):
+# sharded_documents.accord:464  match await Store[paid].prepare(payee, payer, seen, amount):
 @dataclass(frozen=True, slots=True)
 class RouterStorePrepareRuns:
-    """`await Store[paid].prepare(payee, payer, seen, amount)` in line 456 takes effect."""
+    """`await Store[paid].prepare(payee, payer, seen, amount)` in line 464 takes effect."""
 
     caller: RouterId
     by_id: Id
@@ -5808,7 +5808,7 @@ class RouterStorePrepareRuns:
     amount: int
 
 
-# sharded_documents.accord:254  operation prepare(payee: Key, payer: Key, seen: Version, amount: i …
+# sharded_documents.accord:255  operation prepare(payee: Key, payer: Key, seen: Version, amount: i …
 @dataclass(frozen=True, slots=True)
 class StorePrepareReturns:
     """Store.prepare has run."""
@@ -5816,10 +5816,10 @@ class StorePrepareReturns:
     result: tuple[Vote, Version] | None
 
 
-# sharded_documents.accord:456  match await Store[paid].prepare(payee, payer, seen, amount):
+# sharded_documents.accord:464  match await Store[paid].prepare(payee, payer, seen, amount):
 @dataclass(frozen=True, slots=True)
 class RouterStorePrepareAnswered:
-    """`await Store[paid].prepare(payee, payer, seen, amount)` in line 456 is answered."""
+    """`await Store[paid].prepare(payee, payer, seen, amount)` in line 464 is answered."""
 
     by_id: Id
     group: Group
@@ -5830,10 +5830,10 @@ class RouterStorePrepareAnswered:
     result: tuple[Vote, Version] | None
 
 
-# sharded_documents.accord:456  match await Store[paid].prepare(payee, payer, seen, amount):
+# sharded_documents.accord:464  match await Store[paid].prepare(payee, payer, seen, amount):
 @dataclass(frozen=True, slots=True)
 class RouterStorePrepareUnknown:
-    """`await Store[paid].prepare(payee, payer, seen, amount)` in line 456 has an unknown outcome."""  # noqa: E501
+    """`await Store[paid].prepare(payee, payer, seen, amount)` in line 464 has an unknown outcome."""  # noqa: E501
 
     by_id: Id
     group: Group
@@ -5843,10 +5843,10 @@ class RouterStorePrepareUnknown:
     amount: int
 
 
-# sharded_documents.accord:462  let fate = await Store[paying].decide(
+# sharded_documents.accord:470  let fate = await Store[paying].decide(
 @dataclass(frozen=True, slots=True)
 class RouterStoreDecideCall:
-    """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 462 makes its call."""  # noqa: E501
+    """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 470 makes its call."""  # noqa: E501
 
     by_id: Id
     group: Group
@@ -5859,10 +5859,10 @@ class RouterStoreDecideCall:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:462  let fate = await Store[paying].decide(
+# sharded_documents.accord:470  let fate = await Store[paying].decide(
 @dataclass(frozen=True, slots=True)
 class RouterStoreDecideRuns:
-    """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 462 takes effect."""  # noqa: E501
+    """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 470 takes effect."""  # noqa: E501
 
     caller: RouterId
     by_id: Id
@@ -5876,7 +5876,7 @@ class RouterStoreDecideRuns:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:269  operation decide(
+# sharded_documents.accord:270  operation decide(
 @dataclass(frozen=True, slots=True)
 class StoreDecideReturns:
     """Store.decide has run."""
@@ -5884,10 +5884,10 @@ class StoreDecideReturns:
     result: bool | None
 
 
-# sharded_documents.accord:462  let fate = await Store[paying].decide(
+# sharded_documents.accord:470  let fate = await Store[paying].decide(
 @dataclass(frozen=True, slots=True)
 class RouterStoreDecideAnswered:
-    """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 462 is answered."""  # noqa: E501
+    """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 470 is answered."""  # noqa: E501
 
     by_id: Id
     group: Group
@@ -5901,10 +5901,10 @@ class RouterStoreDecideAnswered:
     result: bool | None
 
 
-# sharded_documents.accord:462  let fate = await Store[paying].decide(
+# sharded_documents.accord:470  let fate = await Store[paying].decide(
 @dataclass(frozen=True, slots=True)
 class RouterStoreDecideUnknown:
-    """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 462 has an unknown outcome."""  # noqa: E501
+    """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 470 has an unknown outcome."""  # noqa: E501
 
     by_id: Id
     group: Group
@@ -5917,10 +5917,10 @@ class RouterStoreDecideUnknown:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:471  if await Store[paid].unlock(payee, prepared, committed):
+# sharded_documents.accord:479  if await Store[paid].unlock(payee, prepared, committed):
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlockCall:
-    """`await Store[paid].unlock(payee, prepared, committed)` in line 471 makes its call."""
+    """`await Store[paid].unlock(payee, prepared, committed)` in line 479 makes its call."""
 
     by_id: Id
     group: Group
@@ -5929,10 +5929,10 @@ class RouterStoreUnlockCall:
     committed: bool
 
 
-# sharded_documents.accord:471  if await Store[paid].unlock(payee, prepared, committed):
+# sharded_documents.accord:479  if await Store[paid].unlock(payee, prepared, committed):
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlockRuns:
-    """`await Store[paid].unlock(payee, prepared, committed)` in line 471 takes effect."""
+    """`await Store[paid].unlock(payee, prepared, committed)` in line 479 takes effect."""
 
     caller: RouterId
     by_id: Id
@@ -5942,7 +5942,7 @@ class RouterStoreUnlockRuns:
     committed: bool
 
 
-# sharded_documents.accord:300  operation unlock(key: Key, version: Version, committed: bool): bool:
+# sharded_documents.accord:304  operation unlock(key: Key, version: Version, committed: bool): bool:
 @dataclass(frozen=True, slots=True)
 class StoreUnlockReturns:
     """Store.unlock has run."""
@@ -5950,10 +5950,10 @@ class StoreUnlockReturns:
     result: bool
 
 
-# sharded_documents.accord:471  if await Store[paid].unlock(payee, prepared, committed):
+# sharded_documents.accord:479  if await Store[paid].unlock(payee, prepared, committed):
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlockAnswered:
-    """`await Store[paid].unlock(payee, prepared, committed)` in line 471 is answered."""
+    """`await Store[paid].unlock(payee, prepared, committed)` in line 479 is answered."""
 
     by_id: Id
     group: Group
@@ -5963,10 +5963,10 @@ class RouterStoreUnlockAnswered:
     result: bool
 
 
-# sharded_documents.accord:471  if await Store[paid].unlock(payee, prepared, committed):
+# sharded_documents.accord:479  if await Store[paid].unlock(payee, prepared, committed):
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlockUnknown:
-    """`await Store[paid].unlock(payee, prepared, committed)` in line 471 has an unknown outcome."""
+    """`await Store[paid].unlock(payee, prepared, committed)` in line 479 has an unknown outcome."""
 
     by_id: Id
     group: Group
@@ -5975,10 +5975,10 @@ class RouterStoreUnlockUnknown:
     committed: bool
 
 
-# sharded_documents.accord:472  await Store[paying].forget(payer, payee, prepared)
+# sharded_documents.accord:480  await Store[paying].forget(payer, payee, prepared)
 @dataclass(frozen=True, slots=True)
 class RouterStoreForgetCall:
-    """`await Store[paying].forget(payer, payee, prepared)` in line 472 makes its call."""
+    """`await Store[paying].forget(payer, payee, prepared)` in line 480 makes its call."""
 
     by_id: Id
     group: Group
@@ -5987,10 +5987,10 @@ class RouterStoreForgetCall:
     prepared: Version
 
 
-# sharded_documents.accord:472  await Store[paying].forget(payer, payee, prepared)
+# sharded_documents.accord:480  await Store[paying].forget(payer, payee, prepared)
 @dataclass(frozen=True, slots=True)
 class RouterStoreForgetRuns:
-    """`await Store[paying].forget(payer, payee, prepared)` in line 472 takes effect."""
+    """`await Store[paying].forget(payer, payee, prepared)` in line 480 takes effect."""
 
     caller: RouterId
     by_id: Id
@@ -6000,16 +6000,16 @@ class RouterStoreForgetRuns:
     prepared: Version
 
 
-# sharded_documents.accord:307  operation forget(payer: Key, payee: Key, prepared: Version):
+# sharded_documents.accord:312  operation forget(payer: Key, payee: Key, prepared: Version):
 @dataclass(frozen=True, slots=True)
 class StoreForgetReturns:
     """Store.forget has run."""
 
 
-# sharded_documents.accord:472  await Store[paying].forget(payer, payee, prepared)
+# sharded_documents.accord:480  await Store[paying].forget(payer, payee, prepared)
 @dataclass(frozen=True, slots=True)
 class RouterStoreForgetAnswered:
-    """`await Store[paying].forget(payer, payee, prepared)` in line 472 is answered."""
+    """`await Store[paying].forget(payer, payee, prepared)` in line 480 is answered."""
 
     by_id: Id
     group: Group
@@ -6018,10 +6018,10 @@ class RouterStoreForgetAnswered:
     prepared: Version
 
 
-# sharded_documents.accord:472  await Store[paying].forget(payer, payee, prepared)
+# sharded_documents.accord:480  await Store[paying].forget(payer, payee, prepared)
 @dataclass(frozen=True, slots=True)
 class RouterStoreForgetUnknown:
-    """`await Store[paying].forget(payer, payee, prepared)` in line 472 has an unknown outcome."""
+    """`await Store[paying].forget(payer, payee, prepared)` in line 480 has an unknown outcome."""
 
     by_id: Id
     group: Group
@@ -6030,20 +6030,20 @@ class RouterStoreForgetUnknown:
     prepared: Version
 
 
-# sharded_documents.accord:491  let row = await Store[here].read(key)
+# sharded_documents.accord:501  let row = await Store[here].read(key)
 @dataclass(frozen=True, slots=True)
 class RouterStoreRead2Call:
-    """`await Store[here].read(key)` in line 491 makes its call."""
+    """`await Store[here].read(key)` in line 501 makes its call."""
 
     by_key: Key
     group: Group
     key: Key
 
 
-# sharded_documents.accord:491  let row = await Store[here].read(key)
+# sharded_documents.accord:501  let row = await Store[here].read(key)
 @dataclass(frozen=True, slots=True)
 class RouterStoreRead2Runs:
-    """`await Store[here].read(key)` in line 491 takes effect."""
+    """`await Store[here].read(key)` in line 501 takes effect."""
 
     caller: RouterId
     by_key: Key
@@ -6051,10 +6051,10 @@ class RouterStoreRead2Runs:
     key: Key
 
 
-# sharded_documents.accord:491  let row = await Store[here].read(key)
+# sharded_documents.accord:501  let row = await Store[here].read(key)
 @dataclass(frozen=True, slots=True)
 class RouterStoreRead2Answered:
-    """`await Store[here].read(key)` in line 491 is answered."""
+    """`await Store[here].read(key)` in line 501 is answered."""
 
     by_key: Key
     group: Group
@@ -6062,58 +6062,58 @@ class RouterStoreRead2Answered:
     result: Row | None
 
 
-# sharded_documents.accord:491  let row = await Store[here].read(key)
+# sharded_documents.accord:501  let row = await Store[here].read(key)
 @dataclass(frozen=True, slots=True)
 class RouterStoreRead2Unknown:
-    """`await Store[here].read(key)` in line 491 has an unknown outcome."""
+    """`await Store[here].read(key)` in line 501 has an unknown outcome."""
 
     by_key: Key
     group: Group
     key: Key
 
 
-# sharded_documents.accord:494  if await Directory.locate(partner.slot) is some found:
+# sharded_documents.accord:504  if await Directory.locate(partner.slot) is some found:
 @dataclass(frozen=True, slots=True)
 class RouterDirectoryLocate2Call:
-    """`await Directory.locate(partner.slot)` in line 494 makes its call."""
+    """`await Directory.locate(partner.slot)` in line 504 makes its call."""
 
     by_key: Key
     slot: Slot
 
 
-# sharded_documents.accord:494  if await Directory.locate(partner.slot) is some found:
+# sharded_documents.accord:504  if await Directory.locate(partner.slot) is some found:
 @dataclass(frozen=True, slots=True)
 class RouterDirectoryLocate2Runs:
-    """`await Directory.locate(partner.slot)` in line 494 takes effect."""
+    """`await Directory.locate(partner.slot)` in line 504 takes effect."""
 
     caller: RouterId
     by_key: Key
     slot: Slot
 
 
-# sharded_documents.accord:494  if await Directory.locate(partner.slot) is some found:
+# sharded_documents.accord:504  if await Directory.locate(partner.slot) is some found:
 @dataclass(frozen=True, slots=True)
 class RouterDirectoryLocate2Answered:
-    """`await Directory.locate(partner.slot)` in line 494 is answered."""
+    """`await Directory.locate(partner.slot)` in line 504 is answered."""
 
     by_key: Key
     slot: Slot
     result: Route | None
 
 
-# sharded_documents.accord:494  if await Directory.locate(partner.slot) is some found:
+# sharded_documents.accord:504  if await Directory.locate(partner.slot) is some found:
 @dataclass(frozen=True, slots=True)
 class RouterDirectoryLocate2Unknown:
-    """`await Directory.locate(partner.slot)` in line 494 has an unknown outcome."""
+    """`await Directory.locate(partner.slot)` in line 504 has an unknown outcome."""
 
     by_key: Key
     slot: Slot
 
 
-# sharded_documents.accord:497  let fate = await Store[there].decide(
+# sharded_documents.accord:507  let fate = await Store[there].decide(
 @dataclass(frozen=True, slots=True)
 class RouterStoreDecide2Call:
-    """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 497 makes its call."""  # noqa: E501
+    """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 507 makes its call."""  # noqa: E501
 
     by_key: Key
     group: Group
@@ -6126,10 +6126,10 @@ class RouterStoreDecide2Call:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:497  let fate = await Store[there].decide(
+# sharded_documents.accord:507  let fate = await Store[there].decide(
 @dataclass(frozen=True, slots=True)
 class RouterStoreDecide2Runs:
-    """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 497 takes effect."""  # noqa: E501
+    """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 507 takes effect."""  # noqa: E501
 
     caller: RouterId
     by_key: Key
@@ -6143,10 +6143,10 @@ class RouterStoreDecide2Runs:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:497  let fate = await Store[there].decide(
+# sharded_documents.accord:507  let fate = await Store[there].decide(
 @dataclass(frozen=True, slots=True)
 class RouterStoreDecide2Answered:
-    """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 497 is answered."""  # noqa: E501
+    """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 507 is answered."""  # noqa: E501
 
     by_key: Key
     group: Group
@@ -6160,10 +6160,10 @@ class RouterStoreDecide2Answered:
     result: bool | None
 
 
-# sharded_documents.accord:497  let fate = await Store[there].decide(
+# sharded_documents.accord:507  let fate = await Store[there].decide(
 @dataclass(frozen=True, slots=True)
 class RouterStoreDecide2Unknown:
-    """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 497 has an unknown outcome."""  # noqa: E501
+    """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 507 has an unknown outcome."""  # noqa: E501
 
     by_key: Key
     group: Group
@@ -6176,10 +6176,10 @@ class RouterStoreDecide2Unknown:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:499  if fate is some committed: await Store[here].unlock(key, version, …
+# sharded_documents.accord:509  if fate is some committed: await Store[here].unlock(key, version, …
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlock2Call:
-    """`await Store[here].unlock(key, version, committed)` in line 499 makes its call."""
+    """`await Store[here].unlock(key, version, committed)` in line 509 makes its call."""
 
     by_key: Key
     group: Group
@@ -6188,10 +6188,10 @@ class RouterStoreUnlock2Call:
     committed: bool
 
 
-# sharded_documents.accord:499  if fate is some committed: await Store[here].unlock(key, version, …
+# sharded_documents.accord:509  if fate is some committed: await Store[here].unlock(key, version, …
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlock2Runs:
-    """`await Store[here].unlock(key, version, committed)` in line 499 takes effect."""
+    """`await Store[here].unlock(key, version, committed)` in line 509 takes effect."""
 
     caller: RouterId
     by_key: Key
@@ -6201,10 +6201,10 @@ class RouterStoreUnlock2Runs:
     committed: bool
 
 
-# sharded_documents.accord:499  if fate is some committed: await Store[here].unlock(key, version, …
+# sharded_documents.accord:509  if fate is some committed: await Store[here].unlock(key, version, …
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlock2Answered:
-    """`await Store[here].unlock(key, version, committed)` in line 499 is answered."""
+    """`await Store[here].unlock(key, version, committed)` in line 509 is answered."""
 
     by_key: Key
     group: Group
@@ -6214,10 +6214,10 @@ class RouterStoreUnlock2Answered:
     result: bool
 
 
-# sharded_documents.accord:499  if fate is some committed: await Store[here].unlock(key, version, …
+# sharded_documents.accord:509  if fate is some committed: await Store[here].unlock(key, version, …
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlock2Unknown:
-    """`await Store[here].unlock(key, version, committed)` in line 499 has an unknown outcome."""
+    """`await Store[here].unlock(key, version, committed)` in line 509 has an unknown outcome."""
 
     by_key: Key
     group: Group
@@ -6226,10 +6226,10 @@ class RouterStoreUnlock2Unknown:
     committed: bool
 
 
-# sharded_documents.accord:500  elif await Store[there].unlock(partner, other, true):
+# sharded_documents.accord:510  elif await Store[there].unlock(partner, other, true):
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlock3Call:
-    """`await Store[there].unlock(partner, other, true)` in line 500 makes its call."""
+    """`await Store[there].unlock(partner, other, true)` in line 510 makes its call."""
 
     by_key: Key
     group: Group
@@ -6238,10 +6238,10 @@ class RouterStoreUnlock3Call:
     committed: bool
 
 
-# sharded_documents.accord:500  elif await Store[there].unlock(partner, other, true):
+# sharded_documents.accord:510  elif await Store[there].unlock(partner, other, true):
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlock3Runs:
-    """`await Store[there].unlock(partner, other, true)` in line 500 takes effect."""
+    """`await Store[there].unlock(partner, other, true)` in line 510 takes effect."""
 
     caller: RouterId
     by_key: Key
@@ -6251,10 +6251,10 @@ class RouterStoreUnlock3Runs:
     committed: bool
 
 
-# sharded_documents.accord:500  elif await Store[there].unlock(partner, other, true):
+# sharded_documents.accord:510  elif await Store[there].unlock(partner, other, true):
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlock3Answered:
-    """`await Store[there].unlock(partner, other, true)` in line 500 is answered."""
+    """`await Store[there].unlock(partner, other, true)` in line 510 is answered."""
 
     by_key: Key
     group: Group
@@ -6264,10 +6264,10 @@ class RouterStoreUnlock3Answered:
     result: bool
 
 
-# sharded_documents.accord:500  elif await Store[there].unlock(partner, other, true):
+# sharded_documents.accord:510  elif await Store[there].unlock(partner, other, true):
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlock3Unknown:
-    """`await Store[there].unlock(partner, other, true)` in line 500 has an unknown outcome."""
+    """`await Store[there].unlock(partner, other, true)` in line 510 has an unknown outcome."""
 
     by_key: Key
     group: Group
@@ -6276,10 +6276,10 @@ class RouterStoreUnlock3Unknown:
     committed: bool
 
 
-# sharded_documents.accord:501  await Store[here].forget(key, partner, other)
+# sharded_documents.accord:511  await Store[here].forget(key, partner, other)
 @dataclass(frozen=True, slots=True)
 class RouterStoreForget2Call:
-    """`await Store[here].forget(key, partner, other)` in line 501 makes its call."""
+    """`await Store[here].forget(key, partner, other)` in line 511 makes its call."""
 
     by_key: Key
     group: Group
@@ -6288,10 +6288,10 @@ class RouterStoreForget2Call:
     prepared: Version
 
 
-# sharded_documents.accord:501  await Store[here].forget(key, partner, other)
+# sharded_documents.accord:511  await Store[here].forget(key, partner, other)
 @dataclass(frozen=True, slots=True)
 class RouterStoreForget2Runs:
-    """`await Store[here].forget(key, partner, other)` in line 501 takes effect."""
+    """`await Store[here].forget(key, partner, other)` in line 511 takes effect."""
 
     caller: RouterId
     by_key: Key
@@ -6301,10 +6301,10 @@ class RouterStoreForget2Runs:
     prepared: Version
 
 
-# sharded_documents.accord:501  await Store[here].forget(key, partner, other)
+# sharded_documents.accord:511  await Store[here].forget(key, partner, other)
 @dataclass(frozen=True, slots=True)
 class RouterStoreForget2Answered:
-    """`await Store[here].forget(key, partner, other)` in line 501 is answered."""
+    """`await Store[here].forget(key, partner, other)` in line 511 is answered."""
 
     by_key: Key
     group: Group
@@ -6313,10 +6313,10 @@ class RouterStoreForget2Answered:
     prepared: Version
 
 
-# sharded_documents.accord:501  await Store[here].forget(key, partner, other)
+# sharded_documents.accord:511  await Store[here].forget(key, partner, other)
 @dataclass(frozen=True, slots=True)
 class RouterStoreForget2Unknown:
-    """`await Store[here].forget(key, partner, other)` in line 501 has an unknown outcome."""
+    """`await Store[here].forget(key, partner, other)` in line 511 has an unknown outcome."""
 
     by_key: Key
     group: Group
@@ -6325,20 +6325,20 @@ class RouterStoreForget2Unknown:
     prepared: Version
 
 
-# sharded_documents.accord:506  let row = await Store[holder(route, key.page)].read(key)
+# sharded_documents.accord:516  let row = await Store[holder(route, key.page)].read(key)
 @dataclass(frozen=True, slots=True)
 class RouterStoreRead3Call:
-    """`await Store[holder(route, key.page)].read(key)` in line 506 makes its call."""
+    """`await Store[holder(route, key.page)].read(key)` in line 516 makes its call."""
 
     by_id: Id
     group: Group
     key: Key
 
 
-# sharded_documents.accord:506  let row = await Store[holder(route, key.page)].read(key)
+# sharded_documents.accord:516  let row = await Store[holder(route, key.page)].read(key)
 @dataclass(frozen=True, slots=True)
 class RouterStoreRead3Runs:
-    """`await Store[holder(route, key.page)].read(key)` in line 506 takes effect."""
+    """`await Store[holder(route, key.page)].read(key)` in line 516 takes effect."""
 
     caller: RouterId
     by_id: Id
@@ -6346,10 +6346,10 @@ class RouterStoreRead3Runs:
     key: Key
 
 
-# sharded_documents.accord:506  let row = await Store[holder(route, key.page)].read(key)
+# sharded_documents.accord:516  let row = await Store[holder(route, key.page)].read(key)
 @dataclass(frozen=True, slots=True)
 class RouterStoreRead3Answered:
-    """`await Store[holder(route, key.page)].read(key)` in line 506 is answered."""
+    """`await Store[holder(route, key.page)].read(key)` in line 516 is answered."""
 
     by_id: Id
     group: Group
@@ -6357,20 +6357,20 @@ class RouterStoreRead3Answered:
     result: Row | None
 
 
-# sharded_documents.accord:506  let row = await Store[holder(route, key.page)].read(key)
+# sharded_documents.accord:516  let row = await Store[holder(route, key.page)].read(key)
 @dataclass(frozen=True, slots=True)
 class RouterStoreRead3Unknown:
-    """`await Store[holder(route, key.page)].read(key)` in line 506 has an unknown outcome."""
+    """`await Store[holder(route, key.page)].read(key)` in line 516 has an unknown outcome."""
 
     by_id: Id
     group: Group
     key: Key
 
 
-# sharded_documents.accord:514  let row = await Store[holder(route, key.page)].swap(key, expected, …
+# sharded_documents.accord:524  let row = await Store[holder(route, key.page)].swap(key, expected, …
 @dataclass(frozen=True, slots=True)
 class RouterStoreSwapCall:
-    """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 514 makes its call."""  # noqa: E501
+    """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 524 makes its call."""  # noqa: E501
 
     by_id: Id
     group: Group
@@ -6380,10 +6380,10 @@ class RouterStoreSwapCall:
     pauser: Id | None
 
 
-# sharded_documents.accord:514  let row = await Store[holder(route, key.page)].swap(key, expected, …
+# sharded_documents.accord:524  let row = await Store[holder(route, key.page)].swap(key, expected, …
 @dataclass(frozen=True, slots=True)
 class RouterStoreSwapRuns:
-    """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 514 takes effect."""  # noqa: E501
+    """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 524 takes effect."""  # noqa: E501
 
     caller: RouterId
     by_id: Id
@@ -6394,7 +6394,7 @@ class RouterStoreSwapRuns:
     pauser: Id | None
 
 
-# sharded_documents.accord:234  operation swap(
+# sharded_documents.accord:235  operation swap(
 @dataclass(frozen=True, slots=True)
 class StoreSwapReturns:
     """Store.swap has run."""
@@ -6402,10 +6402,10 @@ class StoreSwapReturns:
     result: Row | None
 
 
-# sharded_documents.accord:514  let row = await Store[holder(route, key.page)].swap(key, expected, …
+# sharded_documents.accord:524  let row = await Store[holder(route, key.page)].swap(key, expected, …
 @dataclass(frozen=True, slots=True)
 class RouterStoreSwapAnswered:
-    """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 514 is answered."""  # noqa: E501
+    """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 524 is answered."""  # noqa: E501
 
     by_id: Id
     group: Group
@@ -6416,10 +6416,10 @@ class RouterStoreSwapAnswered:
     result: Row | None
 
 
-# sharded_documents.accord:514  let row = await Store[holder(route, key.page)].swap(key, expected, …
+# sharded_documents.accord:524  let row = await Store[holder(route, key.page)].swap(key, expected, …
 @dataclass(frozen=True, slots=True)
 class RouterStoreSwapUnknown:
-    """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 514 has an unknown outcome."""  # noqa: E501
+    """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 524 has an unknown outcome."""  # noqa: E501
 
     by_id: Id
     group: Group
@@ -6429,20 +6429,20 @@ class RouterStoreSwapUnknown:
     pauser: Id | None
 
 
-# sharded_documents.accord:523  output Located(slot, await Directory.begin(slot, target))
+# sharded_documents.accord:533  output Located(slot, await Directory.begin(slot, target))
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryBeginCall:
-    """`await Directory.begin(slot, target)` in line 523 makes its call."""
+    """`await Directory.begin(slot, target)` in line 533 makes its call."""
 
     by_slot: Slot
     slot: Slot
     target: Group
 
 
-# sharded_documents.accord:523  output Located(slot, await Directory.begin(slot, target))
+# sharded_documents.accord:533  output Located(slot, await Directory.begin(slot, target))
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryBeginRuns:
-    """`await Directory.begin(slot, target)` in line 523 takes effect."""
+    """`await Directory.begin(slot, target)` in line 533 takes effect."""
 
     caller: MoverId
     by_slot: Slot
@@ -6458,10 +6458,10 @@ class DirectoryBeginReturns:
     result: Route | None
 
 
-# sharded_documents.accord:523  output Located(slot, await Directory.begin(slot, target))
+# sharded_documents.accord:533  output Located(slot, await Directory.begin(slot, target))
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryBeginAnswered:
-    """`await Directory.begin(slot, target)` in line 523 is answered."""
+    """`await Directory.begin(slot, target)` in line 533 is answered."""
 
     by_slot: Slot
     slot: Slot
@@ -6469,64 +6469,64 @@ class MoverDirectoryBeginAnswered:
     result: Route | None
 
 
-# sharded_documents.accord:523  output Located(slot, await Directory.begin(slot, target))
+# sharded_documents.accord:533  output Located(slot, await Directory.begin(slot, target))
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryBeginUnknown:
-    """`await Directory.begin(slot, target)` in line 523 has an unknown outcome."""
+    """`await Directory.begin(slot, target)` in line 533 has an unknown outcome."""
 
     by_slot: Slot
     slot: Slot
     target: Group
 
 
-# sharded_documents.accord:527  output Located(slot, await Directory.locate(slot))
+# sharded_documents.accord:537  output Located(slot, await Directory.locate(slot))
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryLocateCall:
-    """`await Directory.locate(slot)` in line 527 makes its call."""
+    """`await Directory.locate(slot)` in line 537 makes its call."""
 
     by_slot: Slot
     slot: Slot
 
 
-# sharded_documents.accord:527  output Located(slot, await Directory.locate(slot))
+# sharded_documents.accord:537  output Located(slot, await Directory.locate(slot))
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryLocateRuns:
-    """`await Directory.locate(slot)` in line 527 takes effect."""
+    """`await Directory.locate(slot)` in line 537 takes effect."""
 
     caller: MoverId
     by_slot: Slot
     slot: Slot
 
 
-# sharded_documents.accord:527  output Located(slot, await Directory.locate(slot))
+# sharded_documents.accord:537  output Located(slot, await Directory.locate(slot))
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryLocateAnswered:
-    """`await Directory.locate(slot)` in line 527 is answered."""
+    """`await Directory.locate(slot)` in line 537 is answered."""
 
     by_slot: Slot
     slot: Slot
     result: Route | None
 
 
-# sharded_documents.accord:527  output Located(slot, await Directory.locate(slot))
+# sharded_documents.accord:537  output Located(slot, await Directory.locate(slot))
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryLocateUnknown:
-    """`await Directory.locate(slot)` in line 527 has an unknown outcome."""
+    """`await Directory.locate(slot)` in line 537 has an unknown outcome."""
 
     by_slot: Slot
     slot: Slot
 
 
-# sharded_documents.accord:530  for slot in await Directory.unfinished(): arm copy(slot) if idle
+# sharded_documents.accord:540  for slot in await Directory.unfinished(): arm copy(slot) if idle
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryUnfinishedCall:
-    """`await Directory.unfinished()` in line 530 makes its call."""
+    """`await Directory.unfinished()` in line 540 makes its call."""
 
 
-# sharded_documents.accord:530  for slot in await Directory.unfinished(): arm copy(slot) if idle
+# sharded_documents.accord:540  for slot in await Directory.unfinished(): arm copy(slot) if idle
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryUnfinishedRuns:
-    """`await Directory.unfinished()` in line 530 takes effect."""
+    """`await Directory.unfinished()` in line 540 takes effect."""
 
     caller: MoverId
 
@@ -6539,62 +6539,62 @@ class DirectoryUnfinishedReturns:
     result: frozenset[Slot]
 
 
-# sharded_documents.accord:530  for slot in await Directory.unfinished(): arm copy(slot) if idle
+# sharded_documents.accord:540  for slot in await Directory.unfinished(): arm copy(slot) if idle
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryUnfinishedAnswered:
-    """`await Directory.unfinished()` in line 530 is answered."""
+    """`await Directory.unfinished()` in line 540 is answered."""
 
     result: frozenset[Slot]
 
 
-# sharded_documents.accord:530  for slot in await Directory.unfinished(): arm copy(slot) if idle
+# sharded_documents.accord:540  for slot in await Directory.unfinished(): arm copy(slot) if idle
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryUnfinishedUnknown:
-    """`await Directory.unfinished()` in line 530 has an unknown outcome."""
+    """`await Directory.unfinished()` in line 540 has an unknown outcome."""
 
 
-# sharded_documents.accord:534  let route = await Directory.locate(slot)
+# sharded_documents.accord:544  let route = await Directory.locate(slot)
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryLocate2Call:
-    """`await Directory.locate(slot)` in line 534 makes its call."""
+    """`await Directory.locate(slot)` in line 544 makes its call."""
 
     by_slot: Slot
     slot: Slot
 
 
-# sharded_documents.accord:534  let route = await Directory.locate(slot)
+# sharded_documents.accord:544  let route = await Directory.locate(slot)
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryLocate2Runs:
-    """`await Directory.locate(slot)` in line 534 takes effect."""
+    """`await Directory.locate(slot)` in line 544 takes effect."""
 
     caller: MoverId
     by_slot: Slot
     slot: Slot
 
 
-# sharded_documents.accord:534  let route = await Directory.locate(slot)
+# sharded_documents.accord:544  let route = await Directory.locate(slot)
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryLocate2Answered:
-    """`await Directory.locate(slot)` in line 534 is answered."""
+    """`await Directory.locate(slot)` in line 544 is answered."""
 
     by_slot: Slot
     slot: Slot
     result: Route | None
 
 
-# sharded_documents.accord:534  let route = await Directory.locate(slot)
+# sharded_documents.accord:544  let route = await Directory.locate(slot)
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryLocate2Unknown:
-    """`await Directory.locate(slot)` in line 534 has an unknown outcome."""
+    """`await Directory.locate(slot)` in line 544 has an unknown outcome."""
 
     by_slot: Slot
     slot: Slot
 
 
-# sharded_documents.accord:537  await Store[target].ping(slot, move, boundary)
+# sharded_documents.accord:548  await Store[target].ping(slot, move, boundary)
 @dataclass(frozen=True, slots=True)
 class MoverStorePingCall:
-    """`await Store[target].ping(slot, move, boundary)` in line 537 makes its call."""
+    """`await Store[target].ping(slot, move, boundary)` in line 548 makes its call."""
 
     by_slot: Slot
     group: Group
@@ -6603,10 +6603,10 @@ class MoverStorePingCall:
     boundary: Page | None
 
 
-# sharded_documents.accord:537  await Store[target].ping(slot, move, boundary)
+# sharded_documents.accord:548  await Store[target].ping(slot, move, boundary)
 @dataclass(frozen=True, slots=True)
 class MoverStorePingRuns:
-    """`await Store[target].ping(slot, move, boundary)` in line 537 takes effect."""
+    """`await Store[target].ping(slot, move, boundary)` in line 548 takes effect."""
 
     caller: MoverId
     by_slot: Slot
@@ -6616,16 +6616,16 @@ class MoverStorePingRuns:
     boundary: Page | None
 
 
-# sharded_documents.accord:338  operation ping(slot: Slot, move: Epoch, boundary: option Page):
+# sharded_documents.accord:344  operation ping(slot: Slot, move: Epoch, boundary: option Page):
 @dataclass(frozen=True, slots=True)
 class StorePingReturns:
     """Store.ping has run."""
 
 
-# sharded_documents.accord:537  await Store[target].ping(slot, move, boundary)
+# sharded_documents.accord:548  await Store[target].ping(slot, move, boundary)
 @dataclass(frozen=True, slots=True)
 class MoverStorePingAnswered:
-    """`await Store[target].ping(slot, move, boundary)` in line 537 is answered."""
+    """`await Store[target].ping(slot, move, boundary)` in line 548 is answered."""
 
     by_slot: Slot
     group: Group
@@ -6634,10 +6634,10 @@ class MoverStorePingAnswered:
     boundary: Page | None
 
 
-# sharded_documents.accord:537  await Store[target].ping(slot, move, boundary)
+# sharded_documents.accord:548  await Store[target].ping(slot, move, boundary)
 @dataclass(frozen=True, slots=True)
 class MoverStorePingUnknown:
-    """`await Store[target].ping(slot, move, boundary)` in line 537 has an unknown outcome."""
+    """`await Store[target].ping(slot, move, boundary)` in line 548 has an unknown outcome."""
 
     by_slot: Slot
     group: Group
@@ -6646,10 +6646,10 @@ class MoverStorePingUnknown:
     boundary: Page | None
 
 
-# sharded_documents.accord:538  let (page, batch, is_latest) = await Store[source].freeze(slot, mo …
+# sharded_documents.accord:549  let (page, batch, is_latest) = await Store[source].freeze(slot, mo …
 @dataclass(frozen=True, slots=True)
 class MoverStoreFreezeCall:
-    """`await Store[source].freeze(slot, move, target)` in line 538 makes its call."""
+    """`await Store[source].freeze(slot, move, target)` in line 549 makes its call."""
 
     by_slot: Slot
     group: Group
@@ -6658,10 +6658,10 @@ class MoverStoreFreezeCall:
     target: Group
 
 
-# sharded_documents.accord:538  let (page, batch, is_latest) = await Store[source].freeze(slot, mo …
+# sharded_documents.accord:549  let (page, batch, is_latest) = await Store[source].freeze(slot, mo …
 @dataclass(frozen=True, slots=True)
 class MoverStoreFreezeRuns:
-    """`await Store[source].freeze(slot, move, target)` in line 538 takes effect."""
+    """`await Store[source].freeze(slot, move, target)` in line 549 takes effect."""
 
     caller: MoverId
     by_slot: Slot
@@ -6671,7 +6671,7 @@ class MoverStoreFreezeRuns:
     target: Group
 
 
-# sharded_documents.accord:343  operation freeze(slot: Slot, move: Epoch, target: Group): (Page, m …
+# sharded_documents.accord:349  operation freeze(slot: Slot, move: Epoch, target: Group): (Page, m …
 @dataclass(frozen=True, slots=True)
 class StoreFreezeReturns:
     """Store.freeze has run."""
@@ -6691,10 +6691,10 @@ class StoreFreezeReturns:
         )
 
 
-# sharded_documents.accord:538  let (page, batch, is_latest) = await Store[source].freeze(slot, mo …
+# sharded_documents.accord:549  let (page, batch, is_latest) = await Store[source].freeze(slot, mo …
 @dataclass(frozen=True, slots=True)
 class MoverStoreFreezeAnswered:
-    """`await Store[source].freeze(slot, move, target)` in line 538 is answered."""
+    """`await Store[source].freeze(slot, move, target)` in line 549 is answered."""
 
     by_slot: Slot
     group: Group
@@ -6716,10 +6716,10 @@ class MoverStoreFreezeAnswered:
         )
 
 
-# sharded_documents.accord:538  let (page, batch, is_latest) = await Store[source].freeze(slot, mo …
+# sharded_documents.accord:549  let (page, batch, is_latest) = await Store[source].freeze(slot, mo …
 @dataclass(frozen=True, slots=True)
 class MoverStoreFreezeUnknown:
-    """`await Store[source].freeze(slot, move, target)` in line 538 has an unknown outcome."""
+    """`await Store[source].freeze(slot, move, target)` in line 549 has an unknown outcome."""
 
     by_slot: Slot
     group: Group
@@ -6728,10 +6728,10 @@ class MoverStoreFreezeUnknown:
     target: Group
 
 
-# sharded_documents.accord:540  await Store[target].install(slot, move, page, batch)
+# sharded_documents.accord:551  await Store[target].install(slot, move, page, batch)
 @dataclass(frozen=True, slots=True)
 class MoverStoreInstallCall:
-    """`await Store[target].install(slot, move, page, batch)` in line 540 makes its call."""
+    """`await Store[target].install(slot, move, page, batch)` in line 551 makes its call."""
 
     by_slot: Slot
     group: Group
@@ -6745,10 +6745,10 @@ class MoverStoreInstallCall:
         object.__setattr__(self, "batch", _map(self.batch, Row(0, VERSION_ZERO, None, None, False)))
 
 
-# sharded_documents.accord:540  await Store[target].install(slot, move, page, batch)
+# sharded_documents.accord:551  await Store[target].install(slot, move, page, batch)
 @dataclass(frozen=True, slots=True)
 class MoverStoreInstallRuns:
-    """`await Store[target].install(slot, move, page, batch)` in line 540 takes effect."""
+    """`await Store[target].install(slot, move, page, batch)` in line 551 takes effect."""
 
     caller: MoverId
     by_slot: Slot
@@ -6763,16 +6763,16 @@ class MoverStoreInstallRuns:
         object.__setattr__(self, "batch", _map(self.batch, Row(0, VERSION_ZERO, None, None, False)))
 
 
-# sharded_documents.accord:364  operation install(slot: Slot, move: Epoch, page: Page, batch: map …
+# sharded_documents.accord:371  operation install(slot: Slot, move: Epoch, page: Page, batch: map …
 @dataclass(frozen=True, slots=True)
 class StoreInstallReturns:
     """Store.install has run."""
 
 
-# sharded_documents.accord:540  await Store[target].install(slot, move, page, batch)
+# sharded_documents.accord:551  await Store[target].install(slot, move, page, batch)
 @dataclass(frozen=True, slots=True)
 class MoverStoreInstallAnswered:
-    """`await Store[target].install(slot, move, page, batch)` in line 540 is answered."""
+    """`await Store[target].install(slot, move, page, batch)` in line 551 is answered."""
 
     by_slot: Slot
     group: Group
@@ -6786,10 +6786,10 @@ class MoverStoreInstallAnswered:
         object.__setattr__(self, "batch", _map(self.batch, Row(0, VERSION_ZERO, None, None, False)))
 
 
-# sharded_documents.accord:540  await Store[target].install(slot, move, page, batch)
+# sharded_documents.accord:551  await Store[target].install(slot, move, page, batch)
 @dataclass(frozen=True, slots=True)
 class MoverStoreInstallUnknown:
-    """`await Store[target].install(slot, move, page, batch)` in line 540 has an unknown outcome."""
+    """`await Store[target].install(slot, move, page, batch)` in line 551 has an unknown outcome."""
 
     by_slot: Slot
     group: Group
@@ -6803,10 +6803,10 @@ class MoverStoreInstallUnknown:
         object.__setattr__(self, "batch", _map(self.batch, Row(0, VERSION_ZERO, None, None, False)))
 
 
-# sharded_documents.accord:541  await Store[source].drop(slot, move, page)
+# sharded_documents.accord:552  await Store[source].drop(slot, move, page)
 @dataclass(frozen=True, slots=True)
 class MoverStoreDropCall:
-    """`await Store[source].drop(slot, move, page)` in line 541 makes its call."""
+    """`await Store[source].drop(slot, move, page)` in line 552 makes its call."""
 
     by_slot: Slot
     group: Group
@@ -6815,10 +6815,10 @@ class MoverStoreDropCall:
     page: Page
 
 
-# sharded_documents.accord:541  await Store[source].drop(slot, move, page)
+# sharded_documents.accord:552  await Store[source].drop(slot, move, page)
 @dataclass(frozen=True, slots=True)
 class MoverStoreDropRuns:
-    """`await Store[source].drop(slot, move, page)` in line 541 takes effect."""
+    """`await Store[source].drop(slot, move, page)` in line 552 takes effect."""
 
     caller: MoverId
     by_slot: Slot
@@ -6828,16 +6828,16 @@ class MoverStoreDropRuns:
     page: Page
 
 
-# sharded_documents.accord:374  operation drop(slot: Slot, move: Epoch, page: Page):
+# sharded_documents.accord:381  operation drop(slot: Slot, move: Epoch, page: Page):
 @dataclass(frozen=True, slots=True)
 class StoreDropReturns:
     """Store.drop has run."""
 
 
-# sharded_documents.accord:541  await Store[source].drop(slot, move, page)
+# sharded_documents.accord:552  await Store[source].drop(slot, move, page)
 @dataclass(frozen=True, slots=True)
 class MoverStoreDropAnswered:
-    """`await Store[source].drop(slot, move, page)` in line 541 is answered."""
+    """`await Store[source].drop(slot, move, page)` in line 552 is answered."""
 
     by_slot: Slot
     group: Group
@@ -6846,10 +6846,10 @@ class MoverStoreDropAnswered:
     page: Page
 
 
-# sharded_documents.accord:541  await Store[source].drop(slot, move, page)
+# sharded_documents.accord:552  await Store[source].drop(slot, move, page)
 @dataclass(frozen=True, slots=True)
 class MoverStoreDropUnknown:
-    """`await Store[source].drop(slot, move, page)` in line 541 has an unknown outcome."""
+    """`await Store[source].drop(slot, move, page)` in line 552 has an unknown outcome."""
 
     by_slot: Slot
     group: Group
@@ -6858,10 +6858,10 @@ class MoverStoreDropUnknown:
     page: Page
 
 
-# sharded_documents.accord:542  await Directory.advance(slot, move, page)
+# sharded_documents.accord:553  await Directory.advance(slot, move, page)
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryAdvanceCall:
-    """`await Directory.advance(slot, move, page)` in line 542 makes its call."""
+    """`await Directory.advance(slot, move, page)` in line 553 makes its call."""
 
     by_slot: Slot
     slot: Slot
@@ -6869,10 +6869,10 @@ class MoverDirectoryAdvanceCall:
     page: Page
 
 
-# sharded_documents.accord:542  await Directory.advance(slot, move, page)
+# sharded_documents.accord:553  await Directory.advance(slot, move, page)
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryAdvanceRuns:
-    """`await Directory.advance(slot, move, page)` in line 542 takes effect."""
+    """`await Directory.advance(slot, move, page)` in line 553 takes effect."""
 
     caller: MoverId
     by_slot: Slot
@@ -6887,10 +6887,10 @@ class DirectoryAdvanceReturns:
     """Directory.advance has run."""
 
 
-# sharded_documents.accord:542  await Directory.advance(slot, move, page)
+# sharded_documents.accord:553  await Directory.advance(slot, move, page)
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryAdvanceAnswered:
-    """`await Directory.advance(slot, move, page)` in line 542 is answered."""
+    """`await Directory.advance(slot, move, page)` in line 553 is answered."""
 
     by_slot: Slot
     slot: Slot
@@ -6898,10 +6898,10 @@ class MoverDirectoryAdvanceAnswered:
     page: Page
 
 
-# sharded_documents.accord:542  await Directory.advance(slot, move, page)
+# sharded_documents.accord:553  await Directory.advance(slot, move, page)
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryAdvanceUnknown:
-    """`await Directory.advance(slot, move, page)` in line 542 has an unknown outcome."""
+    """`await Directory.advance(slot, move, page)` in line 553 has an unknown outcome."""
 
     by_slot: Slot
     slot: Slot
@@ -6909,16 +6909,16 @@ class MoverDirectoryAdvanceUnknown:
     page: Page
 
 
-# sharded_documents.accord:545  async on request Describe: output Described(await Directory.descri …
+# sharded_documents.accord:556  async on request Describe: output Described(await Directory.descri …
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryDescribeCall:
-    """`await Directory.describe()` in line 545 makes its call."""
+    """`await Directory.describe()` in line 556 makes its call."""
 
 
-# sharded_documents.accord:545  async on request Describe: output Described(await Directory.descri …
+# sharded_documents.accord:556  async on request Describe: output Described(await Directory.descri …
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryDescribeRuns:
-    """`await Directory.describe()` in line 545 takes effect."""
+    """`await Directory.describe()` in line 556 takes effect."""
 
     caller: MoverId
 
@@ -6931,34 +6931,34 @@ class DirectoryDescribeReturns:
     result: Document | None
 
 
-# sharded_documents.accord:545  async on request Describe: output Described(await Directory.descri …
+# sharded_documents.accord:556  async on request Describe: output Described(await Directory.descri …
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryDescribeAnswered:
-    """`await Directory.describe()` in line 545 is answered."""
+    """`await Directory.describe()` in line 556 is answered."""
 
     result: Document | None
 
 
-# sharded_documents.accord:545  async on request Describe: output Described(await Directory.descri …
+# sharded_documents.accord:556  async on request Describe: output Described(await Directory.descri …
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryDescribeUnknown:
-    """`await Directory.describe()` in line 545 has an unknown outcome."""
+    """`await Directory.describe()` in line 556 has an unknown outcome."""
 
 
-# sharded_documents.accord:548  output Described(await Directory.configure(expected, wanted, leavi …
+# sharded_documents.accord:559  output Described(await Directory.configure(expected, wanted, leavi …
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryConfigureCall:
-    """`await Directory.configure(expected, wanted, leaving)` in line 548 makes its call."""
+    """`await Directory.configure(expected, wanted, leaving)` in line 559 makes its call."""
 
     expected: Document | None
     wanted: Document
     leaving: frozenset[Group]
 
 
-# sharded_documents.accord:548  output Described(await Directory.configure(expected, wanted, leavi …
+# sharded_documents.accord:559  output Described(await Directory.configure(expected, wanted, leavi …
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryConfigureRuns:
-    """`await Directory.configure(expected, wanted, leaving)` in line 548 takes effect."""
+    """`await Directory.configure(expected, wanted, leaving)` in line 559 takes effect."""
 
     caller: MoverId
     expected: Document | None
@@ -6974,10 +6974,10 @@ class DirectoryConfigureReturns:
     result: Document | None
 
 
-# sharded_documents.accord:548  output Described(await Directory.configure(expected, wanted, leavi …
+# sharded_documents.accord:559  output Described(await Directory.configure(expected, wanted, leavi …
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryConfigureAnswered:
-    """`await Directory.configure(expected, wanted, leaving)` in line 548 is answered."""
+    """`await Directory.configure(expected, wanted, leaving)` in line 559 is answered."""
 
     expected: Document | None
     wanted: Document
@@ -6985,30 +6985,30 @@ class MoverDirectoryConfigureAnswered:
     result: Document | None
 
 
-# sharded_documents.accord:548  output Described(await Directory.configure(expected, wanted, leavi …
+# sharded_documents.accord:559  output Described(await Directory.configure(expected, wanted, leavi …
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryConfigureUnknown:
-    """`await Directory.configure(expected, wanted, leaving)` in line 548 has an unknown outcome."""
+    """`await Directory.configure(expected, wanted, leaving)` in line 559 has an unknown outcome."""
 
     expected: Document | None
     wanted: Document
     leaving: frozenset[Group]
 
 
-# sharded_documents.accord:551  output Paused(await Store[group].set_pause(expected, wanted))
+# sharded_documents.accord:562  output Paused(await Store[group].set_pause(expected, wanted))
 @dataclass(frozen=True, slots=True)
 class MoverStoreSetPauseCall:
-    """`await Store[group].set_pause(expected, wanted)` in line 551 makes its call."""
+    """`await Store[group].set_pause(expected, wanted)` in line 562 makes its call."""
 
     group: Group
     expected: Id | None
     wanted: Id | None
 
 
-# sharded_documents.accord:551  output Paused(await Store[group].set_pause(expected, wanted))
+# sharded_documents.accord:562  output Paused(await Store[group].set_pause(expected, wanted))
 @dataclass(frozen=True, slots=True)
 class MoverStoreSetPauseRuns:
-    """`await Store[group].set_pause(expected, wanted)` in line 551 takes effect."""
+    """`await Store[group].set_pause(expected, wanted)` in line 562 takes effect."""
 
     caller: MoverId
     group: Group
@@ -7016,7 +7016,7 @@ class MoverStoreSetPauseRuns:
     wanted: Id | None
 
 
-# sharded_documents.accord:312  operation set_pause(expected: option Id, wanted: option Id): optio …
+# sharded_documents.accord:318  operation set_pause(expected: option Id, wanted: option Id): optio …
 @dataclass(frozen=True, slots=True)
 class StoreSetPauseReturns:
     """Store.set_pause has run."""
@@ -7024,10 +7024,10 @@ class StoreSetPauseReturns:
     result: Id | None
 
 
-# sharded_documents.accord:551  output Paused(await Store[group].set_pause(expected, wanted))
+# sharded_documents.accord:562  output Paused(await Store[group].set_pause(expected, wanted))
 @dataclass(frozen=True, slots=True)
 class MoverStoreSetPauseAnswered:
-    """`await Store[group].set_pause(expected, wanted)` in line 551 is answered."""
+    """`await Store[group].set_pause(expected, wanted)` in line 562 is answered."""
 
     group: Group
     expected: Id | None
@@ -7035,34 +7035,34 @@ class MoverStoreSetPauseAnswered:
     result: Id | None
 
 
-# sharded_documents.accord:551  output Paused(await Store[group].set_pause(expected, wanted))
+# sharded_documents.accord:562  output Paused(await Store[group].set_pause(expected, wanted))
 @dataclass(frozen=True, slots=True)
 class MoverStoreSetPauseUnknown:
-    """`await Store[group].set_pause(expected, wanted)` in line 551 has an unknown outcome."""
+    """`await Store[group].set_pause(expected, wanted)` in line 562 has an unknown outcome."""
 
     group: Group
     expected: Id | None
     wanted: Id | None
 
 
-# sharded_documents.accord:554  let expected = await Store[group].recall()
+# sharded_documents.accord:565  let expected = await Store[group].recall()
 @dataclass(frozen=True, slots=True)
 class MoverStoreRecallCall:
-    """`await Store[group].recall()` in line 554 makes its call."""
+    """`await Store[group].recall()` in line 565 makes its call."""
 
     group: Group
 
 
-# sharded_documents.accord:554  let expected = await Store[group].recall()
+# sharded_documents.accord:565  let expected = await Store[group].recall()
 @dataclass(frozen=True, slots=True)
 class MoverStoreRecallRuns:
-    """`await Store[group].recall()` in line 554 takes effect."""
+    """`await Store[group].recall()` in line 565 takes effect."""
 
     caller: MoverId
     group: Group
 
 
-# sharded_documents.accord:319  operation recall(): option Document = notes
+# sharded_documents.accord:325  operation recall(): option Document = notes
 @dataclass(frozen=True, slots=True)
 class StoreRecallReturns:
     """Store.recall has run."""
@@ -7070,37 +7070,37 @@ class StoreRecallReturns:
     result: Document | None
 
 
-# sharded_documents.accord:554  let expected = await Store[group].recall()
+# sharded_documents.accord:565  let expected = await Store[group].recall()
 @dataclass(frozen=True, slots=True)
 class MoverStoreRecallAnswered:
-    """`await Store[group].recall()` in line 554 is answered."""
+    """`await Store[group].recall()` in line 565 is answered."""
 
     group: Group
     result: Document | None
 
 
-# sharded_documents.accord:554  let expected = await Store[group].recall()
+# sharded_documents.accord:565  let expected = await Store[group].recall()
 @dataclass(frozen=True, slots=True)
 class MoverStoreRecallUnknown:
-    """`await Store[group].recall()` in line 554 has an unknown outcome."""
+    """`await Store[group].recall()` in line 565 has an unknown outcome."""
 
     group: Group
 
 
-# sharded_documents.accord:555  output Annotated(await Store[group].annotate(expected, wanted))
+# sharded_documents.accord:566  output Annotated(await Store[group].annotate(expected, wanted))
 @dataclass(frozen=True, slots=True)
 class MoverStoreAnnotateCall:
-    """`await Store[group].annotate(expected, wanted)` in line 555 makes its call."""
+    """`await Store[group].annotate(expected, wanted)` in line 566 makes its call."""
 
     group: Group
     expected: Document | None
     wanted: Document
 
 
-# sharded_documents.accord:555  output Annotated(await Store[group].annotate(expected, wanted))
+# sharded_documents.accord:566  output Annotated(await Store[group].annotate(expected, wanted))
 @dataclass(frozen=True, slots=True)
 class MoverStoreAnnotateRuns:
-    """`await Store[group].annotate(expected, wanted)` in line 555 takes effect."""
+    """`await Store[group].annotate(expected, wanted)` in line 566 takes effect."""
 
     caller: MoverId
     group: Group
@@ -7108,7 +7108,7 @@ class MoverStoreAnnotateRuns:
     wanted: Document
 
 
-# sharded_documents.accord:321  operation annotate(expected: option Document, wanted: Document): o …
+# sharded_documents.accord:327  operation annotate(expected: option Document, wanted: Document): o …
 @dataclass(frozen=True, slots=True)
 class StoreAnnotateReturns:
     """Store.annotate has run."""
@@ -7116,10 +7116,10 @@ class StoreAnnotateReturns:
     result: Document | None
 
 
-# sharded_documents.accord:555  output Annotated(await Store[group].annotate(expected, wanted))
+# sharded_documents.accord:566  output Annotated(await Store[group].annotate(expected, wanted))
 @dataclass(frozen=True, slots=True)
 class MoverStoreAnnotateAnswered:
-    """`await Store[group].annotate(expected, wanted)` in line 555 is answered."""
+    """`await Store[group].annotate(expected, wanted)` in line 566 is answered."""
 
     group: Group
     expected: Document | None
@@ -7127,36 +7127,36 @@ class MoverStoreAnnotateAnswered:
     result: Document | None
 
 
-# sharded_documents.accord:555  output Annotated(await Store[group].annotate(expected, wanted))
+# sharded_documents.accord:566  output Annotated(await Store[group].annotate(expected, wanted))
 @dataclass(frozen=True, slots=True)
 class MoverStoreAnnotateUnknown:
-    """`await Store[group].annotate(expected, wanted)` in line 555 has an unknown outcome."""
+    """`await Store[group].annotate(expected, wanted)` in line 566 has an unknown outcome."""
 
     group: Group
     expected: Document | None
     wanted: Document
 
 
-# sharded_documents.accord:558  let (holding, pages) = await Store[group].survey(slot)
+# sharded_documents.accord:569  let (holding, pages) = await Store[group].survey(slot)
 @dataclass(frozen=True, slots=True)
 class MoverStoreSurveyCall:
-    """`await Store[group].survey(slot)` in line 558 makes its call."""
+    """`await Store[group].survey(slot)` in line 569 makes its call."""
 
     group: Group
     slot: Slot
 
 
-# sharded_documents.accord:558  let (holding, pages) = await Store[group].survey(slot)
+# sharded_documents.accord:569  let (holding, pages) = await Store[group].survey(slot)
 @dataclass(frozen=True, slots=True)
 class MoverStoreSurveyRuns:
-    """`await Store[group].survey(slot)` in line 558 takes effect."""
+    """`await Store[group].survey(slot)` in line 569 takes effect."""
 
     caller: MoverId
     group: Group
     slot: Slot
 
 
-# sharded_documents.accord:328  operation survey(slot: Slot): (Holding, set Page):
+# sharded_documents.accord:334  operation survey(slot: Slot): (Holding, set Page):
 @dataclass(frozen=True, slots=True)
 class StoreSurveyReturns:
     """Store.survey has run."""
@@ -7168,10 +7168,10 @@ class StoreSurveyReturns:
         object.__setattr__(self, "result", (self.result[0], frozenset(_set(self.result[1]))))
 
 
-# sharded_documents.accord:558  let (holding, pages) = await Store[group].survey(slot)
+# sharded_documents.accord:569  let (holding, pages) = await Store[group].survey(slot)
 @dataclass(frozen=True, slots=True)
 class MoverStoreSurveyAnswered:
-    """`await Store[group].survey(slot)` in line 558 is answered."""
+    """`await Store[group].survey(slot)` in line 569 is answered."""
 
     group: Group
     slot: Slot
@@ -7182,29 +7182,29 @@ class MoverStoreSurveyAnswered:
         object.__setattr__(self, "result", (self.result[0], frozenset(_set(self.result[1]))))
 
 
-# sharded_documents.accord:558  let (holding, pages) = await Store[group].survey(slot)
+# sharded_documents.accord:569  let (holding, pages) = await Store[group].survey(slot)
 @dataclass(frozen=True, slots=True)
 class MoverStoreSurveyUnknown:
-    """`await Store[group].survey(slot)` in line 558 has an unknown outcome."""
+    """`await Store[group].survey(slot)` in line 569 has an unknown outcome."""
 
     group: Group
     slot: Slot
 
 
-# sharded_documents.accord:562  let (is_served, rows) = await Store[group].scan(slot, page)
+# sharded_documents.accord:573  let (is_served, rows) = await Store[group].scan(slot, page)
 @dataclass(frozen=True, slots=True)
 class MoverStoreScanCall:
-    """`await Store[group].scan(slot, page)` in line 562 makes its call."""
+    """`await Store[group].scan(slot, page)` in line 573 makes its call."""
 
     group: Group
     slot: Slot
     page: Page
 
 
-# sharded_documents.accord:562  let (is_served, rows) = await Store[group].scan(slot, page)
+# sharded_documents.accord:573  let (is_served, rows) = await Store[group].scan(slot, page)
 @dataclass(frozen=True, slots=True)
 class MoverStoreScanRuns:
-    """`await Store[group].scan(slot, page)` in line 562 takes effect."""
+    """`await Store[group].scan(slot, page)` in line 573 takes effect."""
 
     caller: MoverId
     group: Group
@@ -7212,7 +7212,7 @@ class MoverStoreScanRuns:
     page: Page
 
 
-# sharded_documents.accord:334  operation scan(slot: Slot, page: Page): (bool, map Name to Row):
+# sharded_documents.accord:340  operation scan(slot: Slot, page: Page): (bool, map Name to Row):
 @dataclass(frozen=True, slots=True)
 class StoreScanReturns:
     """Store.scan has run."""
@@ -7228,10 +7228,10 @@ class StoreScanReturns:
         )
 
 
-# sharded_documents.accord:562  let (is_served, rows) = await Store[group].scan(slot, page)
+# sharded_documents.accord:573  let (is_served, rows) = await Store[group].scan(slot, page)
 @dataclass(frozen=True, slots=True)
 class MoverStoreScanAnswered:
-    """`await Store[group].scan(slot, page)` in line 562 is answered."""
+    """`await Store[group].scan(slot, page)` in line 573 is answered."""
 
     group: Group
     slot: Slot
@@ -7247,10 +7247,10 @@ class MoverStoreScanAnswered:
         )
 
 
-# sharded_documents.accord:562  let (is_served, rows) = await Store[group].scan(slot, page)
+# sharded_documents.accord:573  let (is_served, rows) = await Store[group].scan(slot, page)
 @dataclass(frozen=True, slots=True)
 class MoverStoreScanUnknown:
-    """`await Store[group].scan(slot, page)` in line 562 has an unknown outcome."""
+    """`await Store[group].scan(slot, page)` in line 573 has an unknown outcome."""
 
     group: Group
     slot: Slot
@@ -7260,10 +7260,10 @@ class MoverStoreScanUnknown:
 # --- late effects: only for a driver whose steps are checked against the model ---
 
 
-# sharded_documents.accord:412  let row = await Store[holder(route, key.page)].put(key, value)
+# sharded_documents.accord:420  let row = await Store[holder(route, key.page)].put(key, value)
 @dataclass(frozen=True, slots=True)
 class RouterStorePutDelayed:
-    """`await Store[holder(route, key.page)].put(key, value)` in line 412 is held up."""
+    """`await Store[holder(route, key.page)].put(key, value)` in line 420 is held up."""
 
     call: Call
     caller: RouterId
@@ -7273,7 +7273,7 @@ class RouterStorePutDelayed:
     value: int
 
 
-# sharded_documents.accord:227  operation put(key: Key, value: int): option Row:
+# sharded_documents.accord:228  operation put(key: Key, value: int): option Row:
 @dataclass(frozen=True, slots=True)
 class StorePutLands:
     """A call of Store.put takes effect although nobody waits for it."""
@@ -7284,10 +7284,10 @@ class StorePutLands:
     value: int
 
 
-# sharded_documents.accord:439  let found = await Store[paying].examine(payer, receipt)
+# sharded_documents.accord:447  let found = await Store[paying].examine(payer, receipt)
 @dataclass(frozen=True, slots=True)
 class RouterStoreExamineDelayed:
-    """`await Store[paying].examine(payer, receipt)` in line 439 is held up."""
+    """`await Store[paying].examine(payer, receipt)` in line 447 is held up."""
 
     call: Call
     caller: RouterId
@@ -7297,7 +7297,7 @@ class RouterStoreExamineDelayed:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:246  operation examine(payer: Key, receipt: option Receipt): option (Ro …
+# sharded_documents.accord:247  operation examine(payer: Key, receipt: option Receipt): option (Ro …
 @dataclass(frozen=True, slots=True)
 class StoreExamineLands:
     """A call of Store.examine takes effect although nobody waits for it."""
@@ -7308,10 +7308,10 @@ class StoreExamineLands:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:456  match await Store[paid].prepare(payee, payer, seen, amount):
+# sharded_documents.accord:464  match await Store[paid].prepare(payee, payer, seen, amount):
 @dataclass(frozen=True, slots=True)
 class RouterStorePrepareDelayed:
-    """`await Store[paid].prepare(payee, payer, seen, amount)` in line 456 is held up."""
+    """`await Store[paid].prepare(payee, payer, seen, amount)` in line 464 is held up."""
 
     call: Call
     caller: RouterId
@@ -7323,7 +7323,7 @@ class RouterStorePrepareDelayed:
     amount: int
 
 
-# sharded_documents.accord:254  operation prepare(payee: Key, payer: Key, seen: Version, amount: i …
+# sharded_documents.accord:255  operation prepare(payee: Key, payer: Key, seen: Version, amount: i …
 @dataclass(frozen=True, slots=True)
 class StorePrepareLands:
     """A call of Store.prepare takes effect although nobody waits for it."""
@@ -7336,10 +7336,10 @@ class StorePrepareLands:
     amount: int
 
 
-# sharded_documents.accord:462  let fate = await Store[paying].decide(
+# sharded_documents.accord:470  let fate = await Store[paying].decide(
 @dataclass(frozen=True, slots=True)
 class RouterStoreDecideDelayed:
-    """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 462 is held up."""  # noqa: E501
+    """`await Store[paying].decide( payer, seen, payee, prepared, amount, true, receipt)` in line 470 is held up."""  # noqa: E501
 
     call: Call
     caller: RouterId
@@ -7354,7 +7354,7 @@ class RouterStoreDecideDelayed:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:269  operation decide(
+# sharded_documents.accord:270  operation decide(
 @dataclass(frozen=True, slots=True)
 class StoreDecideLands:
     """A call of Store.decide takes effect although nobody waits for it."""
@@ -7370,10 +7370,10 @@ class StoreDecideLands:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:471  if await Store[paid].unlock(payee, prepared, committed):
+# sharded_documents.accord:479  if await Store[paid].unlock(payee, prepared, committed):
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlockDelayed:
-    """`await Store[paid].unlock(payee, prepared, committed)` in line 471 is held up."""
+    """`await Store[paid].unlock(payee, prepared, committed)` in line 479 is held up."""
 
     call: Call
     caller: RouterId
@@ -7384,7 +7384,7 @@ class RouterStoreUnlockDelayed:
     committed: bool
 
 
-# sharded_documents.accord:300  operation unlock(key: Key, version: Version, committed: bool): bool:
+# sharded_documents.accord:304  operation unlock(key: Key, version: Version, committed: bool): bool:
 @dataclass(frozen=True, slots=True)
 class StoreUnlockLands:
     """A call of Store.unlock takes effect although nobody waits for it."""
@@ -7396,10 +7396,10 @@ class StoreUnlockLands:
     committed: bool
 
 
-# sharded_documents.accord:472  await Store[paying].forget(payer, payee, prepared)
+# sharded_documents.accord:480  await Store[paying].forget(payer, payee, prepared)
 @dataclass(frozen=True, slots=True)
 class RouterStoreForgetDelayed:
-    """`await Store[paying].forget(payer, payee, prepared)` in line 472 is held up."""
+    """`await Store[paying].forget(payer, payee, prepared)` in line 480 is held up."""
 
     call: Call
     caller: RouterId
@@ -7410,7 +7410,7 @@ class RouterStoreForgetDelayed:
     prepared: Version
 
 
-# sharded_documents.accord:307  operation forget(payer: Key, payee: Key, prepared: Version):
+# sharded_documents.accord:312  operation forget(payer: Key, payee: Key, prepared: Version):
 @dataclass(frozen=True, slots=True)
 class StoreForgetLands:
     """A call of Store.forget takes effect although nobody waits for it."""
@@ -7422,10 +7422,10 @@ class StoreForgetLands:
     prepared: Version
 
 
-# sharded_documents.accord:497  let fate = await Store[there].decide(
+# sharded_documents.accord:507  let fate = await Store[there].decide(
 @dataclass(frozen=True, slots=True)
 class RouterStoreDecide2Delayed:
-    """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 497 is held up."""  # noqa: E501
+    """`await Store[there].decide( partner, other, key, version, credit, false, none)` in line 507 is held up."""  # noqa: E501
 
     call: Call
     caller: RouterId
@@ -7440,10 +7440,10 @@ class RouterStoreDecide2Delayed:
     receipt: Receipt | None
 
 
-# sharded_documents.accord:499  if fate is some committed: await Store[here].unlock(key, version, …
+# sharded_documents.accord:509  if fate is some committed: await Store[here].unlock(key, version, …
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlock2Delayed:
-    """`await Store[here].unlock(key, version, committed)` in line 499 is held up."""
+    """`await Store[here].unlock(key, version, committed)` in line 509 is held up."""
 
     call: Call
     caller: RouterId
@@ -7454,10 +7454,10 @@ class RouterStoreUnlock2Delayed:
     committed: bool
 
 
-# sharded_documents.accord:500  elif await Store[there].unlock(partner, other, true):
+# sharded_documents.accord:510  elif await Store[there].unlock(partner, other, true):
 @dataclass(frozen=True, slots=True)
 class RouterStoreUnlock3Delayed:
-    """`await Store[there].unlock(partner, other, true)` in line 500 is held up."""
+    """`await Store[there].unlock(partner, other, true)` in line 510 is held up."""
 
     call: Call
     caller: RouterId
@@ -7468,10 +7468,10 @@ class RouterStoreUnlock3Delayed:
     committed: bool
 
 
-# sharded_documents.accord:501  await Store[here].forget(key, partner, other)
+# sharded_documents.accord:511  await Store[here].forget(key, partner, other)
 @dataclass(frozen=True, slots=True)
 class RouterStoreForget2Delayed:
-    """`await Store[here].forget(key, partner, other)` in line 501 is held up."""
+    """`await Store[here].forget(key, partner, other)` in line 511 is held up."""
 
     call: Call
     caller: RouterId
@@ -7482,10 +7482,10 @@ class RouterStoreForget2Delayed:
     prepared: Version
 
 
-# sharded_documents.accord:514  let row = await Store[holder(route, key.page)].swap(key, expected, …
+# sharded_documents.accord:524  let row = await Store[holder(route, key.page)].swap(key, expected, …
 @dataclass(frozen=True, slots=True)
 class RouterStoreSwapDelayed:
-    """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 514 is held up."""  # noqa: E501
+    """`await Store[holder(route, key.page)].swap(key, expected, wanted, pauser)` in line 524 is held up."""  # noqa: E501
 
     call: Call
     caller: RouterId
@@ -7497,7 +7497,7 @@ class RouterStoreSwapDelayed:
     pauser: Id | None
 
 
-# sharded_documents.accord:234  operation swap(
+# sharded_documents.accord:235  operation swap(
 @dataclass(frozen=True, slots=True)
 class StoreSwapLands:
     """A call of Store.swap takes effect although nobody waits for it."""
@@ -7510,10 +7510,10 @@ class StoreSwapLands:
     pauser: Id | None
 
 
-# sharded_documents.accord:523  output Located(slot, await Directory.begin(slot, target))
+# sharded_documents.accord:533  output Located(slot, await Directory.begin(slot, target))
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryBeginDelayed:
-    """`await Directory.begin(slot, target)` in line 523 is held up."""
+    """`await Directory.begin(slot, target)` in line 533 is held up."""
 
     call: Call
     caller: MoverId
@@ -7532,10 +7532,10 @@ class DirectoryBeginLands:
     target: Group
 
 
-# sharded_documents.accord:537  await Store[target].ping(slot, move, boundary)
+# sharded_documents.accord:548  await Store[target].ping(slot, move, boundary)
 @dataclass(frozen=True, slots=True)
 class MoverStorePingDelayed:
-    """`await Store[target].ping(slot, move, boundary)` in line 537 is held up."""
+    """`await Store[target].ping(slot, move, boundary)` in line 548 is held up."""
 
     call: Call
     caller: MoverId
@@ -7546,7 +7546,7 @@ class MoverStorePingDelayed:
     boundary: Page | None
 
 
-# sharded_documents.accord:338  operation ping(slot: Slot, move: Epoch, boundary: option Page):
+# sharded_documents.accord:344  operation ping(slot: Slot, move: Epoch, boundary: option Page):
 @dataclass(frozen=True, slots=True)
 class StorePingLands:
     """A call of Store.ping takes effect although nobody waits for it."""
@@ -7558,10 +7558,10 @@ class StorePingLands:
     boundary: Page | None
 
 
-# sharded_documents.accord:538  let (page, batch, is_latest) = await Store[source].freeze(slot, mo …
+# sharded_documents.accord:549  let (page, batch, is_latest) = await Store[source].freeze(slot, mo …
 @dataclass(frozen=True, slots=True)
 class MoverStoreFreezeDelayed:
-    """`await Store[source].freeze(slot, move, target)` in line 538 is held up."""
+    """`await Store[source].freeze(slot, move, target)` in line 549 is held up."""
 
     call: Call
     caller: MoverId
@@ -7572,7 +7572,7 @@ class MoverStoreFreezeDelayed:
     target: Group
 
 
-# sharded_documents.accord:343  operation freeze(slot: Slot, move: Epoch, target: Group): (Page, m …
+# sharded_documents.accord:349  operation freeze(slot: Slot, move: Epoch, target: Group): (Page, m …
 @dataclass(frozen=True, slots=True)
 class StoreFreezeLands:
     """A call of Store.freeze takes effect although nobody waits for it."""
@@ -7584,10 +7584,10 @@ class StoreFreezeLands:
     target: Group
 
 
-# sharded_documents.accord:540  await Store[target].install(slot, move, page, batch)
+# sharded_documents.accord:551  await Store[target].install(slot, move, page, batch)
 @dataclass(frozen=True, slots=True)
 class MoverStoreInstallDelayed:
-    """`await Store[target].install(slot, move, page, batch)` in line 540 is held up."""
+    """`await Store[target].install(slot, move, page, batch)` in line 551 is held up."""
 
     call: Call
     caller: MoverId
@@ -7603,7 +7603,7 @@ class MoverStoreInstallDelayed:
         object.__setattr__(self, "batch", _map(self.batch, Row(0, VERSION_ZERO, None, None, False)))
 
 
-# sharded_documents.accord:364  operation install(slot: Slot, move: Epoch, page: Page, batch: map …
+# sharded_documents.accord:371  operation install(slot: Slot, move: Epoch, page: Page, batch: map …
 @dataclass(frozen=True, slots=True)
 class StoreInstallLands:
     """A call of Store.install takes effect although nobody waits for it."""
@@ -7620,10 +7620,10 @@ class StoreInstallLands:
         object.__setattr__(self, "batch", _map(self.batch, Row(0, VERSION_ZERO, None, None, False)))
 
 
-# sharded_documents.accord:541  await Store[source].drop(slot, move, page)
+# sharded_documents.accord:552  await Store[source].drop(slot, move, page)
 @dataclass(frozen=True, slots=True)
 class MoverStoreDropDelayed:
-    """`await Store[source].drop(slot, move, page)` in line 541 is held up."""
+    """`await Store[source].drop(slot, move, page)` in line 552 is held up."""
 
     call: Call
     caller: MoverId
@@ -7634,7 +7634,7 @@ class MoverStoreDropDelayed:
     page: Page
 
 
-# sharded_documents.accord:374  operation drop(slot: Slot, move: Epoch, page: Page):
+# sharded_documents.accord:381  operation drop(slot: Slot, move: Epoch, page: Page):
 @dataclass(frozen=True, slots=True)
 class StoreDropLands:
     """A call of Store.drop takes effect although nobody waits for it."""
@@ -7646,10 +7646,10 @@ class StoreDropLands:
     page: Page
 
 
-# sharded_documents.accord:542  await Directory.advance(slot, move, page)
+# sharded_documents.accord:553  await Directory.advance(slot, move, page)
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryAdvanceDelayed:
-    """`await Directory.advance(slot, move, page)` in line 542 is held up."""
+    """`await Directory.advance(slot, move, page)` in line 553 is held up."""
 
     call: Call
     caller: MoverId
@@ -7670,10 +7670,10 @@ class DirectoryAdvanceLands:
     page: Page
 
 
-# sharded_documents.accord:548  output Described(await Directory.configure(expected, wanted, leavi …
+# sharded_documents.accord:559  output Described(await Directory.configure(expected, wanted, leavi …
 @dataclass(frozen=True, slots=True)
 class MoverDirectoryConfigureDelayed:
-    """`await Directory.configure(expected, wanted, leaving)` in line 548 is held up."""
+    """`await Directory.configure(expected, wanted, leaving)` in line 559 is held up."""
 
     call: Call
     caller: MoverId
@@ -7693,10 +7693,10 @@ class DirectoryConfigureLands:
     leaving: frozenset[Group]
 
 
-# sharded_documents.accord:551  output Paused(await Store[group].set_pause(expected, wanted))
+# sharded_documents.accord:562  output Paused(await Store[group].set_pause(expected, wanted))
 @dataclass(frozen=True, slots=True)
 class MoverStoreSetPauseDelayed:
-    """`await Store[group].set_pause(expected, wanted)` in line 551 is held up."""
+    """`await Store[group].set_pause(expected, wanted)` in line 562 is held up."""
 
     call: Call
     caller: MoverId
@@ -7705,7 +7705,7 @@ class MoverStoreSetPauseDelayed:
     wanted: Id | None
 
 
-# sharded_documents.accord:312  operation set_pause(expected: option Id, wanted: option Id): optio …
+# sharded_documents.accord:318  operation set_pause(expected: option Id, wanted: option Id): optio …
 @dataclass(frozen=True, slots=True)
 class StoreSetPauseLands:
     """A call of Store.set_pause takes effect although nobody waits for it."""
@@ -7716,10 +7716,10 @@ class StoreSetPauseLands:
     wanted: Id | None
 
 
-# sharded_documents.accord:555  output Annotated(await Store[group].annotate(expected, wanted))
+# sharded_documents.accord:566  output Annotated(await Store[group].annotate(expected, wanted))
 @dataclass(frozen=True, slots=True)
 class MoverStoreAnnotateDelayed:
-    """`await Store[group].annotate(expected, wanted)` in line 555 is held up."""
+    """`await Store[group].annotate(expected, wanted)` in line 566 is held up."""
 
     call: Call
     caller: MoverId
@@ -7728,7 +7728,7 @@ class MoverStoreAnnotateDelayed:
     wanted: Document
 
 
-# sharded_documents.accord:321  operation annotate(expected: option Document, wanted: Document): o …
+# sharded_documents.accord:327  operation annotate(expected: option Document, wanted: Document): o …
 @dataclass(frozen=True, slots=True)
 class StoreAnnotateLands:
     """A call of Store.annotate takes effect although nobody waits for it."""
@@ -9112,38 +9112,38 @@ CAUGHT_CALLS: Final[frozenset[str]] = frozenset(
     }
 )
 AWAIT_LINES: Final[Mapping[str, str]] = {
-    "Router.Directory.locate": "line 408 of the spec",
-    "Router.Store.put": "line 412 of the spec",
-    "Router.Store.read": "line 423 of the spec",
-    "Router.Store.examine": "line 439 of the spec",
-    "Router.Store.prepare": "line 456 of the spec",
-    "Router.Store.decide": "line 462 of the spec",
-    "Router.Store.unlock": "line 471 of the spec",
-    "Router.Store.forget": "line 472 of the spec",
-    "Router.Store.read_2": "line 491 of the spec",
-    "Router.Directory.locate_2": "line 494 of the spec",
-    "Router.Store.decide_2": "line 497 of the spec",
-    "Router.Store.unlock_2": "line 499 of the spec",
-    "Router.Store.unlock_3": "line 500 of the spec",
-    "Router.Store.forget_2": "line 501 of the spec",
-    "Router.Store.read_3": "line 506 of the spec",
-    "Router.Store.swap": "line 514 of the spec",
-    "Mover.Directory.begin": "line 523 of the spec",
-    "Mover.Directory.locate": "line 527 of the spec",
-    "Mover.Directory.unfinished": "line 530 of the spec",
-    "Mover.Directory.locate_2": "line 534 of the spec",
-    "Mover.Store.ping": "line 537 of the spec",
-    "Mover.Store.freeze": "line 538 of the spec",
-    "Mover.Store.install": "line 540 of the spec",
-    "Mover.Store.drop": "line 541 of the spec",
-    "Mover.Directory.advance": "line 542 of the spec",
-    "Mover.Directory.describe": "line 545 of the spec",
-    "Mover.Directory.configure": "line 548 of the spec",
-    "Mover.Store.set_pause": "line 551 of the spec",
-    "Mover.Store.recall": "line 554 of the spec",
-    "Mover.Store.annotate": "line 555 of the spec",
-    "Mover.Store.survey": "line 558 of the spec",
-    "Mover.Store.scan": "line 562 of the spec",
+    "Router.Directory.locate": "line 416 of the spec",
+    "Router.Store.put": "line 420 of the spec",
+    "Router.Store.read": "line 431 of the spec",
+    "Router.Store.examine": "line 447 of the spec",
+    "Router.Store.prepare": "line 464 of the spec",
+    "Router.Store.decide": "line 470 of the spec",
+    "Router.Store.unlock": "line 479 of the spec",
+    "Router.Store.forget": "line 480 of the spec",
+    "Router.Store.read_2": "line 501 of the spec",
+    "Router.Directory.locate_2": "line 504 of the spec",
+    "Router.Store.decide_2": "line 507 of the spec",
+    "Router.Store.unlock_2": "line 509 of the spec",
+    "Router.Store.unlock_3": "line 510 of the spec",
+    "Router.Store.forget_2": "line 511 of the spec",
+    "Router.Store.read_3": "line 516 of the spec",
+    "Router.Store.swap": "line 524 of the spec",
+    "Mover.Directory.begin": "line 533 of the spec",
+    "Mover.Directory.locate": "line 537 of the spec",
+    "Mover.Directory.unfinished": "line 540 of the spec",
+    "Mover.Directory.locate_2": "line 544 of the spec",
+    "Mover.Store.ping": "line 548 of the spec",
+    "Mover.Store.freeze": "line 549 of the spec",
+    "Mover.Store.install": "line 551 of the spec",
+    "Mover.Store.drop": "line 552 of the spec",
+    "Mover.Directory.advance": "line 553 of the spec",
+    "Mover.Directory.describe": "line 556 of the spec",
+    "Mover.Directory.configure": "line 559 of the spec",
+    "Mover.Store.set_pause": "line 562 of the spec",
+    "Mover.Store.recall": "line 565 of the spec",
+    "Mover.Store.annotate": "line 566 of the spec",
+    "Mover.Store.survey": "line 569 of the spec",
+    "Mover.Store.scan": "line 573 of the spec",
 }
 FIXED_ROLES: Final[Mapping[str, str]] = {
     "Directory": "line 123 of the spec declares it `single`",

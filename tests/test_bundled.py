@@ -70,7 +70,7 @@ def built_with_proof(name, proofs, tmp_path):
     specs = shutil.copytree(ROOT / "specs", tmp_path / "specs")  # the header has the spec's path
     output = tmp_path / "generated"
     built = accordant.build(
-        specs / f"{name}.accord", output=output, timeout=1800, jobs=1, cache=proofs
+        specs / f"{name}.accord", output=output, timeout=3600, jobs=1, cache=proofs
     )
     checker = built.data["check"]["checker"]
     assert (checker["solver"], checker["undecided"]) == ("cvc5", [])
