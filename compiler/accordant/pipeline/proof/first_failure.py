@@ -92,6 +92,10 @@ class Goals:
                 return EditResult("caught" if status == "sat" else "undecided", name)
         return None
 
+    def are_easy(self) -> bool:
+        """Whether the briefest attempts prove all goals."""
+        return all(self._briefly([goal]) == (None, []) for goal in self._work.goals)
+
     def _briefly(self, goals: Sequence[Goal]) -> tuple[Goal | None, list[Goal]]:
         """Return a goal that fails, if one is seen to, and the goals that are still open."""
         light = self._work.light

@@ -338,8 +338,7 @@ class _Mutant:
             self._taken.update(step.action.name for step in trace.steps)
 
     def _is_easily_proved(self) -> bool:
-        goals = self._changed(self._model, self._original.model)
-        return goals.first_failure(self._claims, Attempts.BRIEF) is None
+        return self._changed(self._model, self._original.model).are_easy()
 
     @cached_property
     def _has_same_frame(self) -> bool:
