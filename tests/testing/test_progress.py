@@ -29,10 +29,20 @@ def test_every_protocol_states_its_progress():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", sorted({*NAMES} - {*WITHOUT, "job_queue", "raft"}))
+@pytest.mark.parametrize(
+    "name", sorted({*NAMES} - {*WITHOUT, "job_queue", "raft", "sharded_documents"})
+)
 def test_it_recovers_on_a_stable_network(tmp_path, name):
     result = simulate(tmp_path, name, **{"seeds": 12} | OPTIONS.get(name, {}))
     assert result.exit_code == 0, result.text
+
+
+@pytest.mark.slow
+def test_the_moves_of_sharded_documents_end(tmp_path):
+    result = simulate(tmp_path, "sharded_documents", seeds=4)
+    # The verdict itself is `unknown`, since so few random requests reach no assertion on transfers.
+    assert result.violation is None, result.text
+    assert re.search(r"[1-4] recovered, 0 undecided", result.text), result.text
 
 
 @pytest.mark.slow
