@@ -65,12 +65,12 @@ SPEC: Final = "../specs/logless_reconfiguration.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "d0a83937a53b85ee6c83b4c413c5679203dacf614c3815de20009d035f1fba8e"
 # Identifies the same spec in the data, traces and handshakes of older modules.
-LEGACY_SHA256: Final = "ad45e03ba78e3333dd57a1e8b9a4cbc6608d8706982a27abe32e62a83b22e968"
+LEGACY_SHA256: Final = "61a1e7c54ee35130df3fc2c5618b400638482be5f13c86e9321acbb5cbbe85fd"
 PROVED: Final = True
 
 # --- what the spec says of its claims ---
 
-# logless_reconfiguration.accord:305  eventually elects when stable:
+# logless_reconfiguration.accord:306  eventually elects when stable:
 # There is a primary whose configuration is committed.
 
 NodeId: TypeAlias = str
@@ -575,7 +575,7 @@ class Node:
             return [Tell(Committed(s.version, frozenset(self.config)))]
         return []
 
-    # logless_reconfiguration.accord:174  on request Add(node) when committed() and node not in co …
+    # logless_reconfiguration.accord:175  on request Add(node) when committed() and node not in co …
     def on_request_add(self, request: Add) -> Effects | None:
         """On the request Add, in the state Primary."""
         if self.state is not NodeState.PRIMARY:
@@ -592,7 +592,7 @@ class Node:
             return [persist(*writes.values()), *effects]
         return effects
 
-    # logless_reconfiguration.accord:177  on request Remove(node) when committed() and node in con …
+    # logless_reconfiguration.accord:178  on request Remove(node) when committed() and node in con …
     def on_request_remove(self, request: Remove) -> Effects | None:
         """On the request Remove, in the state Primary."""
         if self.state is not NodeState.PRIMARY:
