@@ -1,8 +1,8 @@
 """The input of `batch`: its lines, and their words.
 
-A word that begins with a quote is read as a shell reads it. One that is a JSON array or object may
-have spaces. Any other is taken literally, as in `CORP\\ada` and `O'Brien`, but is refused if it
-looks as if it had been escaped for a shell.
+A word is read as a shell reads it if it begins with a quote, or if its backslashes escape only
+spaces and quotes. One that is a JSON array or object may have spaces. Any other is taken literally,
+as in `CORP\\ada` and `O'Brien`, but is refused if it looks as if it had been escaped for a shell.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from accordant_common.text_files import encoding_of
 from accordant_runtime.sharded.errors import UsageError
 
 _QUOTED: Final = re.compile(r"""(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\')+(?=\s|$)""")
+_BACKSLASHED: Final = re.compile(r"""[^\s'"\\]*(?:\\[ '"][^\s'"\\]*)+(?=\s|$)""")
 _ESCAPED: Final = re.compile(r"""\\(['"\\]|$)|'.*'|["“”„]|^[‘‚]""")  # noqa: RUF001  as editors quote
 _LONGEST_MARK: Final = 4
 
@@ -35,7 +36,7 @@ def words(line: str) -> Iterator[str]:
     rest = line.removeprefix("\ufeff").strip()
     while rest:
         written = rest.split(maxsplit=1)[0]
-        if quoted := _QUOTED.match(rest):
+        if quoted := _QUOTED.match(rest) or _BACKSLASHED.match(rest):
             written = quoted[0]
             yield from shlex.split(written)
         elif document := _document(rest):

@@ -155,6 +155,7 @@ def test_batch_reads_names_and_values_as_written(batch, store, encoding):
     lines = [
         r"put CORP\ada 7",
         "put O'Brien 5",
+        r"put new\ york\'s 1",
         "transfer O'Brien D'Arcy 2",
         """put 'zoë b' {"a": "it's \\" so"}""",
     ]
@@ -162,6 +163,7 @@ def test_batch_reads_names_and_values_as_written(batch, store, encoding):
     assert {key: store(shlex.join(["get", key])) for key in store("keys").splitlines()} == {
         r"CORP\ada": "7",
         "O'Brien": "3",
+        "new york's": "1",
         "D'Arcy": "2",
         "zoë b": """{"a": "it's \\" so"}""",
     }
