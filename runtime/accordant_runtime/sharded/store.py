@@ -147,7 +147,10 @@ class AsyncStore:
         return await self._keys.outcome(checked_name(payer), checked_name(id, "an id"))
 
     async def prune(self, days: float) -> int:
-        """Delete the receipts at least so many days old, which frees their ids; return how many."""
+        """Delete the receipts at least so many days old, which frees their ids; return how many.
+
+        A receipt with a generated id is not pruned until it is a day old.
+        """
         if not isinstance(days, int | float) or not days >= 0:
             raise UsageError("the age must be a number of days, 0 or more")
         keys = self._keys
@@ -188,7 +191,8 @@ class AsyncStore:
     ) -> int:
         """Add a group, and move its share of the slots to it; return how many have moved.
 
-        Only a store on SQLite needs no `url`. `progress` gets the slots moved, and their total.
+        Only a store on SQLite needs no `url`. After each move, `progress` is called with the number
+        of slots moved so far and the total number to move.
         """
         await membership.found(self._session, None, is_beside=url is None)
         async with self._locked("add") as lock:
