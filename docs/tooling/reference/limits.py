@@ -133,10 +133,9 @@ _SECTIONS = (
             ),
             _Limit(
                 "combinations of values that are tried for the constants, if a top-level `const` "
-                "gets its value at deployment. The previous row's limit applies instead in two "
-                "cases. One is that there are more than 20,000 possible combinations. The other is "
-                "that any constant chosen at deployment has a type that contains an `int`, a list, "
-                "or a nested collection such as `set set Node` or `option set Node`",
+                "gets its value at deployment and all combinations can be listed. They cannot be "
+                "listed if there are more than 20,000, or if any constant chosen at deployment "
+                "contains an `int`, a list, or a nested collection such as `set set Node`",
                 "accordant.modelcheck.instances.shared_constants.CLASSES",
             ),
             _Limit(
