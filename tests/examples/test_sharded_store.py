@@ -169,7 +169,7 @@ def test_batch_reads_names_and_values_as_written(batch, store, encoding):
     }
 
 
-@pytest.mark.parametrize("line", [b"get -h", b"-h", rb"put O\'B 1", b"put 'a 1", b"put \xe9 1"])
+@pytest.mark.parametrize("line", [b"get -h", b"-h", rb"put a\\b 1", b"put 'a 1", b"put \xe9 1"])
 def test_batch_fails_at_a_line_that_it_cannot_run(batch, store, line):
     assert "error: line 2: " in batch(b"put ada 1\n%s\nput ada 2\n" % line, 2)
     assert (store("keys"), store("get ada")) == ("ada", "1")
