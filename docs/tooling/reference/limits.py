@@ -133,9 +133,8 @@ _SECTIONS = (
             ),
             _Limit(
                 "combinations of values that are tried for the constants, if a top-level `const` "
-                "gets its value at deployment and all combinations can be listed. They cannot be "
-                "listed if there are more than 20,000, or if any constant chosen at deployment "
-                "contains an `int`, a list, or a nested collection such as `set set Node`",
+                "is chosen at deployment, at most 20,000 combinations exist, and no constant "
+                "chosen at deployment contains an `int`, a list or a nested collection",
                 "accordant.modelcheck.instances.shared_constants.CLASSES",
             ),
             _Limit(
