@@ -22,9 +22,9 @@ def store():
 
 
 @pytest.fixture
-def hasty():
-    """Another client, for the operations that are to fail."""
-    with Store(URL, timeout=0.5) as store:
+def other():
+    """Another client."""
+    with Store(URL) as store:
         yield store
 
 

@@ -18,6 +18,7 @@ from accordant_runtime.sharded import (
     rebalancing,
     repairing,
     session,
+    waiting,
 )
 
 from tests.sharded.stores import FULL, NAMES, URL, copy, destroy, everything, rows
@@ -80,13 +81,13 @@ def test_a_group_itself_refuses_to_hand_a_slot_over_twice(store):
 
 
 @pytest.mark.parametrize("is_running", [True, False])
-def test_a_group_that_goes_back_is_refused_by_all_clients(store, hasty, is_running):
+def test_a_group_that_goes_back_is_refused_by_all_clients(store, other, is_running):
     copy("group-a.db", "saved")
     store.put("k0", 1)
     if not is_running:
         store.close()
     copy("saved", "group-a.db")
-    for client in (store, hasty):
+    for client in (store, other):
         with pytest.raises(Damaged, match="gone back"):
             client.get("k0")
     assert "gone back" in store.check()[0]
@@ -96,7 +97,16 @@ def test_a_group_that_goes_back_is_refused_by_all_clients(store, hasty, is_runni
     assert_is_whole(store, FULL)
 
 
-def test_a_group_that_goes_back_with_the_directory_is_refused(hasty):
+def test_damage_is_reported_although_finding_it_outlasts_the_timeout(store, monkeypatch):
+    copy("group-a.db", "saved")
+    store.put("k0", 1)
+    copy("saved", "group-a.db")
+    monkeypatch.setattr(waiting.Patience, "waited", 3600)
+    with pytest.raises(Damaged, match="gone back"):
+        store.get("k0")
+
+
+def test_a_group_that_goes_back_with_the_directory_is_refused(other):
     with Store(URL) as store:
         store.create("a", URL, slots=2)
         store.add("b")
@@ -109,8 +119,8 @@ def test_a_group_that_goes_back_with_the_directory_is_refused(hasty):
                 store.put(name, 7)
             store.close()
             copy("saved", "directory.db")
-            with hasty, pytest.raises(Damaged, match="group a has gone back"):
-                list(map(hasty.get, NAMES))
+            with other, pytest.raises(Damaged, match="group a has gone back"):
+                list(map(other.get, NAMES))
             assert "group a has gone back" in store.check()[0]
             store.repair(accept_loss=True)
             assert store.check() == []
@@ -119,10 +129,10 @@ def test_a_group_that_goes_back_with_the_directory_is_refused(hasty):
 
 @pytest.mark.ci_cases("get")
 @pytest.mark.parametrize("first", ["get", "keys", "backup", "check"])
-def test_a_directory_that_goes_back_is_reminded_of_a_restore(store, hasty, calls, first):
+def test_a_directory_that_goes_back_is_reminded_of_a_restore(store, other, calls, first):
     store.backup("file")
     store.transfer("k0", "k1", 30, id="later")
-    assert hasty.get("k0") == 70
+    assert other.get("k0") == 70
     store.close()
     copy("directory.db", "saved")
     with calls.dying("swap", 1):
@@ -130,10 +140,10 @@ def test_a_directory_that_goes_back_is_reminded_of_a_restore(store, hasty, calls
     store.close()
     copy("saved", "directory.db")
     if first == "check":
-        assert hasty.check() == ["a `restore` was interrupted; run it again"]
+        assert other.check() == ["a `restore` was interrupted; run it again"]
     else:
         with pytest.raises(Damaged, match="`restore` was interrupted"):
-            hasty.keys() if first == "keys" else getattr(hasty, first)("k0")
+            other.keys() if first == "keys" else getattr(other, first)("k0")
     store.restore("file")
     store.close()
     copy("saved", "directory.db")
@@ -242,10 +252,10 @@ def test_a_backup_completes_transfers_and_a_restore_keeps_their_ids(store, calls
     assert everything(store) == FULL | {"k0": 70, "k1": 130}
 
 
-def test_a_stalled_backup_blocks_nobody_and_leaves_no_file(store, hasty, calls, monkeypatch):
+def test_a_stalled_backup_blocks_nobody_and_leaves_no_file(store, calls, monkeypatch):
     async def stall(run):
         del calls.instead["scan"]
-        with pytest.raises(Unavailable, match="no effect"):
+        with Store(URL, timeout=0.5) as hasty, pytest.raises(Unavailable, match="no effect"):
             hasty.put("k0", 2)
         later = locking.time() + locking.LEASE
         monkeypatch.setattr("accordant_runtime.sharded.layout.time", lambda: later)
@@ -398,16 +408,16 @@ def test_a_repair_outlasts_its_death_and_its_late_call(store, calls):
     assert_is_whole(store, FULL)
 
 
-def test_an_idle_client_forgets_that_the_directory_was_down(store, hasty, calls):
+def test_an_idle_client_forgets_that_the_directory_was_down(store, other, calls):
     store.backup("saved")
-    hasty.get("k0")
+    other.get("k0")
     time.sleep(2 * session.FRESH)
     calls.lose("describe", has_run=False)
-    assert hasty.get("k0") == 100
+    assert other.get("k0") == 100
     with calls.dying("scan"):
         store.restore("saved", accept_loss=True)
     with pytest.raises(Damaged, match="interrupted"):
-        hasty.put("k0", 5)
+        other.put("k0", 5)
 
 
 def test_no_store_is_created_beside_the_groups_of_a_lost_directory(store):

@@ -156,6 +156,8 @@ class _Obstacles:
         if isinstance(failure, Damaged) and self._was_refused:  # the first route may have been old
             raise failure
         self._was_refused = isinstance(failure, Damaged)
+        if self._was_refused:  # even if time is up, since `Unavailable` would hide the damage
+            return
         if failure is not None:
             self._reason = str(failure)
         elif self._patience.waited > self._helps_at:
