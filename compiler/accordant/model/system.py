@@ -417,7 +417,7 @@ class Property(Placed, frozen=True):
     A model's own properties are of the first two kinds; verdicts speak of assertions as well.
     `supports`: of an inferred invariant, the claims and actions whose proofs used it. It is a hint
     for the prover, and empty if nothing is known. The formula of a property with `old` reads a
-    hidden variable; `of_steps` is what was written, and only serves to see that it can fail.
+    hidden variable; `of_steps` is what was written, and serves for hints and the vacuity check.
     """
 
     beside: ClassVar[tuple[str, ...]] = (*Placed.beside, "of_steps")

@@ -5,6 +5,9 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.cache import Cache
+from accordant.deadline import Deadline
+from accordant.inference.derived.flow import Flow
+from accordant.inference.derived.preconditions import preconditions
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import keep, remembered, with_those_that_compile
 from accordant.pipeline.proof.sent_outlines import of_messages
@@ -63,6 +66,28 @@ def test_a_spec_is_proved_with_derived_lemmas(name):
 def test_its_false_twin_is_not_proved(name):
     text, edit = CASES[name]
     assert not is_proved(derived(edited(text, edit)))
+
+
+def test_a_step_property_adds_no_paths_and_no_candidates_for_unrelated_steps():
+    plain = """protocol Unrelated
+request Bump
+request Ping
+service Store:
+    low: int
+    high: int
+    operation bump():
+        low += 1
+        high += 1
+    operation ping(): bool = true
+role Client:
+    async on request Bump: await Store.bump()
+    async on request Ping: await Store.ping()
+"""
+    claim = "safety apart: old(Store.low) < Store.high + 1 or Store.low > old(Store.high) + 2\n"
+    before = Flow(compile_text(plain).model, Deadline(3000))
+    after = Flow(compile_text(plain + claim).model, Deadline(3000))
+    assert [path.literals for path in after.paths] == [path.literals for path in before.paths]
+    assert [*preconditions(after, ())] == []
 
 
 def test_a_written_proof_is_not_derived(monkeypatch):

@@ -117,8 +117,12 @@ class Path:
         self.node = self.read(self.action.node)
         self._after: dict[Term, Term] = {}
         self.updates: dict[Symbol, Update] = {}
-        for update, value in zip(self.action.updates, values, strict=True):
-            value = simplified(substituted(value, self._values), self.table)
+        written = dict(zip((update.symbol for update in step.writes), values, strict=True))
+        for update in self.action.updates:
+            if update.symbol in written:
+                value = simplified(substituted(written[update.symbol], self._values), self.table)
+            else:
+                value = self.read(update.value)
             if value != step.translated(Apply(update.symbol, update.formals)):
                 self.updates[update.symbol] = Update(update.symbol, update.formals, value)
 
@@ -229,10 +233,15 @@ def _decided(literal: Term, known: Collection[Term]) -> Iterator[Term]:
 
 
 class _Step:
-    """An action without the parameters that its guard defines."""
+    """An action without the parameters that its guard defines.
+
+    `writes` are its updates, except those that evaluate step properties. Splitting on these too
+    would multiply the paths of every action with each such claim.
+    """
 
     def __init__(self, model: Model, action: Action) -> None:
         self.action = action
+        self.writes = [update for update in action.updates if update.symbol.kind != "step"]
         self._singles = tuple(model.singles.items())
         self._values: dict[Var, Term] = {}
         self.parameters = action.parameters[::-1]  # the node is the last one to be replaced
@@ -258,7 +267,7 @@ class _Step:
             for c in contents
         }
         table = table_of(self.guard)
-        self._updates = tuple(simplified(self.translated(u.value), table) for u in action.updates)
+        self._updates = tuple(simplified(self.translated(u.value), table) for u in self.writes)
         self._formals = {formal for update in action.updates for formal in update.formals}
         self._size = 1 + sum(1 for value in self._updates for _ in subterms(value))
         self._splits = min(_SPLITS, _SPLIT_WORK // self._size)

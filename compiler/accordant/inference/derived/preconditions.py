@@ -8,7 +8,7 @@ Needed by `ANSWER` in tests/inference/derived/specs.py.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 
 from accordant.inference.derived.candidate import Candidate, Kind, rule
 from accordant.inference.derived.clauses import clauses
@@ -36,6 +36,7 @@ from accordant.model.term import (
     Implies,
     Ite,
     Or,
+    Symbol,
     Term,
     Var,
     children,
@@ -45,6 +46,7 @@ from accordant.model.term import (
     implication,
     negation,
     subterms,
+    symbols_of,
 )
 
 _SPLITS = 6
@@ -76,6 +78,9 @@ def _preconditions(
     model = flow.model
     ignored = {symbol for task in flow.tasks for symbol in task.symbols} if again else set()
     split = [(goal, [*clauses(with_singles(model, formula))]) for goal, formula in goals]
+    read_after: dict[str | Candidate, Set[Symbol]] = {
+        claim.name: symbols_of(claim.of_steps) for claim in model.properties if claim.of_steps
+    }
     for path in flow.paths:
         if model.resumes(path.action) is None:
             continue
@@ -85,6 +90,9 @@ def _preconditions(
             (assertion.name, path.read(assertion.formula)) for assertion in assertions
         ]
         for goal, own in split:
+            # Every step evaluates a step property, even if it changes nothing that this reads.
+            if goal in read_after and read_after[goal].isdisjoint(path.updates):
+                continue
             for clause in own:
                 moves = (one for one in threats(clause.body) if one[0].symbol not in ignored)
                 if any(flow.stability.can_move(path, a.symbol, move) for a, move in moves):
