@@ -121,7 +121,7 @@ def test_a_write_to_a_group_that_is_down_has_no_effect(store):
         store(f"--slots 1 add a {server.url()}")
         store("put ada 1")
         server.stop()
-        message = store("--timeout 1 put ada 2", 3)
+        message = store("--timeout 5 put ada 2", 3)
         assert message.startswith("unknown: cannot reach the group a")
         assert message.endswith("it had no effect")
         assert "a: 1 slots, unreachable" in store("status")

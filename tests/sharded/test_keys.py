@@ -136,19 +136,23 @@ def test_a_put_is_not_repeated(store, calls):
     assert store.get("k0") == 100
 
 
-def test_no_late_call_contradicts_an_outcome(store, calls):
+def test_no_late_call_contradicts_an_outcome(store, calls, request):
     late = []
+    clock = pytest.MonkeyPatch()
+    request.addfinalizer(clock.undo)
 
     async def delay(run):
         late.append(run)
+        clock.setattr("accordant_runtime.sharded.waiting.Patience.waited", 3600)
         raise OutcomeUnknown("delayed")
 
     async def scenario():
-        async with AsyncStore(URL, timeout=1) as client:
+        async with AsyncStore(URL) as client:
             calls.instead["decide"] = delay
             with pytest.raises(OutcomeUnknown) as unknown:
                 await client.transfer("k0", "new", 30)
             calls.instead.clear()
+            clock.undo()
             assert await client.outcome("k0", unknown.value.id) is None
             assert await late[0]() is False
 

@@ -20,10 +20,15 @@ from accordant_runtime.sharded import (
     session,
     waiting,
 )
+from accordant_runtime.sharded.placement import moves
 
 from tests.sharded.stores import FULL, NAMES, URL, copy, destroy, everything, rows
 
 pytestmark = pytest.mark.ci
+
+
+async def down(run):
+    raise Unavailable("down")
 
 
 def assert_is_whole(store, expected):
@@ -412,12 +417,96 @@ def test_an_idle_client_forgets_that_the_directory_was_down(store, other, calls)
     store.backup("saved")
     other.get("k0")
     time.sleep(2 * session.FRESH)
-    calls.lose("describe", has_run=False)
+    calls.instead["describe"] = down
     assert other.get("k0") == 100
+    del calls.instead["describe"]
     with calls.dying("scan"):
         store.restore("saved", accept_loss=True)
     with pytest.raises(Damaged, match="interrupted"):
         other.put("k0", 5)
+
+
+def test_one_failed_read_of_the_directory_hides_no_loss(store, other, calls, monkeypatch):
+    async def slow(run):
+        await asyncio.sleep(0.4)
+        return await run()
+
+    async def lost(run):
+        calls.instead["describe"] = slow
+        await down(run)
+
+    monkeypatch.setattr(session, "FRESH", 1.0)
+    store.close()
+    other.get("k0")
+    copy("group-a.db", "saved")
+    store.put("k0", 1)
+    store.close()
+    copy("saved", "group-a.db")
+    time.sleep(1.1 * session.FRESH)
+    calls.instead["describe"] = lost
+    with pytest.raises(Damaged, match="gone back"):
+        other.compare_and_set("k0", 100, 5)
+
+
+def test_a_closing_client_gives_up_on_a_directory_that_is_down(calls):
+    attempts = []
+
+    async def counted(run):
+        attempts.append(run)
+        await down(run)
+
+    with Store(URL) as store:
+        store.create("a", URL, slots=2)
+        store.add("b")
+        calls.instead["configure"] = counted
+        for name in NAMES:
+            store.put(name, 1)
+        attempts.clear()
+    assert 1 <= len(attempts) <= 5
+
+
+def test_a_dump_from_the_middle_of_a_repair_accepts_no_later_loss(store, calls):
+    def share(group):
+        return moves(dict.fromkeys(range(4), "a"), ["a", group]).keys()
+
+    later = next(group for group in "cdefghijklmnopqrstuvw" if share(group) == share("b"))
+    store.add("b")
+    store.backup("file")
+    store.close()
+    destroy("b")
+    with calls.dying("install"):
+        store.abandon("b", accept_loss=True)
+    store.close()
+    copy("directory.db", "saved")
+    store.repair()
+    store.restore("file", accept_loss=True)
+    store.add(later)
+    store.close()
+    copy("saved", "directory.db")
+    with pytest.raises(DataLoss, match=f"set-url {later} URL"):
+        store.repair()
+    store.set_url(later, f"sqlite:///group-{later}.db")
+    store.repair()
+    assert (store.check(), everything(store)) == ([], FULL)
+
+
+def test_a_forgotten_group_does_not_silently_replace_later_writes(store):
+    store.close()
+    copy("directory.db", "saved")
+    for new, old in ("ba", "cb", "dc"):
+        store.add(new)
+        store.remove(old)
+    store.close()
+    copy("saved", "directory.db")
+    store.repair(accept_loss=True)
+    store.put("k0", 7)
+    store.set_url("d", "sqlite:///group-d.db")
+    with pytest.raises(DataLoss, match=r"deletes those of a .* run `abandon d`"):
+        store.repair()
+    store.close()
+    destroy("d")
+    store.abandon("d")
+    assert (store.check(), everything(store)) == ([], {"k0": 7})
 
 
 def test_no_store_is_created_beside_the_groups_of_a_lost_directory(store):

@@ -35,6 +35,16 @@ class SlotState:
         return sorted(groups, key=lambda group: -self.holdings[group].epoch)
 
     @property
+    def rivals(self) -> list[str]:
+        """The other keepers that still serve a page of the latest copy, so may have own writes."""
+        latest = {page for group in self.keepers[:1] for page in self.current(group)}
+        return [group for group in self.keepers[1:] if not latest.isdisjoint(self._served(group))]
+
+    def _served(self, group: str) -> range:
+        own = self.holdings[group]
+        return range(own.floor.number, PAGES if own.limit is None else own.limit.number)
+
+    @property
     def newest(self) -> int:
         """The highest epoch that the directory or a group has."""
         epochs = (one.epoch for one in self.holdings.values())

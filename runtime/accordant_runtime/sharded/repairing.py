@@ -18,6 +18,7 @@ interrupted repair can begin again.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import AsyncExitStack, aclosing
 from typing import Any
@@ -44,7 +45,9 @@ async def repair(lock: Lock, lost: Collection[str], *, accept_loss: bool) -> int
     was_interrupted = session.layout.is_repairing
     damaged = [name for name in groups if session.layout.groups[name].damage]
     states = await _survey(session, groups)
-    has_new_fault = bool(damaged) or len(groups) < len(session.layout.groups)
+    # A dump of the directory can bring back the assessment of a repair that has long ended.
+    forgotten = checking.forgotten(session.layout, states)
+    has_new_fault = bool(damaged or forgotten) or len(groups) < len(session.layout.groups)
     assessed = set() if has_new_fault else session.layout.assessed
     losses = list(_losses(session.layout, damaged, _broken(states, but=assessed)))
     if losses and not accept_loss:
@@ -161,7 +164,17 @@ def _losses(layout: Layout, damaged: Sequence[str], broken: Sequence[SlotState])
             f"this gives up about {100 * share:.3g}% of all keys, in {checking.listed(slots)}. "
             "They become missing, unless a group has an older copy"
         )
-    if damaged or slots:
+    forks = defaultdict[tuple[str, str], list[int]](list)
+    for state in broken:
+        for rival in state.rivals:
+            forks[state.keepers[0], rival].append(state.slot)
+    for (heir, rival), own in sorted(forks.items()):
+        yield (
+            f"two groups serve {checking.listed(own)}. This keeps the rows of {heir}, and deletes "
+            f"those of {rival} even if they are newer. To keep those instead, switch {heir} off "
+            f"and run `abandon {heir}`"
+        )
+    if damaged or slots or forks:
         yield "transfers may have lost one side or their receipts, so the total may change"
 
 

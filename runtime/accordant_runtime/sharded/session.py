@@ -87,7 +87,7 @@ class Session:
         if age > FRESH / 2:
             if self._reading is None or self._reading.done():
                 self._is_cut_off = monotonic() - self._failed_at < FRESH
-                self._reading = self.in_background(self._read())
+                self._reading = self.in_background(self._refresh())
             if age > FRESH and not self._is_cut_off:
                 await asyncio.wait([self._reading], timeout=links.CALL_SECONDS)
                 self._is_cut_off |= not self._reading.done()
@@ -97,6 +97,12 @@ class Session:
         """Return the layout that the directory has now. Raises `NoLayout`."""
         await answered(self._read, self.timeout)
         return self.layout
+
+    async def _refresh(self) -> None:
+        try:
+            await self._read()
+        except StoreError:  # an idle connection may have broken, while the directory is up
+            await self._read()
 
     async def _read(self) -> None:
         asked = monotonic()
@@ -335,7 +341,8 @@ class Session:
         is_last = self._closing.is_set()
         written = self._untold | self._unreported()
         self._untold.clear()
-        await self._report()
+        if not await self._report() and is_last:
+            return  # the write to the witness would plan another report, and so on
         try:
             await self._tell_witness(written)
         except StoreError:
@@ -343,8 +350,9 @@ class Session:
         if not is_last and (self._untold or self._unreported()):
             self._plan_report()
 
-    async def _report(self) -> None:
-        """Store the marks of this client's writes, and the groups that lack one."""
+    async def _report(self) -> bool:
+        """Store the marks of this client's writes, and the groups that lack one; return if done."""
+        is_stored = False
         reported: dict[Link, str | None] = {}
         alarms: dict[str, str] = {}
 
@@ -360,11 +368,13 @@ class Session:
 
         with suppress(StoreError):  # a mark that is old only makes clients notice less
             await self.try_update(change)
+            is_stored = True
             for link, mark in reported.items():
                 if link.written == mark:
                     link.written = None
         for title, reason in alarms.items():
             log.error("%s has gone back to an older state: %s", title, reason)
+        return is_stored
 
     async def _sleep(self, seconds: float) -> None:
         with suppress(TimeoutError):
