@@ -32,6 +32,7 @@ LONG = [
     "viewstamped_replication",
     "logless_reconfiguration",
     "sharded_documents",
+    "bucket_log",
 ]
 LIBRARY = ROOT / "compiler" / "accordant" / "syntax" / "lib"
 PROVED = ROOT / "tests" / "proved"
@@ -121,7 +122,7 @@ def test_long_specs_take_turns_unless_they_have_changed(tmp_path, monkeypatch):
     def proved(turn):
         return [name for name in LONG if needs_proof(name, turn, tmp_path)]
 
-    assert [proved(str(turn)) for turn in range(6, 12)] == [[name] for name in LONG]
+    assert [proved(str(turn)) for turn in range(7, 14)] == [[name] for name in LONG]
     assert proved("all") == LONG
     for changed in ("sharded_store", "previous/job_queue_1"):
         with (tmp_path / "specs" / f"{changed}.accord").open("a") as file:

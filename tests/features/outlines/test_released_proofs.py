@@ -8,12 +8,13 @@ from tests.compiling import ROOT, compile_spec
 
 RELEASED = "tests/released/c13b8567/specs"
 SPELLINGS = {"bank_transfer": "t.Transfer.debit_answer[i]", "bucket_log": "w.Append.get_2_answer_2"}
+OUTLINED = {"bank_transfer": "bank_transfer", "bucket_log": "previous/bucket_log_1"}
 
 
 @pytest.mark.parametrize("name", SPELLINGS)
 def test_an_old_proof_compiles_and_is_of_the_same_program_as_the_outline(name):
     old = compile_spec(f"{RELEASED}/{name}.accord")
-    new = compile_spec(f"specs/{name}.accord")
+    new = compile_spec(f"specs/{OUTLINED[name]}.accord")
     assert SPELLINGS[name] in old.source.text
     assert new.model.outlines
     assert spec_hash(old.protocol) == spec_hash(new.protocol)
