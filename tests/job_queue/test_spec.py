@@ -75,7 +75,8 @@ def test_a_queue_that_reports_a_dead_letter_as_refused_is_refuted(tmp_path):
     short_runs = ("default 25", "default 1"), ("default 5000", "default 100")
     (claim,) = re.findall(r"safety books_agree:\n.*\n", ALONE)
     spec = tmp_path / "wrong.accord"
-    spec.write_text(edited(ALONE.partition("safety ")[0], change, *short_runs) + claim)
+    code = re.sub(r"(?m)^ +assert .*\n", "", ALONE.partition("safety ")[0])
+    spec.write_text(edited(code, change, *short_runs) + claim)
     run = accordant.simulate(
         spec, nodes={"Front": 1, "Worker": 1}, seeds=1000, jobs=1, save=tmp_path / "run.json"
     )

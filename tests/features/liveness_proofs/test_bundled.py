@@ -250,6 +250,8 @@ def test_a_mutant_is_not_proved(spec, name, old, new, step):
     number = sum(one.span.line <= line for one in claim.proof)
     assert failures(model, claim, number)
     if model.calls:  # that step needs additions anyway, so the whole proof has to be tried
-        options = VerifyOptions(jobs=1, only=(name,), search=False, search_seconds=1.0)
+        options = VerifyOptions(
+            jobs=1, timeout=1800, only=(name,), search=False, search_seconds=1.0
+        )
         (result,) = prove_without_inference(mutant, options).eventualities
         assert result.proof.failed
