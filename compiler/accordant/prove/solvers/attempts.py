@@ -187,7 +187,7 @@ def _integers() -> Iterator[Attempt]:
     yield Attempt(NORMAL, "all", "forward", MEDIUM)
     # Needed by tests/prove/integers/ledger.accord:
     yield Attempt(NORMAL, "all", "both ways", LARGE, total=True, sums=Depth.PAIRS, when="sums")
-    # A step of a liveness proof assumes all claims, so each new claim makes it dearer.
+    # A step of a liveness proof assumes all claims, so each new claim makes it harder.
     # Needed by specs/job_queue.accord:
     yield Attempt(NORMAL, "all", "forward", LARGE, seed=1, when="probe")
     # Needed by `INTEGER_PAXOS` in benchmarks/ablation/mutants.py:
