@@ -1,0 +1,1 @@
+"""Chooses the guards that run for every commit: see `__main__`."""
