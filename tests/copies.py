@@ -13,7 +13,7 @@ import sys
 import sysconfig
 from pathlib import Path
 
-from tests.packages import ROOT
+from tests.packages import ROOT, ROOTS
 
 
 def copy_checkout(copy: Path) -> Path:
@@ -25,6 +25,9 @@ def copy_checkout(copy: Path) -> Path:
         if (ROOT / name).is_file() or (ROOT / name).is_symlink():
             (copy / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy2(ROOT / name, copy / name, follow_symlinks=False)
+    for folder in ROOTS:  # compiling the source again takes longer than most tests
+        for bytecode in (ROOT / folder).rglob("__pycache__"):
+            shutil.copytree(bytecode, copy / bytecode.relative_to(ROOT))
     _copy_environment(copy)
     return copy
 

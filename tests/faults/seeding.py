@@ -1,0 +1,68 @@
+"""The faults in this folder's TOML files, and how they are put into a copy of the checkout."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from importlib.util import cache_from_source
+from pathlib import Path
+
+import msgspec
+
+
+class Fault(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """`edits` are a path, a text that the file has once, and its replacement.
+
+    `caught_by` is the id of a test that fails with the edits. If they undo a fix, `advisory` quotes
+    some words of its entry in docs/advisories.md.
+    """
+
+    bug: str
+    edits: tuple[tuple[str, str, str], ...]
+    caught_by: str = ""
+    advisory: str = ""
+
+
+class Stale(Exception):
+    """The source has changed, so that an edit no longer applies."""
+
+
+def faults(folder: Path = Path(__file__).parent) -> dict[str, Fault]:
+    """Return the faults by their names, each of which begins with its file's stem and a slash."""
+    return {
+        f"{path.stem}/{name}": fault
+        for path in sorted(folder.glob("*.toml"))
+        for name, fault in msgspec.toml.decode(path.read_bytes(), type=dict[str, Fault]).items()
+    }
+
+
+def edited(fault: Fault, root: Path) -> dict[Path, str]:
+    """Return the new text of each file that a fault changes."""
+    texts = {}
+    for name, old, new in fault.edits:
+        path = root / name
+        if not path.exists():
+            raise Stale(f"there is no file {name}")
+        text = texts.get(path) or path.read_text("utf-8")
+        if text.count(old) != 1:
+            raise Stale(f"{name} has {old!r} {text.count(old)} times")
+        texts[path] = text.replace(old, new)
+    return texts
+
+
+@contextmanager
+def seeded(fault: Fault, copy: Path) -> Iterator[None]:
+    texts = edited(fault, copy)
+    originals = {path: path.read_text("utf-8") for path in texts}
+    _write(texts)
+    try:
+        yield
+    finally:
+        _write(originals)
+
+
+def _write(texts: dict[Path, str]) -> None:
+    for path, text in texts.items():
+        path.write_text(text, "utf-8")
+        # Python would not notice an edit of the same length within the same second.
+        Path(cache_from_source(str(path))).unlink(missing_ok=True)
