@@ -55,14 +55,16 @@ def imports(path: Path) -> tuple[tuple[int, str], ...]:
     return tuple(imported(path))
 
 
-@cache
-def imports_and_calls(path: Path) -> tuple[ast.AST, ...]:
-    nodes = ast.walk(ast.parse((ROOT / path).read_text("utf-8")))
-    return tuple(node for node in nodes if type(node) in (ast.Import, ast.ImportFrom, ast.Call))
+def statements(node: ast.AST) -> Iterator[ast.AST]:
+    """Walk a tree, but not its expressions, which are most of it."""
+    for block in ("body", "handlers", "cases", "orelse", "finalbody"):
+        for statement in getattr(node, block, ()):
+            yield statement
+            yield from statements(statement)
 
 
 def imported(path: Path) -> Iterator[tuple[int, str]]:
-    for node in imports_and_calls(path):
+    for node in statements(ast.parse((ROOT / path).read_text("utf-8"))):
         if isinstance(node, ast.Import):
             yield from ((node.lineno, alias.name) for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
@@ -256,7 +258,10 @@ def renames(path: Path) -> Iterator[str]:
     """Yield the calls in a module that rename a file or create a temporary one."""
     functions = r"os\.(replace|renames?)|shutil\.move|tempfile\.(mks?temp|NamedTemporaryFile)"
     yield from (name for _, name in imports(path) if re.fullmatch(functions, name))
-    for node in imports_and_calls(path):
+    text = (ROOT / path).read_text("utf-8")
+    if not re.search(r"\.(replace|renames?|move|mks?temp|NamedTemporaryFile)\b", text):
+        return
+    for node in ast.walk(ast.parse(text)):
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute):
             if not re.search("replace|rename|move|temp|Temp", node.func.attr):
                 continue
