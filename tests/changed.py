@@ -8,6 +8,9 @@ A test file is affected by a change to
 - another file, if one of these has its name or its folder's name in a path.
 
 This misses a package that is loaded only by a name computed at run time, so CI does not use it.
+
+With slow tests, that is nearly all of them. So `--touched` takes only a changed package's own
+tests: its folders, and the files that import it themselves. Other changes count as above.
 """
 
 from __future__ import annotations
@@ -25,28 +28,55 @@ from tests.packages import COMMON, MAY_IMPORT, ROOT, ROOTS, dotted, room, within
 EVERYTHING = frozenset({*MAY_IMPORT, COMMON})
 CHANGED = pytest.StashKey[list[Path]]()
 
+_LANGUAGE = {"syntax", "typecheck", "model", "lower", "frontend"}
+_ENGINES = {"prove", "modelcheck", "native", "inference", "searches", "pipeline"}
+_RESULTS = {"pipeline", "options", "document", "describe", "verdict", "errors"}
+ALSO_TESTED = {
+    "api": {*_RESULTS, "pytest_plugin"},
+    "command": {*_RESULTS, "report", "library", "cache", "stopwatch", "interrupts", "version"},
+    "common": {COMMON},
+    "coverage": {"mutation", "pipeline"},
+    "embedding": {"host"},
+    "end_to_end": {*_LANGUAGE, "emit"},
+    "examples": {"cluster", "sharded"},
+    "features": {*_LANGUAGE, *_ENGINES, "emit", "upgrade", "host"},
+    "flawed": _ENGINES,
+    "fuzz": {*_LANGUAGE, *_ENGINES},
+    "host": {"node_command"},
+    "job_queue": {"services"},
+    "proofcheck": {"certify"},
+    "runtime": {"accordant_runtime", "simulation"},
+    "survey": _ENGINES,
+    "verdicts": _ENGINES,
+}
+"""The packages that a folder tests, beside the one with its name."""
+
 _DOTTED = re.compile(r"\b(?:accordant\w*|tests|examples|benchmarks)(?:\.\w+)+")
 _FROM = re.compile(r"\bfrom ([\w.]+) import (\([^)]*\)|.*)")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--changed", action="store_true", help="run what your changes can affect")
+    parser.addoption("--touched", action="store_true", help="run the changed packages' own tests")
     parser.addoption(
         "--since",
         default="HEAD",
         metavar="COMMIT",
-        help="with --changed: also count what was committed after this (default: HEAD)",
+        help="with either: also count what was committed after this (default: HEAD)",
     )
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("touched"):
+        config.option.changed = True
     if config.getoption("changed"):
         config.stash[CHANGED] = changed_files(config.getoption("since"))
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     if CHANGED in config.stash and collection_path.match("test_*.py"):
-        return None if affects(config.stash[CHANGED], collection_path.relative_to(ROOT)) else True
+        selects = touches if config.getoption("touched") else affects
+        return None if selects(config.stash[CHANGED], collection_path.relative_to(ROOT)) else True
     return None
 
 
@@ -75,17 +105,38 @@ def affects(changed: Iterable[Path], test: Path) -> bool:
     return any(_affects(path, test) for path in changed)
 
 
+def touches(changed: Iterable[Path], test: Path) -> bool:
+    """Like `affects`, but a change to a package counts only for that package's own tests."""
+    return any(
+        _is_test_of(_package_of(dotted(path)), test)
+        if path.parts[0] in ROOTS
+        else _affects(path, test)
+        for path in changed
+    )
+
+
+@cache
+def _is_test_of(package: str, test: Path) -> bool:
+    folder = test.parts[1]
+    if package.rpartition(".")[2] in {folder, *ALSO_TESTED.get(folder, ())}:
+        return True
+    names = {_exports().get(name, name) for name in _names(test)}
+    return package in {_package_of(name) for name in names if name.startswith("accordant")}
+
+
 def _affects(path: Path, test: Path) -> bool:
     if path.name == "pyproject.toml" or path in _files_used(test):
         return True
     if path.parts[0] in ROOTS:
         return _package_of(dotted(path)) in _packages_used(test)
     names = [path.stem]
-    if path.parts[0] != "tests" or path.suffix != ".py":
+    if path.parent.name != "tests" and (path.parts[0] != "tests" or path.suffix != ".py"):
         names.append(path.parent.name)
     alternatives = "|".join(re.escape(name) for name in names if name)
     in_a_path = re.compile(f'["/](?:{alternatives})["/.]')
-    return any(in_a_path.search(_text(file)) for file in _files_used(test))
+    # The plugins in the top conftest.py read only files that decide when a test runs.
+    readers = _files_used(test, with_plugins=False)
+    return any(in_a_path.search(_text(file)) for file in readers)
 
 
 def _closure(start: Iterable, successors: Callable) -> frozenset:
@@ -114,8 +165,9 @@ def _names(path: Path) -> frozenset[str]:
 
 
 @cache
-def _files_used(test: Path) -> frozenset[Path]:
-    fixtures = [folder / "conftest.py" for folder in test.parents]
+def _files_used(test: Path, *, with_plugins: bool = True) -> frozenset[Path]:
+    folders = [folder for folder in test.parents if with_plugins or folder.name != "tests"]
+    fixtures = [folder / "conftest.py" for folder in folders]
     return _closure([test, *fixtures], _files_named)
 
 

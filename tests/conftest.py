@@ -14,7 +14,13 @@ from accordant_common.frames import reserve_stack
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
-pytest_plugins = ["tests.stages", "tests.changed", "tests.compile_once", "tests.compiled_c"]
+pytest_plugins = [
+    "tests.stages",
+    "tests.changed",
+    "tests.resume",
+    "tests.compile_once",
+    "tests.compiled_c",
+]
 
 os.environ.pop("GITHUB_ACTIONS", None)  # commands say more in a job of GitHub's
 # Reports fit `COLUMNS`, which `readline` sets behind Python's back and the workers inherit.
