@@ -5,25 +5,30 @@ it into `build` and `guards`, which also run for every commit. The tests marked 
 among the shards. Only a test marked `soak` is in no stage; it names the test that it repeats.
 
 Two kinds of cases go to `guards` by their recorded durations: those that are too heavy for `tests`,
-and slow ones that cost too little to leave out. Neither rule makes a test run less often.
+and slow ones that cost too little to leave out. Each folder's guards have a budget, and those that
+do not fit it count as slow: `selection/moved.txt` lists them.
 """
 
 from __future__ import annotations
 
 import os
-from collections import Counter
+from collections import Counter, defaultdict
+from collections.abc import Container
 from fnmatch import fnmatchcase
 from functools import cache
 from pathlib import Path
+from statistics import median
 
 import pytest
 
-SHARD_COUNT = 16
+from tests.selection import lists
+
+SHARD_COUNT = 32
 SHARDS = tuple(f"shard-{number}" for number in range(1, SHARD_COUNT + 1))
 STAGES = ("build", "tests", "guards", *SHARDS)
 
 TABLE = Path(__file__).with_name("durations.tsv")
-HEADER = "# Seconds per test. Refresh with: ACCORDANT_RECORD_DURATIONS=1 .ci/slow\n"
+HEADER = "# Seconds per test. Add rows with: ACCORDANT_RECORD_DURATIONS=new .ci/pytest FILES\n"
 UNLISTED = 0.3
 """The seconds assumed for a test that the table lacks."""
 HEAVY = 0.2
@@ -32,6 +37,8 @@ CHEAP = 1.0
 """A slow test that has taken fewer seconds runs for every commit."""
 LONG = 20
 """A test that takes so many seconds starts early, so that no process ends long after the others."""
+REFERENCES = 5
+"""So many heavy tests with a row must run, to compare a machine's speed with the table's."""
 
 COLLECTED = pytest.StashKey[dict[pytest.Item, str | None]]()
 """Every collected test, selected or not, with its stage."""
@@ -42,21 +49,36 @@ def durations(table: Path = TABLE) -> dict[str, float]:
     return {test: float(seconds) for seconds, test in rows}
 
 
-def assign(markers: dict[str, set[str]], seconds: dict[str, float]) -> dict[str, str]:
+def assign(
+    markers: dict[str, set[str]], seconds: dict[str, float], moved: Container[str] = ()
+) -> dict[str, str]:
     """Return each test's stage. Slow tests go, longest first, to the shard that has least."""
-    stages, filled = {}, dict.fromkeys(SHARDS, 0.0)
-    for test in sorted(markers, key=lambda test: (-seconds.get(test, UNLISTED), test)):
+    stages = {}
+    batches = defaultdict(list)
+    for test in sorted(markers):
         if "soak" in markers[test]:
             continue
         if "build" in markers[test]:
             stages[test] = "build"
+        elif test in moved:
+            # A file's short tests stay together, or every shard would pay for their fixtures.
+            is_short = seconds.get(test, UNLISTED) < LONG
+            batches[test.partition("::")[0] if is_short else test].append(test)
         elif "slow" in markers[test] and seconds.get(test, CHEAP) < CHEAP:
             stages[test] = "guards"
         elif "slow" in markers[test]:
-            stages[test] = min(filled, key=filled.__getitem__)
-            filled[stages[test]] += seconds.get(test, UNLISTED)
+            batches[test].append(test)
         else:
             stages[test] = "guards" if "ci" in markers[test] else "tests"
+
+    def length(batch: list[str]) -> float:
+        return sum(seconds.get(test, UNLISTED) for test in batch)
+
+    filled = dict.fromkeys(SHARDS, 0.0)
+    for batch in sorted(batches.values(), key=length, reverse=True):
+        shard = min(filled, key=filled.__getitem__)
+        filled[shard] += length(batch)
+        stages |= dict.fromkeys(batch, shard)
     return stages
 
 
@@ -73,8 +95,8 @@ def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("stage"):
         config.option.markexpr = ""
     # A run that a test starts neither records nor inherits this.
-    if os.environ.pop("ACCORDANT_RECORD_DURATIONS", None):
-        config.pluginmanager.register(Recorder())
+    if which := os.environ.pop("ACCORDANT_RECORD_DURATIONS", None):
+        config.pluginmanager.register(Recorder(only_new=which == "new"))
 
 
 @pytest.hookimpl(wrapper=True)
@@ -82,8 +104,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     seconds = durations()
     _mark_cases(config, items)  # before `-m` selects
     _mark_heavy(items, seconds)
+    moved = lists.moved()
+    for item in items:
+        if item.nodeid in moved:
+            item.add_marker(pytest.mark.slow)
     markers = {item.nodeid: {one.name for one in item.iter_markers()} for item in items}
-    assigned = assign(markers, seconds)
+    assigned = assign(markers, seconds, moved)
     stages = config.stash[COLLECTED] = {item: assigned.get(item.nodeid) for item in items}
     if chosen := config.getoption("stage"):
         config.hook.pytest_deselected(items=[i for i in items if stages[i] not in chosen])
@@ -151,18 +177,42 @@ def pytest_make_collect_report():
 
 
 class Recorder:
-    """Updates the rows of the tests that ran, and drops those of tests that were deleted."""
+    """Updates the rows of the tests that ran, and drops those of tests that were deleted.
 
-    def __init__(self, table: Path = TABLE) -> None:
-        self.table, self.measured = table, Counter()
+    The seconds are scaled to those of the table, so that a budget means the same on every machine.
+    """
+
+    def __init__(self, table: Path = TABLE, *, only_new: bool = False) -> None:
+        self.table = table
+        self.only_new = only_new
+        self.measured = Counter()
+        self.scale = None
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         self.measured[report.nodeid] += report.duration
 
     def pytest_sessionfinish(self) -> None:
-        rows = sorted({**durations(self.table), **self.measured}.items())
+        listed = durations(self.table)
+        ratios = [
+            listed[test] / took
+            for test, took in self.measured.items()
+            if took and listed.get(test, 0) >= HEAVY
+        ]
+        if len(ratios) >= REFERENCES:
+            self.scale = median(ratios)
+        scaled = {test: took * (self.scale or 1) for test, took in self.measured.items()}
+        rows = sorted((scaled | listed if self.only_new else listed | scaled).items())
         kept = (f"{took:.2f}\t{test}\n" for test, took in rows if _defined(test))
         self.table.write_text(HEADER + "".join(kept), "utf-8")
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        if self.scale:
+            terminalreporter.line(f"the recorded durations are {self.scale:.2f} times these")
+        else:
+            terminalreporter.line(
+                "warning: the durations are not scaled to the table's machine; restore "
+                f"{self.table.name}, and also run {REFERENCES} guards that it lists"
+            )
 
 
 def _defined(test: str) -> bool:

@@ -87,7 +87,7 @@ ARGUMENTS = {
     "python -m benchmarks.scaling": "--sizes 3",
     "python -m benchmarks.compiling": "--sizes 5 10",
     "python -m accordant": "--version",
-    "ACCORDANT_UPDATE_GOLDENS=1 pytest": "tests/test_readme.py -k README.md -m slow",
+    "ACCORDANT_UPDATE_GOLDENS=1 pytest": "tests/test_readme.py -k README.md -m ci",
 }
 """The arguments that are added to a command, mostly to make it shorter."""
 
@@ -110,6 +110,7 @@ ELSEWHERE = {
     "accordant cluster replace raft s3 --data repair": "tests/cluster/test_documentation.py",
     "python -m benchmarks.kv": "tests/kv/test_benchmark.py",
     "python -m docs.tooling.site": ".ci/run",
+    "python -m tests.faults": "tests/faults/test_faults.py",
     "pytest --changed": "tests/test_changed.py",
     "python -m benchmarks.export tla2tools.jar": "tests/export/test_tla.py",
 }

@@ -11,6 +11,7 @@ import pytest
 
 from tests import stages
 from tests.compiling import ROOT
+from tests.selection import lists
 
 
 def ci(*arguments, root=ROOT, **variables):
@@ -61,7 +62,7 @@ def test_no_test_lies_where_pytest_does_not_look():
 
 
 def test_the_shards_take_equally_long():
-    seconds = {f"slow{number}": 1.0 + number**2 % 97 for number in range(480)}
+    seconds = {f"slow{number}": 1.0 + number**2 % 97 for number in range(30 * stages.SHARD_COUNT)}
     markers = {test: {"slow", "ci"} for test in [*seconds, "new"]}
     markers |= {"plain": set(), "guard": {"ci"}, "spec": {"build"}}
     assigned = stages.assign(markers, seconds)
@@ -78,13 +79,58 @@ def test_a_slow_test_runs_for_every_commit_once_it_is_known_to_be_cheap():
     assert [test for test in markers if assigned[test] == "guards"] == ["cheap"]
 
 
+def test_moved_tests_go_to_the_shards_and_short_ones_stay_with_their_file():
+    seconds = {"a::cheap": 0.5, "a::short": 3, "a::long": 50, "a::kept": 3, "b::short": 3}
+    markers = {test: {"ci"} for test in seconds} | {"a::cheap": {"slow"}}
+    assert stages.assign(markers, seconds, seconds.keys() - {"a::kept"}) == {
+        "a::kept": "guards",
+        "a::long": "shard-1",
+        "a::cheap": "shard-2",
+        "a::short": "shard-2",
+        "b::short": "shard-3",
+    }
+
+
+def collects_all(config):
+    is_partial = config.getoption("changed") or config.getoption("lf", False)
+    return config.args == config.getini("testpaths") and not is_partial
+
+
+@pytest.fixture
+def stage_of(request):
+    return {item.nodeid: stage for item, stage in request.config.stash[stages.COLLECTED].items()}
+
+
+@pytest.mark.quick
+def test_the_guards_of_each_folder_keep_to_its_budget(stage_of):
+    seconds = stages.durations()
+    guards = [test for test, stage in stage_of.items() if stage == "guards"]
+    unlisted = [test for test in guards if test not in seconds]
+    assert unlisted == [], "run their files with ACCORDANT_RECORD_DURATIONS=new"
+    spent = {test: seconds[test] for test in guards}
+    over = lists.over_budget(spent, lists.budgets(), lists.required())
+    assert over == {}, "see Budgets in CONTRIBUTING.md"
+    assert sum(lists.budgets().values()) <= 3000
+
+
+@pytest.mark.quick
+def test_every_known_fault_is_tested_in_every_run(request, stage_of):
+    required = lists.required()
+    rare = [test for test, stage in stage_of.items() if stage not in ("tests", "guards")]
+    assert [test for test in rare if lists.names_of(test) & required] == []
+    if collects_all(request.config):
+        names = {name for test in stage_of for name in lists.names_of(test)}
+        assert required - names == set(), "correct these names in kept.toml or tests/faults"
+        assert lists.moved() - names == set(), "correct these names in moved.txt"
+
+
 def test_the_quick_tests_are_light_and_leave_out_no_folder(request):
     seconds = stages.durations()
     collected = request.config.stash[stages.COLLECTED]
     quick = [item for item, stage in collected.items() if stage == "tests"]
     heavy = [item for item in quick if seconds.get(item.nodeid, 0) >= stages.HEAVY]
     assert all(item.get_closest_marker("quick") for item in heavy)
-    if request.config.args == request.config.getini("testpaths"):  # otherwise only some are known
+    if collects_all(request.config):
         assert {item.nodeid.split("/")[1] for item in quick} >= {
             folder.name for folder in (ROOT / "tests").iterdir() if any(folder.rglob("test_*.py"))
         }
@@ -108,6 +154,18 @@ def test_recording_keeps_the_tests_that_did_not_run(tmp_path):
         recorder.pytest_runtest_logreport(SimpleNamespace(nodeid=run, duration=seconds))
     recorder.pytest_sessionfinish()
     assert stages.durations(table) == {kept: 5, run: 0.03}
+
+
+@pytest.mark.parametrize(("only_new", "shrunk"), [(True, 8), (False, 1)])
+def test_a_faster_machine_records_on_the_scale_of_the_table(tmp_path, only_new, shrunk):
+    tests = [f"tests/test_stages.py::test_the_shards_take_equally_long[{n}]" for n in range(7)]
+    table = tmp_path / "durations.tsv"
+    table.write_text(stages.HEADER + "".join(f"8\t{test}\n" for test in tests[:-1]))
+    recorder = stages.Recorder(table, only_new=only_new)
+    for test, seconds in zip(tests, [2, 2, 2, 2, 2, 0.25, 3], strict=True):
+        recorder.pytest_runtest_logreport(SimpleNamespace(nodeid=test, duration=seconds))
+    recorder.pytest_sessionfinish()
+    assert [*stages.durations(table).values()] == [8, 8, 8, 8, 8, shrunk, 12]
 
 
 def script(path, text, prints=None):
@@ -172,20 +230,20 @@ def test_guards_and_shards_share_one_run_of_pytest(tmp_path):
 
 def test_consecutive_runs_on_a_machine_take_turns(tmp_path):
     checkout(tmp_path, pytest='echo turn "$ACCORDANT_TURN" with "$@"', ruff="")
-    script(tmp_path / "bin/git", "", prints="000000f123")
+    script(tmp_path / "bin/git", "", prints="000001f123")
     path = f"{tmp_path / 'bin'}{os.pathsep}{os.environ['PATH']}"
 
     def runs(*names, **variables):
         done = ci(*names, root=tmp_path, PATH=path, **variables)
         return re.findall(r"turn (\w+) with .*--stage (\S+)", done.stdout)
 
-    assert runs("build", "shard") == [("16", "build"), ("16", "shard-1")]
+    assert runs("build", "shard") == [("32", "build"), ("32", "shard-1")]
     assert runs("lint") == []
     assert runs("shard", ACCORDANT_TURN="7") == [("7", "shard-8")]
     assert runs("build", "shard", ACCORDANT_TURN="all") == [("all", "build")]
-    assert runs("shard") == [("17", "shard-2")]
+    assert runs("shard") == [("33", "shard-2")]
     (tmp_path / "kept/turn").write_text("damaged")
-    assert runs("shard") == [("16", "shard-1")]
+    assert runs("shard") == [("32", "shard-1")]
     assert ci("shard", root=tmp_path, ACCORDANT_TURN="next").returncode == 2
 
 

@@ -19,6 +19,8 @@ from tests.copies import pytest_in
 from tests.faults.seeding import Fault, Stale, seeded
 
 HANG_SECONDS = 600
+_BROKEN_EDIT = ("SyntaxError", "IndentationError", "NameError", "ImportError", "ModuleNotFound")
+"""With these errors, any test would fail: the edit no longer fits the code around it."""
 
 
 class Outcome(StrEnum):
@@ -77,6 +79,8 @@ def try_fault(fault: Fault, copy: Path) -> Trial:
     if code != pytest.ExitCode.TESTS_FAILED or not has_failed(fault.caught_by, output):
         return Trial(Outcome.NO_RESULT, output[-2000:])
     errors = re.findall(r"(?m)^E +(.{1,120})", output)
+    if broken := [error for error in errors if error.startswith(_BROKEN_EDIT)]:
+        return Trial(Outcome.STALE, broken[0])
     return Trial(Outcome.CAUGHT, errors[0] if errors else "")
 
 
