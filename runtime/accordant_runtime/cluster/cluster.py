@@ -149,6 +149,7 @@ class Cluster(Membership, CallSteering):
         self.reconfiguring = asyncio.Lock()
         self._may_start = asyncio.Event()
         self._may_start.set()
+        self._stopped = False
         self._told: list[NodeOutput] = []
         self._listeners: list[Callable[[NodeId, Message], None]] = []  # to outputs
         self._links: dict[frozenset[NodeId], Link] = {}
@@ -185,6 +186,7 @@ class Cluster(Membership, CallSteering):
 
         Raises `ClusterFailure`, and `TimeoutError` as `connected` does.
         """
+        self._stopped = False
         try:
             await self._start()
         except OSError as error:
@@ -233,8 +235,20 @@ class Cluster(Membership, CallSteering):
             answers,
         )
         await self.arrange(config)
-        await _all(process.start() for process in self._processes.values())
+        await _all(map(self._start_node, self._processes.values()))
         await self.connected()
+
+    async def _start_node(self, process: NodeProcess, *, doomed: bool = False) -> None:
+        """Start a node, or share the start that another task has made since it was seen down."""
+        await self._may_start.wait()
+        if self._stopped:
+            raise ClusterFailure(f"{process.id} cannot be started: the cluster has been stopped")
+        if process.id not in self._processes:
+            raise ClusterFailure(f"{process.id} cannot be started: it has been removed")
+        if process.running:
+            await process.started()
+        else:
+            await process.start(doomed=doomed)
 
     async def add_group(self, service: str, group: object, url: str) -> None:
         """Add a group of a service to the cluster file, and have the nodes read that again."""
@@ -280,8 +294,10 @@ class Cluster(Membership, CallSteering):
                 self._processes[id].reload()
         for link in [links.pop(pair) for pair in list(links) if not pair <= config.nodes.keys()]:
             await link.close()
+        removed = before.keys() - config.nodes.keys()
+        await _all(before[id].stop() for id in removed)  # one may have been restarted meanwhile
         if self._separate_seeds:
-            await _all(self._forkers.pop(id).close() for id in before.keys() - config.nodes.keys())
+            await _all(self._forkers.pop(id).close() for id in removed)
 
     def _process(self, id: NodeId, view: Path, others: Iterable[NodeProcess]) -> NodeProcess:
         directory, separate = self.layout.node(id), self._separate_seeds
@@ -303,6 +319,7 @@ class Cluster(Membership, CallSteering):
 
     async def stop(self) -> None:
         """Stop all nodes, and close the links between them."""
+        self._stopped = True
         await asyncio.shield(self._stop())
 
     async def _stop(self) -> None:
@@ -385,8 +402,7 @@ class Cluster(Membership, CallSteering):
         """Start a node again. If it is still running, it is killed first."""
         process = self.process(node)
         await process.kill()
-        await self._may_start.wait()
-        await process.start()
+        await self._start_node(process)
 
     async def back_up(self, target: Path) -> None:
         """Write a consistent backup of all nodes to `target`."""
@@ -466,9 +482,9 @@ class Cluster(Membership, CallSteering):
         data.rename(old)
         launch, process.launch = process.launch, replace(process.launch, trace=None)
         await self._may_start.wait()
-        with suppress(ClusterFailure, TimeoutError):
+        with suppress(ClusterFailure, NodeDown, TimeoutError):
             async with asyncio.timeout(_LOST_SECONDS):
-                await process.start(doomed=True)
+                await self._start_node(process, doomed=True)
                 await process.ended()
         refused = process.state == "died"
         await process.kill()
@@ -476,7 +492,7 @@ class Cluster(Membership, CallSteering):
         shutil.rmtree(data, ignore_errors=True)
         await asyncio.to_thread(shutil.copytree, old, data)
         shutil.rmtree(old)
-        await process.start()
+        await self._start_node(process)
         return refused
 
     async def set_message_faults(self, node: NodeId, share: float, delay: float) -> None:

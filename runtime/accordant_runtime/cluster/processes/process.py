@@ -74,13 +74,14 @@ class NodeProcess:
         self._waiting: dict[int, asyncio.Future[Any]] = {}
         self._number = 0
         self._log_start = 0
-        self._ended_on_purpose = False
+        self._ending_signal: signal.Signals | None = None  # from `kill` or `stop`
+        self._fork_done = asyncio.Event()
         self._ready: asyncio.Future[None]
         self._watcher: asyncio.Task[None] | None = None
 
     @property
     def running(self) -> bool:
-        """Whether there is a process."""
+        """Whether there is a process, or one is being forked."""
         return self.state in ("starting", "up", "paused")
 
     @property
@@ -91,22 +92,53 @@ class NodeProcess:
     async def start(self, *, doomed: bool = False) -> None:
         """Start the process and wait until the node runs; `ClusterFailure` if it does not.
 
-        `doomed` is whether it is expected to die by itself.
+        `doomed` is whether it is expected to die by itself. Raises `NodeDown` if it is killed or
+        stopped first. Cancelling this call only ends the wait: the node still starts.
         """
         if self.running:
             raise ClusterFailure(f"{self.id} is already running")
-        if self._watcher is not None:
-            await self._watcher
-        loop = asyncio.get_running_loop()
-        self._ready = loop.create_future()
-        self._ended_on_purpose, self.doomed = False, doomed
+        # Nothing is awaited until `_watcher` is set, so every other task sees this start.
+        before = self.state
+        self.state = "starting"
+        self.doomed = doomed
         self.exit_code = None
+        self._process = None
+        self._writer = None
+        self._ending_signal = None
+        self._fork_done.clear()
+        self._ready = asyncio.get_running_loop().create_future()
+        self._watcher = asyncio.create_task(self._run(self.launch, before))
+        self._changed(self)
+        await self.started()
+
+    async def started(self) -> None:
+        """Wait for the result of the latest `start`."""
+        await asyncio.shield(self._ready)
+
+    async def _run(self, launch: Launch, before: State) -> None:
+        """Own one process from its fork to its exit."""
+        try:
+            self._process, reader, self._writer = await self._fork(launch)
+        except Exception as error:
+            self.state = before  # no process has ended, so there is no exit to report
+            self._fail_start(error)
+            return
+        finally:
+            self._fork_done.set()
+        self.starts += 1
+        if self._ending_signal is not None:
+            self._end_by(self._ending_signal)
+        await self._watch(self._process, reader, self._writer)
+
+    async def _fork(
+        self, launch: Launch
+    ) -> tuple[ForkedProcess, asyncio.StreamReader, asyncio.StreamWriter]:
         own, other = socket.socketpair()
         try:
             with self.log.open("ab") as log:
                 self._log_start = log.tell()
-                self._process = await self._forker.start(
-                    self.launch, other.fileno(), log.fileno(), self._environment
+                process = await self._forker.start(
+                    launch, other.fileno(), log.fileno(), self._environment
                 )
         except OSError as error:
             own.close()
@@ -116,11 +148,8 @@ class NodeProcess:
             raise
         finally:
             other.close()
-        reader, self._writer = await asyncio.open_connection(sock=own, limit=LONGEST_LINE)
-        self.starts += 1
-        self._set("starting")
-        self._watcher = loop.create_task(self._watch(self._process, reader, self._writer))
-        await asyncio.shield(self._ready)
+        reader, writer = await asyncio.open_connection(sock=own, limit=LONGEST_LINE)
+        return process, reader, writer
 
     async def _watch(
         self,
@@ -133,7 +162,8 @@ class NodeProcess:
                 if not text.endswith(b"\n"):
                     break  # killed in the middle of it
                 self._take(report_decoder.decode(text))
-        on_purpose = self._ended_on_purpose  # and not only since the line broke: it was dying then
+        # A signal that is sent after the line broke does not count: the node was dying then.
+        on_purpose = self._ending_signal is not None
         self.exit_code = await process.wait()
         on_purpose = on_purpose and self.exit_code <= 0  # a node that has failed says so
         # A removed node may be exiting by itself just when it is stopped.
@@ -148,8 +178,11 @@ class NodeProcess:
         self._set("down" if on_purpose else "died")
         if not self._ready.done():
             failure = NodeDown if on_purpose else ClusterFailure
-            self._ready.set_exception(failure(self.account()))
-            self._ready.exception()  # nobody may be waiting for it any more
+            self._fail_start(failure(self.account()))
+
+    def _fail_start(self, error: Exception) -> None:
+        self._ready.set_exception(error)
+        self._ready.exception()  # nobody may be waiting for it any more
 
     def _take(self, report: Report) -> None:
         if report.kind == "ready":
@@ -182,6 +215,10 @@ class NodeProcess:
         Raises `NodeDown`, `ValueError` if the order makes no sense to the node, and `TimeoutError`
         if it does not answer. A paused node is given none: it would carry it out much later.
         """
+        if self.state == "starting":
+            with suppress(TimeoutError):
+                async with asyncio.timeout(seconds):
+                    await self._fork_done.wait()
         if self.state == "paused":
             raise NodeDown(f"{self.id} is paused")
         writer = self._writer
@@ -204,28 +241,32 @@ class NodeProcess:
 
     async def kill(self) -> None:
         """End the process by SIGKILL, whatever it does; nothing happens if there is none."""
-        if self.running and self._process is not None:
-            self._ended_on_purpose = True
-            with suppress(ProcessLookupError):
-                self._process.send_signal(signal.SIGKILL)
+        if self.running:
+            self._end_by(signal.SIGKILL)
         await self.ended()
 
     async def stop(self) -> None:
         """End the process gracefully, or by SIGKILL if that takes too long."""
-        if self.running and self._process is not None:
-            self._ended_on_purpose = True
+        if self.running:
+            self._end_by(signal.SIGTERM)
+        try:
+            async with asyncio.timeout(STOP_SECONDS):
+                await self.ended()
+        except TimeoutError:
+            await self.kill()
+
+    def _end_by(self, number: signal.Signals) -> None:
+        """Send SIGKILL or SIGTERM. During a fork, `_run` sends it as soon as the pid is known."""
+        if self._ending_signal != signal.SIGKILL:
+            self._ending_signal = number
+        if self._process is not None:
             with suppress(ProcessLookupError):
-                self._process.send_signal(signal.SIGCONT)
-                self._process.send_signal(signal.SIGTERM)
-            try:
-                async with asyncio.timeout(STOP_SECONDS):
-                    await self.ended()
-            except TimeoutError:
-                await self.kill()
-        await self.ended()
+                if number == signal.SIGTERM:
+                    self._process.send_signal(signal.SIGCONT)
+                self._process.send_signal(number)
 
     async def ended(self) -> None:
-        """Wait until there is no process."""
+        """Wait until the current process has ended. Another task may have started the next."""
         if self._watcher is not None:
             await asyncio.shield(self._watcher)
 
