@@ -35,6 +35,7 @@ underscore if the spec declares that name.
   other code of the role makes its `shared` outputs too.
 - `AWAIT_LINES`, `CAUGHT_CALLS`: The line of each `await`, by its role and label; the calls whose
   unknown outcome an `except` catches.
+- `COMPARED`: For each role, the opaque types that its code compares, beyond the keys of its state.
 - `SENDS`: For each role, its messages and their receiving roles. A driver must reject any other
   message.
 - `LINKS`: For each message that is not on default links, its order (`any`, `at most once` or

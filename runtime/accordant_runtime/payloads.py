@@ -2,7 +2,7 @@
 
 `encode` and `decode` convert between a value and bytes. The bytes are MessagePack: lists are
 arrays, dicts with string keys are maps in key order, and other types are extensions. Equal values
-of the same types have equal bytes.
+of the same types have equal bytes, except for decimals and aware times (services/spellings/).
 
 `pack` and `unpack` convert between a value and what a protocol holds for it. Strings, 64-bit
 integers, bytes, booleans, finite floats and tuples of these are held as they are. Any other value
@@ -66,6 +66,8 @@ _MAKERS: Final[Mapping[int, Callable[[Any], Any]]] = {
     _MEMBER: lambda parts: _member(*parts),
     **{code: make for code, _, make in _SCALARS.values()},
 }
+UNORDERED: Final = frozenset({_SET, _FROZENSET, _DICT})
+"""The extensions whose parts are sorted by their bytes."""
 _ATOMS: Final = frozenset({str, bytes, bool, type(None)})
 _BINARY: Final = (bytes, bytearray, memoryview)
 _ALWAYS_PLAIN: Final = (str, *_BINARY)
@@ -288,6 +290,11 @@ def _member(name: str, value: object) -> object:
 # --- bytes ---------------------------------------------------------------------------------------
 
 _write: Final = msgspec.msgpack.Encoder().encode
+
+
+def extension_of(kind: type) -> int:
+    """Return the code of the extension for a type such as `Decimal`."""
+    return _SCALARS[kind][0]
 
 
 def encode(value: object, *, keep_order: bool = False) -> bytes:

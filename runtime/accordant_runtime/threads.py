@@ -18,6 +18,7 @@ import threading
 from _queue import SimpleQueue
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
+from contextvars import Context
 from importlib import import_module
 from queue import Empty
 from time import monotonic
@@ -34,6 +35,7 @@ __all__ = [
     "mailbox",
     "refuse_eventlet",
     "run_on",
+    "settle",
     "start",
     "start_in_program",
 ]
@@ -87,7 +89,7 @@ def start(target: Callable[[], object], name: str) -> Future[None]:
     def run() -> None:
         _thread.program = program
         try:
-            target()
+            Context().run(target)  # from Python 3.14 on, a thread may inherit its starter's
         finally:
             if gevent is not None:  # a patched socket or `sleep` has given the thread a hub
                 gevent.get_hub().destroy(destroy_loop=True)
@@ -210,6 +212,19 @@ class Future(concurrent.futures.Future[T]):
         if not self.wait(timeout):
             raise TimeoutError
         return super().exception()
+
+
+def settle(future: concurrent.futures.Future[T], work: Callable[[], T]) -> None:
+    """Give a future the outcome of a function, which does not run if the future is cancelled."""
+    if future.set_running_or_notify_cancel():
+        try:
+            future.set_result(work())
+        except StopIteration as error:  # which asyncio's futures refuse
+            substitute = RuntimeError()
+            substitute.__cause__ = error
+            future.set_exception(substitute)
+        except BaseException as error:
+            future.set_exception(error)
 
 
 def _in_range(timeout: float) -> float:

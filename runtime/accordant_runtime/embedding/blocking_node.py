@@ -17,6 +17,7 @@ from typing import Final, Self
 
 from accordant_runtime import threads
 from accordant_runtime.contract import Message
+from accordant_runtime.django_connections import ClosingExecutor
 from accordant_runtime.embedding import termination, uwsgi_forks
 from accordant_runtime.embedding.blocking import FORKED, Blocking
 from accordant_runtime.embedding.endpoint import Endpoint
@@ -99,6 +100,7 @@ class _Thread:
             if task is not None and not self.started.done():
                 task.cancel()
 
+        asyncio.get_running_loop().set_default_executor(ClosingExecutor())
         task = asyncio.current_task()
         closing = asyncio.wrap_future(self._closing)
         closing.add_done_callback(abandon_start)

@@ -6,11 +6,13 @@ import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager
+from contextvars import copy_context
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final, Self, TypeVar, overload
 
 from accordant_runtime.calls import Calls
+from accordant_runtime.contexts import call_in_copy
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.bridge import Where
@@ -115,7 +117,8 @@ class Endpoint(ABC):
             answer = ()
         given = answer if isinstance(answer, tuple) else (answer,)
         kinds, like = self._kinds(given), given[0] if given else type(request)
-        test = where and (lambda output: where(translated(output, like)))
+        context = copy_context()
+        test = where and (lambda output: call_in_copy(context, where, translated(output, like)))
         async with self._within(timeout, "gave no answer to", request):
             output = await self._call(request, kinds, test, wait_if_ignored, queue)
             return translated(output, like)
@@ -157,11 +160,13 @@ class Endpoint(ABC):
                     f"{self.id}: {type(request).__name__} has not run: its turn did not come "
                     f"within {seconds:g} s"
                 ) from None
-            raise self._late(
+            late = self._late(
                 f"{self.id} {failure} {show(request):.120} within {seconds:g} s; the request may "
                 "still take effect",
                 error,
-            ) from None
+            )
+            vars(late)["adapter_error"] = getattr(error.__context__, "adapter_error", None)
+            raise late from None
 
     def _late(self, text: str, error: TimeoutError) -> Exception:
         """Return the error for a timeout."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+from contextvars import Context
 from typing import Any, Final, TypeAlias
 
 Event: TypeAlias = tuple[int, Any, Any]
@@ -22,3 +24,10 @@ COMMIT: Final = 6
 """No step: there is something to commit."""
 OUTCOME: Final = 7
 """The request that ends a call to a service, and the number of that call."""
+
+
+class Taken(asyncio.Future[bool]):
+    """The future of a request, with the `context` of its caller."""
+
+    __slots__ = ("context",)
+    context: Context

@@ -15,6 +15,7 @@ import socket
 import ssl
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from contextvars import Context, copy_context
 from pathlib import Path
 from random import Random
 from types import TracebackType
@@ -23,6 +24,7 @@ from typing import Any, Final, cast
 from prometheus_client import CollectorRegistry
 
 from accordant_runtime.calls import services
+from accordant_runtime.contexts import await_in, call_in_copy
 from accordant_runtime.contract import (
     Message,
     Module,
@@ -51,7 +53,7 @@ from accordant_runtime.host.clients.requests import Answers, Requests
 from accordant_runtime.host.clients.sessions import Sessions
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.creation import ORIGIN, open_data
-from accordant_runtime.host.events import DELIVER, OUTCOME, REQUEST
+from accordant_runtime.host.events import DELIVER, OUTCOME, REQUEST, Taken
 from accordant_runtime.host.membership import anonymous, joining, zero_owner
 from accordant_runtime.host.membership.directory import effective
 from accordant_runtime.host.membership.identity import assumed, identity, shared
@@ -79,6 +81,7 @@ from accordant_runtime.large_values import LARGE, large_parts
 from accordant_runtime.membership import nodes
 from accordant_runtime.outbox import Outbox
 from accordant_runtime.raft_state import reconfigurable
+from accordant_runtime.services.spellings.of_node import NodeSpellings
 from accordant_runtime.storage.counter_file import CountFile, read_count
 from accordant_runtime.storage.directory import APPLICATION, StorageError, is_full
 from accordant_runtime.storage.memory import NO_DIRECTORY, NoStore
@@ -147,6 +150,8 @@ class Host:
         self.options = options
         self.settings = config.setting_values(module, id, options.settings)
         self.request_limit = options.message_limit // 2
+        self.context = Context()
+        """The context of all work that has no caller. Whoever starts a node may be in a request."""
         self.statistics = Statistics()
         self.registry = CollectorRegistry()
         self.registry.register(self.statistics)
@@ -157,7 +162,8 @@ class Host:
         self.service_calls = ServiceCalls(self, self._outcome)
         if self.service_calls.calls.sites:
             self.registry.register(self.service_calls)
-        self.callers = Callers(module, id, self.role)
+        self.spellings = NodeSpellings(module, self.role, self.logger)
+        self.callers = Callers(module, id, self.role, self.spellings)
         self.turns = Turns(self)
         self.running_tasks = RunningTasks(self)
         if self.callers.tasks.exist:
@@ -236,10 +242,10 @@ class Host:
         for the node's event loop.
         """
         if not self._running or asyncio._get_running_loop() is self._loop:
-            return self._reload()
+            return self.context.copy().run(self._reload)
 
         async def reload() -> bool:
-            return self._reload()
+            return self.reload()
 
         future = run_on(self._loop, reload())
         while self._loop.is_running():
@@ -277,7 +283,7 @@ class Host:
     async def start(self) -> None:
         """Open the store, start the application, listen, dial, and take the first step."""
         try:
-            await self._start()
+            await await_in(self.context, self._start())
         except BaseException:
             self._halt()
             await self.stop()
@@ -389,7 +395,9 @@ class Host:
             self,
             store,
             self.bridge,
-            lambda name, answer: self._answers.check(name, answer),
+            lambda name, answer: self.spellings.admit_answer(
+                name, self._answers.check(name, answer)
+            ),
             self._peers,
             self._encode,
             self._trace,
@@ -551,7 +559,7 @@ class Host:
             if self._running and self.options.stop_timeout and self.callers.tasks.exist:
                 await self.running_tasks.drain(self.options.stop_timeout)
         finally:
-            await self._stop()
+            await await_in(self.context, self._stop())
 
     async def _stop(self) -> None:
         self.service_calls.halt()
@@ -720,7 +728,8 @@ class Host:
         request, size = self.requests.normalize(request, self.request_limit, packed=packed)
         if size >= LARGE:
             self.service_calls.check_size(request)
-        future: asyncio.Future[bool] = self._loop.create_future()
+        future = Taken(loop=self._loop)
+        future.context = copy_context()
         steps = self._steps
         if steps is None or not steps.running:
             self._abandon(future)
@@ -770,7 +779,7 @@ class Host:
         if not self._running:
             return
         try:
-            self._application.received(peer, body)
+            call_in_copy(self.context, self._application.received, peer, body)
         except Exception as error:
             raise FrameError(f"the application rejected it: {error!r}") from error
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from inspect import iscoroutinefunction
 from pathlib import Path
 from typing import Final
 
@@ -93,7 +94,10 @@ class Options:
             object.__setattr__(self, "services", urls)
 
     def problem(self) -> str | None:
-        """Return what is wrong with the limits on tasks and submitted requests, if anything."""
+        """Return what is wrong with the options for tasks and submitted requests, if anything."""
+        hook = self.on_adapter_error
+        if hook is not None and (not callable(hook) or iscoroutinefunction(hook)):
+            return "on_adapter_error: give a plain `def` that takes the exception"
         for name in ("queue_limit", "submission_attempts"):
             value = getattr(self, name)
             if type(value) is not int or value < 1:
@@ -110,6 +114,13 @@ class Options:
 
     settings: Mapping[str, int] = field(default_factory=dict, hash=False)
     """Values for the spec's settings. They override those of the cluster file."""
+    on_adapter_error: Callable[[BaseException], object] | None = field(default=None, repr=False)
+    """A function that gets each exception of an adapter or its factory. It must not block."""
+    scan_keys: bool = False
+    """Scan even large services again for keys that nodes of 0.6.0 or earlier have written.
+
+    See docs/embedding.md#equal-payloads.
+    """
 
 
 DEFAULT_OPTIONS: Final = Options()

@@ -16,6 +16,7 @@ from typing import Any, Final, TypeVar, cast
 from accordant_common import hangups
 
 from accordant_runtime.contract import Module
+from accordant_runtime.django_connections import ClosingExecutor
 from accordant_runtime.host.application import Application
 from accordant_runtime.host.calls.running_tasks import STOP_TIMEOUT
 from accordant_runtime.host.config import ClusterConfig, ConfigError
@@ -79,6 +80,7 @@ def run_node(
         options = replace(options, stop_timeout=STOP_TIMEOUT)
 
     async def main() -> int:
+        asyncio.get_running_loop().set_default_executor(ClosingExecutor())
         host: Host | None = None
         try:
             with _cancelled_by_signals():

@@ -24,6 +24,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Container, Mapping, Sequence
+from contextvars import Context
 from functools import partial
 from itertools import islice
 from random import Random
@@ -31,6 +32,7 @@ from time import perf_counter
 from typing import Any, Final, Protocol
 
 from accordant_runtime.calls import Call
+from accordant_runtime.contexts import call_in_copy
 from accordant_runtime.contract import (
     NANOSECONDS,
     Arm,
@@ -78,6 +80,7 @@ from accordant_runtime.host.timing.bound_violations import Violations
 from accordant_runtime.host.timing.suspension import Sleep
 from accordant_runtime.host.timing.timers import Timers
 from accordant_runtime.outbox import DISCARDED, Outbox
+from accordant_runtime.services.spellings.of_node import NodeSpellings
 from accordant_runtime.settings import TunedTimers
 from accordant_runtime.step import Deliver, Handled, Recover, Request, Start, Timeout, answered
 from accordant_runtime.storage.files import ValueFile
@@ -97,11 +100,13 @@ class Stepped(Protocol):
     module: Module
     settings: dict[str, int]
     code: Role
+    context: Context
     statistics: Statistics
     logger: Any
     output_number: int
     service_calls: ServiceCalls
     callers: Callers
+    spellings: NodeSpellings
     running_tasks: RunningTasks
 
     def fail(self, error: BaseException) -> None:
@@ -283,6 +288,7 @@ class Steps:
                 self._timers = PunctualTimers(*timers, module=node.module, logger=node.logger)
                 self.lateness = self._timers.violations
             self._sleep = Sleep(clock.asleep)
+        node.spellings.begin(node.code, self._timers.left)
         self._states = States(loop, node)
         self._idling = Idling(node, clock, self._fire)
         self._outbox = outbox
@@ -362,13 +368,17 @@ class Steps:
         self._batch.inbox.append((kind, content, about))
         if not self._scheduled:
             self._scheduled = True
-            self._loop.call_soon(self.flush)
+            self._flush_soon()
 
     def wake(self) -> None:
         """Take steps soon, because events that were delayed may be stepped now."""
         if not self._scheduled:
             self._scheduled = True
-            self._loop.call_soon(self.flush)
+            self._flush_soon()
+
+    def _flush_soon(self) -> None:
+        """A batch serves many callers, so it must not inherit the context of the first."""
+        self._loop.call_soon(self.flush, context=self._node.context.copy())
 
     def staged(self, event: Event, files: Sequence[ValueFile]) -> None:
         """Take an event whose large values are durable, in these files."""
@@ -383,7 +393,7 @@ class Steps:
         """Take no steps any more, or go on; what arrives meanwhile waits."""
         self._stands, self._scheduled = still, True
         if not still:
-            self._loop.call_soon(self.flush)
+            self._flush_soon()
 
     # --- the end -------------------------------------------------------------------------------
 
@@ -503,10 +513,13 @@ class Steps:
         claim, running, trace = self._timers.claim, self._running, self.trace
         callers = node.callers
         tasks = node.running_tasks if callers.tasks.exist else None
+        respelled = node.spellings.detectors
         effects: Effects | None
         for kind, content, about in (
             islice(inbox, most) if links is None else links.events(inbox, most)
         ):
+            if content.__class__ in respelled:
+                content = node.spellings.admit(content)
             if tasks is not None and tasks.withholds(kind, content, about):
                 continue
             if kind == DELIVER:
@@ -539,7 +552,8 @@ class Steps:
             if first is persist_type and sends and not writes and self._is_clean():
                 self._send_ahead()
             if first is ask_type:
-                effects = self._ask(self._step(kind, content, about), effects)
+                context = about.context if kind == REQUEST else callers.tasks.context_of(content)
+                effects = self._ask(self._step(kind, content, about), effects, context)
                 if not self.running:
                     return  # the application has ended the node
             elif trace is not None:
@@ -595,8 +609,10 @@ class Steps:
             return Timeout(own, content, now=now)
         return Start(own, now=now) if content == "start" else Recover(own, now=now)
 
-    def _ask(self, step: Handled, effects: Effects | None) -> Effects | None:
-        """Take a step with the answers that it needs.
+    def _ask(
+        self, step: Handled, effects: Effects | None, context: Context | None
+    ) -> Effects | None:
+        """Take a step with the answers that it needs, in the `context` of its caller, if any.
 
         What the steps before it have to tell is told first: the application may need it to answer.
         """
@@ -606,9 +622,10 @@ class Steps:
             self._batch.size += 1
             if not self.running:
                 return None
+        asking = self._node.context if context is None else context
 
         def answer(name: str, question: Message) -> object:
-            given = self._check(name, self._application.answer(question))
+            given = self._check(name, call_in_copy(asking, self._application.answer, question))
             if not self.running:
                 raise _Halted
             return given
@@ -675,9 +692,8 @@ class Steps:
         for number, output in outputs:
             node.output_number = number
             node.callers.deliver(output)
-            taking = self._application.output(output)
-            if taking is not None:
-                task = asyncio.ensure_future(taking)
+            task = call_in_copy(node.context, self._output, output)
+            if task is not None:
                 self._taking.add(task)
                 task.add_done_callback(partial(self._taken, number))
             elif outbox is not None:
@@ -685,6 +701,10 @@ class Steps:
                 self._mark(outbox.mark)
             if not self.running:
                 break
+
+    def _output(self, output: Message) -> asyncio.Future[object] | None:
+        taking = self._application.output(output)
+        return None if taking is None else asyncio.ensure_future(taking)
 
     def _taken(self, number: int, task: asyncio.Future[object]) -> None:
         """Learn what has become of an output that the application took its time to take."""

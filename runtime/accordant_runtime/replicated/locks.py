@@ -13,8 +13,10 @@ import secrets
 import threading
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
+from contextvars import copy_context
 from typing import Any, Final
 
+from accordant_runtime.contexts import call_in_copy
 from accordant_runtime.host.application import HostError
 from accordant_runtime.host.timing.suspension import elapsed
 from accordant_runtime.payloads import encode
@@ -46,6 +48,7 @@ class Lease:
         self._lock, self._owner = lock, owner
         self._until = sent + _VALID * lock.ttl
         self._over = False
+        self._context = copy_context()
         self._service = lock._runner.service
         self._service.on_end.add(self._lose)
         self._renewing = asyncio.create_task(self._renew())
@@ -87,7 +90,7 @@ class Lease:
             self._end()
             self.lost.set()
             if self._lock.on_loss is not None:
-                self._service.loop.call_soon(self._lock.on_loss)
+                self._service.loop.call_soon(call_in_copy, self._context, self._lock.on_loss)
 
     def release(self) -> Any:
         """Give the lock up. If the cluster cannot be reached, the lease expires instead."""

@@ -114,7 +114,7 @@ class Runner:
         self._process = os.getpid()
         await self.host.start()
         self._notice = FailureNotice(self.host)
-        self._watcher = asyncio.create_task(self._watch())
+        self._watcher = asyncio.create_task(self._watch(), context=self.host.context.copy())
         await asyncio.sleep(0)  # a snapshot that does not fit the class is noticed at once
         if self.host.failure is not None:
             await self._stop()

@@ -1,7 +1,8 @@
 """A service behind the user's adapter: an object with a method for each operation.
 
 An exception's text can hold a password in any form, so no filter would be safe. Only its class and
-the line that raised it are reported, and it is never chained.
+the line that raised it are logged, and it is never chained. The program gets the exception itself
+through `on_adapter_error`, and in the attribute `adapter_error` of our errors.
 """
 
 from __future__ import annotations
@@ -14,12 +15,14 @@ import sys
 import traceback
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack, suppress
+from contextvars import copy_context
 from functools import lru_cache, partial, reduce
 from typing import Any, Final
 
 from accordant_runtime import threads
 from accordant_runtime.calls import Values
 from accordant_runtime.contract import Message
+from accordant_runtime.django_connections import adopt_locals, call_and_close, like_a_request
 from accordant_runtime.module_copies import adopted
 from accordant_runtime.payload_boundary import converted
 from accordant_runtime.payloads import pack, unpack
@@ -42,24 +45,41 @@ _checker: Final = lru_cache(maxsize=256)(Checker)
 
 async def connect(declaration: Declaration, place: Any, caller: Caller) -> Adapter:
     """Open an adapter: an object, its factory, or `python:MODULE:FACTORY`."""
+    own_threads = _Threads(declaration.name)
     async with AsyncExitStack() as stack:
         try:
-            made = await _made(declaration.name, place, caller.node, stack)
+            async with like_a_request(own_threads.run):
+                made = await _made(declaration.name, place, caller.node, stack)
         except ServiceError:
             raise
-        except ModuleNotFoundError as error:
-            where = "it must be in the current directory or on PYTHONPATH"
-            raise ServiceError(f"{declaration.name}: no module `{error.name}`; {where}") from None
         except Exception as error:
-            failure = _described(error, place)
+            _report(error, caller)
+            failure = ServiceError(f"{declaration.name}: {_why_not_made(error, place)}")
+            failure.adapter_error = error
         else:
             adapter = Adapter(declaration, made, caller)
             adapter.resources = stack.pop_all()
             return adapter
-    raise ServiceError(
-        f"{declaration.name}: making its adapter raised {failure}; the exception's text is not "
+    raise failure
+
+
+def _why_not_made(error: Exception, place: object) -> str:
+    if isinstance(error, ModuleNotFoundError):
+        return f"no module `{error.name}`; it must be in the current directory or on PYTHONPATH"
+    return (
+        f"making its adapter raised {_described(error, place)}; the exception's text is not "
         "shown, since it may have a password: call the factory with a node's name to see it"
     )
+
+
+def _report(error: BaseException, caller: Caller) -> None:
+    """Give an exception to the program's hook, whose own failure changes no outcome."""
+    hook = caller.on_adapter_error
+    if hook is not None:
+        try:
+            hook(error)
+        except Exception as failure:
+            caller.logger.warning("on_adapter_error failed", reason=_described(failure, hook))
 
 
 async def _made(service: str, place: Any, node: str, stack: AsyncExitStack) -> object:
@@ -93,7 +113,9 @@ class Adapter:
         self.resources = AsyncExitStack()
         self._declaration, self._adapter, self._logger = declaration, adapter, caller.logger
         self._theirs = _copy_used_by(adapter, declaration.module)
-        self._threads = asyncio.Semaphore(_THREADS)
+        self._threads = _Threads(declaration.name)
+        self._orm_threads = _Threads(declaration.name)  # all of the others may wait for these
+        self._caller = caller
         self._methods: dict[str, Any] = {}
         for name, operation in declaration.operations.items():
             own = name + "_" * keyword.iskeyword(name)
@@ -142,48 +164,48 @@ class Adapter:
     async def close(self) -> None:
         """Exit the context manager that the factory has returned, if any."""
         try:
-            await self.resources.aclose()
+            async with like_a_request(self._orm_threads.run):
+                await self.resources.aclose()
         except Exception as error:
+            _report(error, self._caller)
             failure = self._unknown("close", f"raised {_described(error, self._adapter)}")
             self._logger.warning("adapter failed", reason=str(failure))
 
     async def _run(self, name: str, method: Any, *arguments: object) -> Any:
+        work = partial(method, *arguments)
         try:
-            if inspect.iscoroutinefunction(method):
-                return await method(*arguments)
-            result = await self._in_thread(partial(method, *arguments))
-            return await result if inspect.isawaitable(result) else result
+            async with like_a_request(self._orm_threads.run):
+                if inspect.iscoroutinefunction(method):
+                    result = work()
+                else:
+                    result = await self._threads.run(partial(self._run_plain, name, work))
+                return await result if inspect.isawaitable(result) else result
         except (KeyboardInterrupt, GeneratorExit):
             raise
+        except _Raised as raised:
+            failure = raised.outcome
         except BaseException as error:
             task = asyncio.current_task()
             if isinstance(error, asyncio.CancelledError) and task and task.cancelling():
                 raise
-            failure = _described(error, method)
-        raise self._unknown(name, f"raised {failure}")
+            failure = self._failed(name, method, error)
+        raise failure
 
-    async def _in_thread(self, work: Callable[[], object]) -> Any:
-        """Use a daemon thread: in an executor, a call that hangs would keep the process alive."""
-        loop, future = asyncio.get_running_loop(), threads.Future[object]()
-
-        def run() -> None:
-            if future.set_running_or_notify_cancel():
-                try:
-                    future.set_result(work())
-                except StopIteration:  # which asyncio's futures refuse
-                    future.set_exception(RuntimeError())
-                except BaseException as error:
-                    future.set_exception(error)
-            with suppress(RuntimeError):  # the loop has closed
-                loop.call_soon_threadsafe(self._threads.release)
-
-        await self._threads.acquire()
+    def _run_plain(self, name: str, work: partial[object]) -> object:
+        """Report an exception in its own thread, since the call may have timed out by then."""
+        adopt_locals()
         try:
-            threads.start_in_program(run, self._declaration.name)
-        except RuntimeError:  # the process has too many threads for now
-            self._threads.release()
+            return work()
+        except (KeyboardInterrupt, GeneratorExit, StopIteration):
             raise
-        return await asyncio.wrap_future(future)
+        except BaseException as error:
+            raise _Raised(self._failed(name, work.func, error)) from None
+
+    def _failed(self, name: str, method: object, error: BaseException) -> Unknown:
+        outcome = self._unknown(name, f"raised {_described(error, method)}")
+        outcome.adapter_error = error
+        _report(error, self._caller)
+        return outcome
 
     def _checked(self, shape: Shape, given: object) -> Any:
         """Return a value packed, with exactly its declared type. Any name is a valid node."""
@@ -194,6 +216,40 @@ class Adapter:
 
     def _unknown(self, method: str, what: str) -> Unknown:
         return Unknown(f"the adapter of {self._declaration.name}.{method} {what}")
+
+
+class _Raised(Exception):
+    """A plain method has raised an exception, which has been reported."""
+
+    def __init__(self, outcome: Unknown) -> None:
+        self.outcome = outcome
+
+
+class _Threads:
+    """Daemon threads: in an executor, a call that hangs would keep the process alive."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._free = asyncio.Semaphore(_THREADS)
+
+    async def run(self, work: Callable[[], object]) -> Any:
+        """Call a function in a new thread, with a copy of the current context."""
+        loop = asyncio.get_running_loop()
+        future = threads.Future[object]()
+        context = copy_context()
+
+        def run() -> None:
+            threads.settle(future, lambda: context.run(call_and_close, work))
+            with suppress(RuntimeError):  # the loop has closed
+                loop.call_soon_threadsafe(self._free.release)
+
+        await self._free.acquire()
+        try:
+            threads.start_in_program(run, self._name)
+        except RuntimeError:  # the process has too many threads for now
+            self._free.release()
+            raise
+        return await asyncio.wrap_future(future)
 
 
 def _accepts(function: Any, count: int) -> bool:

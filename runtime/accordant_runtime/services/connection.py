@@ -24,9 +24,15 @@ class Unknown(AccordantError):
     The call has run once, will run once at some later time, or will never run.
     """
 
+    adapter_error: BaseException | None = None
+    """The exception that an adapter has raised, if that is the reason."""
+
 
 class ServiceError(StorageError):
     """This node cannot use a service until somebody acts; the message says what to do."""
+
+    adapter_error: BaseException | None = None
+    """The exception that the factory of an adapter has raised, if that is the reason."""
 
 
 class Unreachable(ServiceError):
@@ -70,6 +76,7 @@ class Caller:
     seen: str | None = None
     went_back: Callable[[str], None] = _ignore
     is_patient: bool = True
+    on_adapter_error: Callable[[BaseException], object] | None = None
 
 
 class State(NamedTuple):

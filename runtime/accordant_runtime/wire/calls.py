@@ -76,6 +76,12 @@ class TaskEnded(ClientError):
 
     code = "ended"
 
+    adapter_error: BaseException | None = None
+    """The latest exception that an adapter has raised for the task, if the node is in this process.
+
+    It is not the `__cause__`, since a logged traceback would show its text, and any secret in that.
+    """
+
 
 def encode(body: dict[str, Any]) -> bytes:
     """Return the frame of an object; `ClientError` if it is too large."""

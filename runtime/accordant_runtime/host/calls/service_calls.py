@@ -20,7 +20,7 @@ from typing import Any, Final, cast
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
-from accordant_runtime.calls import Call, Calls, Task, needing_cluster, services
+from accordant_runtime.calls import Call, Calls, Task, Values, needing_cluster, services
 from accordant_runtime.contract import Message
 from accordant_runtime.groups import (
     NAME_RULE,
@@ -60,6 +60,7 @@ from accordant_runtime.services.connection import (
 )
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.deployment import Deployment
+from accordant_runtime.services.spellings.of_service import Registers, ServiceSpellings
 from accordant_runtime.services.sql.database_urls import as_url
 
 INSTANCE: Final = "service "
@@ -84,6 +85,8 @@ class ServiceCalls:
         self._host, self._outcome = host, outcome
         self._checks = host.role in (needing_cluster(host.module) or ())
         self._connections: dict[str, Connection] = {}  # by label (groups.py), as are those below
+        self._declarations: dict[str, Declaration] = {}
+        self._spellings: dict[Connection, ServiceSpellings | None] = {}
         self._grouped = grouped_services(host.module)
         self._groups = ServiceGroups(host, self._connections)
         self._agreed: Mapping[str, str] = {}
@@ -150,9 +153,11 @@ class ServiceCalls:
             seen=self._seen.of(label, instance),
             went_back=partial(self._went_back, label),
             is_patient=group_of(label) is None,
+            on_adapter_error=host.options.on_adapter_error,
         )
         self._older_states.setdefault(label, 0)
-        return Wanted(self._declare(label, self._agreed), place, caller, stand_in)
+        self._declarations[label] = self._declare(label, self._agreed)
+        return Wanted(self._declarations[label], place, caller, stand_in)
 
     def _log_rebinding(self, replaced: set[str]) -> None:
         logger = self._host.logger
@@ -250,7 +255,9 @@ class ServiceCalls:
     def make(self, number: int, call: Call) -> None:
         """Make a call, unless the node is stopping, or has ended the call's task for that."""
         if not self._halted and not self._host.running_tasks.has_ended(call):
-            task = asyncio.create_task(self._make(number, call))
+            run = self._host.callers.tasks.waiting_for(call)
+            context = self._host.context if run is None or run.context is None else run.context
+            task = asyncio.create_task(self._make(number, call), context=context.copy())
             self._open.add(task)
             task.add_done_callback(self._open.discard)
 
@@ -261,8 +268,36 @@ class ServiceCalls:
 
     async def may_differ(self, call: Call, answer: LastAnswer) -> bool:
         """Whether a call is worth repeating. Raises like a call, or `TimeoutError`."""
+        label = self._label(call)
         async with asyncio.timeout(self._host.options.call_timeout):
-            return await cast(Watches, self._connections[self._label(call)]).may_differ(answer)
+            if (spellings := self._spellings_of(label)) is not None:
+                arguments = await spellings.arguments(answer.operation, answer.arguments)
+                answer = answer._replace(arguments=arguments)
+            return await cast(Watches, self._connections[label]).may_differ(answer)
+
+    def _spellings_of(self, label: str) -> ServiceSpellings | None:
+        """An adapter has none: it gets the values themselves, and its system compares them."""
+        host = self._host
+        connection = self._connections[label]
+        if connection not in self._spellings:
+            self._spellings[connection] = None
+            if isinstance(connection, Registers):
+                self._spellings[connection] = ServiceSpellings(
+                    self._declarations[label],
+                    connection,
+                    host.logger,
+                    partial(host.spellings.keep_apart, label),
+                    must_scan=host.options.scan_keys,
+                )
+        return self._spellings[connection]
+
+    async def _call(self, label: str, operation: str, arguments: Values) -> object:
+        connection = self._connections[label]
+        if (spellings := self._spellings_of(label)) is None:
+            return await connection.call(operation, arguments)
+        result = await connection.call(operation, await spellings.arguments(operation, arguments))
+        await spellings.note_result(operation, result)
+        return result
 
     def _label(self, call: Call) -> str:
         """Return where a call goes. All groups without a URL share their service's name."""
@@ -297,7 +332,7 @@ class ServiceCalls:
             except Unknown as error:
                 request, outcome = call.unknown(), "unknown"
                 self._log(call, str(error))
-                self._note_outage(call)
+                self._note_outage(call, error.adapter_error)
             except CallTooLarge as error:
                 request, outcome = call.unknown(), "unknown"
                 await self._refuse(call, error)
@@ -313,9 +348,11 @@ class ServiceCalls:
             if not self._halted:
                 host.fail(error)
 
-    def _note_outage(self, call: Call) -> None:
+    def _note_outage(self, call: Call, adapter_error: BaseException | None = None) -> None:
         if (run := self._host.callers.tasks.waiting_for(call)) is not None:
             run.met_outage = True
+            if adapter_error is not None:
+                run.adapter_error = adapter_error
 
     async def _answer(self, call: Call) -> Message:
         """Return the request with the answer to a call; raises `Unknown`."""
@@ -325,7 +362,7 @@ class ServiceCalls:
             async with asyncio.timeout(host.options.call_timeout):
                 if label not in self._connections:
                     await self._open_group(label, call)
-                result = await self._connections[label].call(site.operation, call.arguments)
+                result = await self._call(label, site.operation, call.arguments)
         except TimeoutError:
             raise Unknown(f"no answer within {host.options.call_timeout:g} s") from None
         except BrokenPlace as error:
@@ -406,6 +443,8 @@ class ServiceCalls:
         self.halt()
         if self._open:
             await asyncio.wait(self._open, timeout=1.0)  # an adapter may ignore the cancellation
+        for spellings in filter(None, self._spellings.values()):
+            spellings.close()
         await self._groups.close()
         if self._saving is not None:
             self._saving.cancel()

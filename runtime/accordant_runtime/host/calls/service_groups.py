@@ -137,7 +137,7 @@ class ServiceGroups:
         group = self._groups[label]
         if label not in self._connections:
             if group.attempt.done():
-                group.attempt = asyncio.create_task(self._attempt(group))
+                group.attempt = self._begin_attempt(group)
             await asyncio.wait([group.attempt])  # which continues if this caller gives up
         if label not in self._connections:
             error = group.error or Unreachable(f"{label}: the node has stopped")
@@ -159,8 +159,12 @@ class ServiceGroups:
                     "database, schema or cluster"
                 )
         group = self._groups[wanted.label] = _Group(wanted, is_initial)
-        group.attempt = asyncio.create_task(self._attempt(group))
+        group.attempt = self._begin_attempt(group)
         return group
+
+    def _begin_attempt(self, group: _Group) -> asyncio.Task[None]:
+        """The group will serve all callers, so it does not get the context of this one."""
+        return asyncio.create_task(self._attempt(group), context=self._host.context.copy())
 
     async def _attempt(self, group: _Group) -> None:
         try:

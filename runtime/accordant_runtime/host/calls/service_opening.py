@@ -212,4 +212,6 @@ def _advice(wanted: Wanted) -> Iterator[None]:
                 f"{text}. {how_to_rebind(wanted.name, wanted.caller.instance)}. To start again "
                 "from nothing, empty all services and delete the data of all nodes"
             )
-        raise ServiceError(text) from None
+        advised = ServiceError(text)
+        advised.adapter_error = error.adapter_error
+        raise advised from None

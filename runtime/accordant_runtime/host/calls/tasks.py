@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Hashable, Iterator, Mapping
+from contextvars import Context
 from dataclasses import dataclass, field
 from typing import Any, Final
 
 from accordant_runtime.calls import Call, Calls, Values, fields
 from accordant_runtime.contract import Effects, Message, Module, Role, optional_set, optional_table
+from accordant_runtime.services.spellings.of_node import NodeSpellings
 from accordant_runtime.types import MapShape, Types
 
 _AWAITS: Final = ".awaits"
@@ -59,7 +61,8 @@ class Origin:
     of its calls could not be made. `ended_by_unknown` is the label of the call whose unknown
     outcome no `except` has caught. A module of an earlier compiler does not say which are caught,
     so there it is any call whose unknown outcome was the run's last step. It has `met_outage` once
-    it has waited for a service whose latest outcome was unknown.
+    it has waited for a service whose latest outcome was unknown. `context` is its caller's, and
+    `adapter_error` the latest exception that an adapter has raised for it.
     """
 
     request: Message | None
@@ -69,13 +72,16 @@ class Origin:
     problem: str | None = None
     ended_by_unknown: str | None = None
     met_outage: bool = False
+    context: Context | None = None
+    adapter_error: BaseException | None = None
     at_end: dict[object, Callable[[], object]] = field(default_factory=dict)
 
 
 class Tasks:
     """The runs of the tasks of one role."""
 
-    def __init__(self, module: Module, role: str) -> None:
+    def __init__(self, module: Module, role: str, spellings: NodeSpellings) -> None:
+        self._spellings = spellings
         self._started_by: dict[type, list[Task]] = {}
         self._events: dict[type, tuple[Task, int]] = {}  # with the number of keys
         self._running: dict[tuple[Task, Values], Origin] = {}
@@ -160,6 +166,7 @@ class Tasks:
 
     def running(self, request: Message) -> list[Origin]:
         """Return the runs that have the keys of a request."""
+        request = self._spellings.as_held(request)
         runs = (self._running.get((task, task.keys(request))) for task in self.of(request))
         return [run for run in runs if run is not None]
 
@@ -169,6 +176,7 @@ class Tasks:
 
     def key(self, request: Message) -> Hashable:
         """Return what the requests that would start the same runs have in common."""
+        request = self._spellings.unspelled(request)
         return type(request), tuple(task.keys(request) for task in self.of(request))
 
     def in_the_way(self, request: Message) -> list[Origin]:
@@ -188,6 +196,12 @@ class Tasks:
     def waiting_for(self, call: Call) -> Origin | None:
         """Return the run that has made a call, unless no request has started it."""
         return self._running.get(self.caller_of(call))
+
+    def context_of(self, event: Message) -> Context | None:
+        """Return the context of the caller whose run an outcome or a timeout continues."""
+        run = self.run_of(event)
+        origin = None if run is None else self._running.get(run)
+        return None if origin is None else origin.context
 
     def has_caller(self, run: tuple[Task, Values]) -> bool:
         """Whether a request has started a run."""

@@ -46,7 +46,9 @@ from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.bridge import Where
 from accordant_runtime.host.calls.tasks import Origin, Task, Tasks
 from accordant_runtime.host.clients.taken_requests import TakenRequests
+from accordant_runtime.host.events import Taken
 from accordant_runtime.large_values import Fingerprint
+from accordant_runtime.services.spellings.of_node import NodeSpellings
 from accordant_runtime.types import Types
 from accordant_runtime.wire.calls import ClientError, TaskEnded
 
@@ -83,8 +85,9 @@ _ByValues: TypeAlias = dict[Hashable, dict[Waiting, None]]
 class Callers:
     """The callers of one node. `answered` is whether one of them has received the last output."""
 
-    def __init__(self, module: Module, node: NodeId, role: str) -> None:
-        self.tasks = Tasks(module, role)
+    def __init__(self, module: Module, node: NodeId, role: str, spellings: NodeSpellings) -> None:
+        self.tasks = Tasks(module, role, spellings)
+        self._unspelled = spellings.unspelled
         self.answered = False
         self._module = module
         self._node = node
@@ -126,11 +129,15 @@ class Callers:
         for kind in dict.fromkeys(kinds):
             names = () if where or only_own else self._compared(type(request), kind)
             by_values = self._waiting.setdefault(kind, {}).setdefault(names, {})
-            places.append((by_values, _values(request, names)))
+            places.append((by_values, _values(self._unspelled(request), names)))
         for by_values, values in places:
             by_values.setdefault(values, {})[waiting] = None
         try:
             yield waiting
+        except asyncio.CancelledError as error:
+            if waiting.follows is not None:  # for the `TimeoutError` that this may become
+                vars(error)["adapter_error"] = waiting.follows.adapter_error
+            raise
         finally:
             for by_values, values in places:
                 del by_values[values][waiting]
@@ -175,15 +182,17 @@ class Callers:
 
     # --- steps ---
 
-    def took(self, request: Message, future: asyncio.Future[bool], effects: Effects) -> Origin:
+    def took(self, request: Message, future: Taken, effects: Effects) -> Origin:
         """Learn that a handler has taken a request, with these effects."""
         durable = bool(effects) and effects[0].__class__ is self._module.Persist
         from_caller = future in self._queued
         waiting = self._queued.pop(future, None)
         origin = Origin(request, waiting.kinds if waiting and not waiting.where else ())
+        origin.context = future.context
         self.tasks.started(effects, origin)
         if waiting is not None:
             waiting.position = self._made
+            waiting.request = request  # as the node spells it
             waiting.own = origin
             is_own = origin.task or waiting.only_own
             self._follow(waiting, origin if is_own else self._equal_run(request) or origin)
@@ -199,6 +208,7 @@ class Callers:
         if waiting is None:
             return
         waiting.position = self._made
+        waiting.request = request
         if not waiting.insists:
             waiting.may_be_answered = False
             return
@@ -248,7 +258,7 @@ class Callers:
         position = self._made - len(self._undelivered)
         origin = self._undelivered.popleft()
         for names, by_values in self._waiting.get(type(output), {}).items():
-            for waiting in by_values.get(_values(output, names), ()):
+            for waiting in by_values.get(_values(self._unspelled(output), names), ()):
                 if not _may_answer(waiting, output, origin, position):
                     continue
                 if _is_second_choice(waiting, output, origin):
@@ -280,9 +290,16 @@ class Callers:
         )
         tasks = () if waiting.where or waiting.insists else self.tasks.of(waiting.request)
         if waiting.follows.problem is not None:
-            waiting.answer.set_exception(TaskEnded(f"{text}. {waiting.follows.problem}"))
+            error = TaskEnded(f"{text}. {waiting.follows.problem}")
         elif waiting.only_own or any(task.exclusive.issuperset(waiting.kinds) for task in tasks):
-            waiting.answer.set_exception(TaskEnded(text))
+            error = TaskEnded(text)
+        else:
+            return
+        error.adapter_error = waiting.follows.adapter_error
+        if error.adapter_error is not None:
+            kind = type(error.adapter_error).__name__
+            error.add_note(f"An adapter has raised {kind}; see this error's `adapter_error`.")
+        waiting.answer.set_exception(error)
 
 
 def _may_answer(waiting: Waiting, output: Message, origin: Origin | None, position: int) -> bool:

@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from time import monotonic
@@ -44,6 +44,8 @@ from accordant_runtime.services.connection import (
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, admit
 from accordant_runtime.services.snapshots import Reading
+from accordant_runtime.services.spellings.compared import Compared, Spellings, Typed
+from accordant_runtime.services.spellings.of_service import NoRegister
 from accordant_runtime.versions import upgrade_from
 from accordant_runtime.wire.calls import LIMIT, ClientError, ClientsNotServed, Unavailable
 
@@ -243,6 +245,9 @@ class _Client:
                 operations = channel.welcome.get("operations")  # the first release lists none
                 if operations is not None and "service" not in operations:
                     raise ClientsNotServed("it has no service")
+                can_register = commands.REGISTERS in (operations or ())
+                if isinstance(request, commands.Register) and not can_register:
+                    raise NoRegister
                 if uses_state and self._compared.get(id) is not channel:
                     await self._compare_marks(channel)
                     self._compared[id] = channel
@@ -327,6 +332,18 @@ class _Client:
             return (await self.state()).code
         except CodecError:
             raise Unknown(f"{identity.service} was upgraded while it was read") from None
+
+    async def register(self, offers: Spellings, *, are_stored: bool) -> Spellings:
+        """Offer spellings, and return their entries; see spellings/of_service.py."""
+        request = commands.Register(self.instance, offers, are_stored)
+        match (await self._ask(request, commands.Outcomes)).outcomes:
+            case [commands.Returned(entries)]:
+                return dict(entries)
+        raise NoRegister
+
+    async def stored_values(self, compared: Compared) -> AsyncIterator[list[Typed]]:
+        """Yield the keys and values that can contain some types."""
+        yield compared.held_by((await self.state()).code)
 
     async def state(self) -> State:
         """Read the whole state, which keeps a server busy for a time in proportion to it."""

@@ -18,6 +18,9 @@ These are the stored formats. A server stops at an entry or snapshot of another 
   expected and the new identity, each with the nodes.
 - an upgrade that changes the service: `service 2`, the kind `upgrade`, 16 random bytes, and the
   JSON of an `adopt` followed by the digest of the migration.
+- an offer of spellings (spellings/of_service.py): `service 3`, the kind `register`, 16 random
+  bytes, and `[instance, offers, are stored]`. In a snapshot, an entry of the register is a row of
+  the variable `(spellings)`.
 - a snapshot: `b"accordant service \\x01"`, a MessagePack array, and the CRC-32 of all that. The
   array has the index, the time, the applied batches, the identity, and either the files or the
   data.
@@ -42,6 +45,10 @@ from accordant_runtime.services.stored_identity import Identity
 
 FORMAT: Final = b"service 1"
 UPGRADE_FORMAT: Final = b"service 2"
+REGISTER_FORMAT: Final = b"service 3"
+
+REGISTERS: Final = "service with spellings"
+"""A server that knows `Register` lists this among its operations, and tells it to its peers."""
 
 Nodes: TypeAlias = dict[str, tuple[NodeId, ...]]
 
@@ -118,10 +125,22 @@ class ReadState(Calls, frozen=True):
     kind = b"state"
 
 
-Request: TypeAlias = Describe | Adopt | Upgrade | Read | Write | ReadState
+class Register(_Request, frozen=True):
+    """Offers spellings. Its outcome has their entries, and is missing if a server is too old."""
+
+    kind = b"register"
+    format = REGISTER_FORMAT
+    logged = True
+    instance: str | None
+    offers: dict[str, list[str]]
+    are_stored: bool
+
+
+Request: TypeAlias = Register | Describe | Adopt | Upgrade | Read | Write | ReadState
 
 REQUESTS: Final[dict[tuple[bytes, bytes], type[Request]]] = {
-    (one.format, one.kind): one for one in (Describe, Adopt, Upgrade, Read, Write, ReadState)
+    (one.format, one.kind): one
+    for one in (Describe, Adopt, Upgrade, Read, Write, ReadState, Register)
 }
 """The classes of the requests, by their format and kind."""
 

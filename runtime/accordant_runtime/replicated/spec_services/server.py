@@ -35,10 +35,15 @@ from accordant_runtime.replicated.log.batch import Arguments, Header
 from accordant_runtime.replicated.log.members import learners, voters
 from accordant_runtime.replicated.log.service import Service
 from accordant_runtime.replicated.spec_services.commands import (
+    REGISTERS,
     REQUESTS,
     Adopt,
+    Outcomes,
+    Register,
+    Reply,
     Upgrade,
     decode_request,
+    encode_reply,
 )
 from accordant_runtime.replicated.spec_services.service_machine import Machine
 from accordant_runtime.replicated.spec_services.snapshots import Snapshots
@@ -88,7 +93,9 @@ class Server(Service[Machine]):
 
     def __init__(self, modules: Mapping[str, Module], name: str, options: Tuning) -> None:
         super().__init__(options, Snapshots(modules, name))
-        self.operations = {"service": sessions.Operation(self._serve, (CLIENT,))}
+        self.operations = dict.fromkeys(
+            ("service", REGISTERS), sessions.Operation(self._serve, (CLIENT,))
+        )
         self._name = name
         steps = (
             _step(old, new, upgrade.digest)
@@ -96,7 +103,7 @@ class Server(Service[Machine]):
             for old, upgrade in upgrades(module).items()
             if name in upgrade.changed_services
         )
-        self._versions = {"": [*modules, *steps]}  # by server; "" is this one
+        self._versions = {"": [*modules, *steps, REGISTERS]}  # by server; "" is this one
         self._last = 0, unslewed_ns()  # the service's time, and when it was applied here
         self._term: object = None
         self._offset = 0
@@ -105,6 +112,7 @@ class Server(Service[Machine]):
     async def start(self, node: Node) -> None:
         """Begin; `ConfigError` unless the protocol is Raft."""
         await super().start(node)
+        self._heard_all_by = self.loop.time() + 6 * _TICK  # from the servers that are up
         self._ticking: asyncio.Handle = self.loop.call_soon(self._tick)
 
     async def stop(self) -> None:
@@ -127,6 +135,8 @@ class Server(Service[Machine]):
         json.loads(f"{'[' * _SPARE}{data}{']' * _SPARE}")
         if class_ in (Adopt, Upgrade):
             self._check_version(cast(Adopt | Upgrade, decode_request(class_, data)))
+        if class_ is Register and not await self._all_can_register():
+            return self._leader(), encode_reply(Reply(Outcomes([]), None)).decode()
         done = self.loop.create_future()
         turn = Call(command, writes, lambda reply: None if done.done() else done.set_result(reply))
         turn.deadline = self.loop.time() + self.options.patience
@@ -140,6 +150,15 @@ class Server(Service[Machine]):
             call.push(reply[start : start + _PIECE].decode())
             await call.drain()
         return self._leader(), reply[last:].decode()
+
+    async def _all_can_register(self) -> bool:
+        """Whether the log may have a `Register`, at which a server of 0.6.0 would stop."""
+        others = {*voters(self.node), *learners(self.node)} - {self.node.id}
+        while not self.machine.spellings:
+            if others <= self._versions.keys() or self.loop.time() > self._heard_all_by:
+                return all(REGISTERS in self._versions.get(id, ()) for id in others)
+            await asyncio.sleep(_TICK / 10)
+        return True
 
     def _check_version(self, request: Adopt | Upgrade) -> None:
         """Keep a version out of the log if it would stop this server, or a running cluster."""

@@ -38,12 +38,15 @@ from accordant_runtime.services.declaration import Declaration, declared_with
 from accordant_runtime.services.identity import Identity
 from accordant_runtime.services.indexing.memory_indexes import MemoryIndexes, pick_rank
 from accordant_runtime.services.list_values import share_appends
+from accordant_runtime.services.spellings.compared import Spellings, merged
 from accordant_runtime.versions import MigrationError, upgrade_from
 
 OTHER_STATE: Final = "the cluster no longer has the state that this node has used"
 """The reason of a refusal, by which callers recognize it."""
 RECORD: Final = ""
 """In the place of a kept output's name, it marks the record of a call."""
+_SPELLINGS: Final = "(spellings)"
+"""In the place of a variable's name, it marks an entry of the register of spellings."""
 
 _CALLS_BEFORE_REBUILD: Final = 1000
 """After so many calls without a write by the previous version, the code is kept in memory again."""
@@ -65,6 +68,7 @@ class Machine:
         self.about: About | None = None
         self.rows: Rows = {}
         self.dormant: list[Json] = []
+        self.spellings: Spellings = {}
         self.outputs: list[Json] = []
         self.previous_nodes: Nodes | None = None
         self.declaration: Declaration
@@ -80,6 +84,7 @@ class Machine:
         declaration = self._declared(identity, identity.versions[-1], about.nodes)
         own: Rows = {}
         dormant = []
+        spellings: Spellings = {}
         previous = None
         if previous_nodes is not None:
             old = self._declared(identity, identity.versions[-2], previous_nodes)
@@ -94,6 +99,8 @@ class Machine:
             elif previous is not None and row[0] in previous.declaration.variables:
                 write = decoded(previous.declaration, *row)
                 previous.own[write.variable, write.keys] = write.value
+            elif row[0] == _SPELLINGS:
+                spellings[row[1][0]] = row[2]
             else:
                 dormant.append(row)
         code = _code_of(declaration, own)
@@ -105,6 +112,7 @@ class Machine:
         self.declaration = declaration
         self.rows = own
         self.dormant = dormant
+        self.spellings = spellings
         self.previous_nodes = previous_nodes
 
     def encoded_rows(self) -> Iterator[Json]:
@@ -113,7 +121,8 @@ class Machine:
             return iter(())
         previous = self._previous
         others = encoded(previous.declaration, previous.own.copy()) if previous else ()
-        return chain(encoded(self.declaration, self.rows.copy()), others, self.dormant)
+        entries = ([_SPELLINGS, [digest], entry] for digest, entry in self.spellings.copy().items())
+        return chain(encoded(self.declaration, self.rows.copy()), others, self.dormant, entries)
 
     def _declared(self, identity: Identity, spec: str, nodes: Nodes) -> Declaration:
         if (module := self._modules.get(spec)) is None or identity.service != self._name:
@@ -162,6 +171,8 @@ class Machine:
     def _answer(self, request: commands.Request, seed: bytes, writes: bool) -> commands.Answer:
         if isinstance(request, commands.Calls):
             return self._serve(request, seed, writes)
+        if isinstance(request, commands.Register):
+            return self._register(request) if writes else commands.Refused("it must be logged")
         if not isinstance(request, commands.Describe) and writes and request.expected == self.about:
             try:
                 self._adopt(request)
@@ -170,6 +181,16 @@ class Machine:
                     f"{error}. Its state is unchanged, and the old version can still use it"
                 )
         return commands.Described(self.about)
+
+    def _register(self, request: commands.Register) -> commands.Answer:
+        if self.about is None or self.about.identity.instance != request.instance:
+            return commands.Refused(OTHER_STATE)
+        entries = {
+            digest: merged(self.spellings.get(digest, ()), offered, are_stored=request.are_stored)
+            for digest, offered in request.offers.items()
+        }
+        self.spellings |= entries
+        return commands.Outcomes([commands.Returned(entries)])
 
     def _adopt(self, request: commands.Adopt | commands.Upgrade) -> None:
         before, new = self.about, request.new

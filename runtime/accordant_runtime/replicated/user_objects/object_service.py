@@ -11,6 +11,7 @@ import sys
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from contextvars import Context
 from functools import cache, partial
 from time import monotonic, perf_counter
 from typing import Any, Final
@@ -220,7 +221,7 @@ class ObjectService(Service[ObjectMachine]):
 
     # --- calls -----------------------------------------------------------------------------------
 
-    def submit(self, call: Call, soon: Callable[[Callable[[], None]], object]) -> None:
+    def submit(self, call: Call, soon: Callable[..., object]) -> None:
         """Queue a call, from any thread; `soon` schedules on the event loop. Raises `HostError`."""
         call.deadline = monotonic() + self.options.patience
         with self._lock:
@@ -228,7 +229,7 @@ class ObjectService(Service[ObjectMachine]):
                 raise HostError(self.ended)
             self._incoming.append(call)
             if not self._scheduled:
-                soon(self._take_calls)
+                soon(self._take_calls, context=Context())  # it takes other callers' calls too
                 self._scheduled = True
 
     def _take_calls(self) -> None:

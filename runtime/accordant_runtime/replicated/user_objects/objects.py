@@ -17,6 +17,7 @@ import threading
 import traceback
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
+from contextvars import copy_context
 from copy import deepcopy
 from dataclasses import dataclass
 from typing import Any, Final
@@ -144,7 +145,8 @@ class ObjectMachine:
             return None
         self._watch.earn(self.time)
         with at(self.time, header.node, header.incarnation, header.number):
-            return [self._execute(position, command) for position, command in enumerate(commands)]
+            # A variable that one caller's method sets must not reach the next caller's.
+            return [copy_context().run(self._execute, *one) for one in enumerate(commands)]
 
     def _execute(self, position: int, command: Arguments) -> bytes:
         if len(command) != 4 or command[0] not in (INVOKE, CALL, LEASE, CHECK, UPGRADE, REPAIR):
@@ -253,7 +255,7 @@ class ObjectMachine:
     def read(self, commands: Sequence[Arguments], now: int) -> list[bytes]:
         """Run methods that are marked as reads, and get attributes."""
         with at(max(now, self.time), self.index):
-            return [self._read(command) for command in commands]
+            return [copy_context().run(self._read, command) for command in commands]
 
     def _read(self, command: Arguments) -> bytes:
         kind, _, name, arguments = command

@@ -11,9 +11,11 @@ from __future__ import annotations
 import asyncio
 import json
 import time
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from concurrent.futures import Future
 from contextlib import suppress
+from functools import partial
+from itertools import islice
 from threading import Thread
 from typing import Any, Final, TypeVar
 
@@ -24,6 +26,7 @@ from accordant_runtime.services.buckets.restore_counter import Progress
 from accordant_runtime.services.connection import Caller, ServiceError, State, Unknown
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, admit
+from accordant_runtime.services.spellings.compared import Compared, Spellings, Typed, merged
 
 LAYOUT: Final = 1
 """The version of the format of objects."""
@@ -216,6 +219,51 @@ class Bucket:
             f"{self._store.where}/{OBJECTS}{name} was not written by {self._declaration.name}; "
             "remove it, or restore it from a backup; if a newer version has written it, use that"
         )
+
+    async def register(self, offers: Spellings, *, are_stored: bool) -> Spellings:
+        """Offer spellings, and return their entries; see spellings/of_service.py."""
+
+        async def offer(digest: str) -> list[str]:
+            async with self._threads:
+                return await _in_thread(lambda: self._offer(digest, offers[digest], are_stored))
+
+        return dict(zip(offers, await asyncio.gather(*map(offer, offers)), strict=True))
+
+    def _offer(self, digest: str, offered: list[str], are_stored: bool) -> list[str]:
+        name = f"spelling-{digest}"
+        while True:
+            stored = self._store.read(name)
+            before = [] if stored is None else json.loads(stored)
+            after = merged(before, offered, are_stored=are_stored)
+            if after == before:
+                return after
+            content = json.dumps(after).encode()
+            if stored is None:
+                is_written = self._store.create(name, content)
+            else:
+                is_written = self._store.replace(name, stored.__eq__, content)
+            if is_written:
+                return after
+
+    async def stored_values(self, compared: Compared) -> AsyncIterator[list[Typed]]:
+        """Yield the keys and values that can contain some types."""
+        objects: Any = self._declaration.variables["objects"]
+        needs_values = compared.occur_in(objects.value)
+
+        def read(names: list[str]) -> list[Typed]:
+            values: list[Typed] = []
+            for name in names:
+                needs_content = needs_values or len(name) == LONGEST
+                content = self._store.read(OBJECTS + name) if needs_content else b""
+                if content is not None:
+                    values += [(objects.key, key) for key in self._format.keys(name, content)]
+                    if needs_values:
+                        values.append((objects.value, self._format.value(name, content)))
+            return values
+
+        listed = await _in_thread(lambda: self._store.names(OBJECTS, 1000))
+        while page := await _in_thread(lambda: list(islice(listed, 100))):
+            yield await _in_thread(partial(read, page))
 
     async def state(self) -> State:
         """Read all objects. A bucket has no outputs."""

@@ -6,6 +6,7 @@ Under `DIRECTORY/SERVICE/` or `PREFIX/SERVICE/` there are:
   the version of this format; any other is refused. `operations` are those that any version has
   called. `settled` is false until the wait after an upgrade is over.
 - `objects/NAME`: the value of a key. In a directory, names that start with a dot are ignored.
+- `spelling-DIGEST`: how a key with decimals or times is written (spellings/of_service.py).
 - `progress`: a decimal number, for restored backups; 0 if it is missing.
 - `probes/`, `drafts/`, `lock/`: temporary; a backup does not need them.
 

@@ -21,7 +21,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import Counter, defaultdict
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
@@ -54,8 +54,9 @@ from accordant_runtime.services.indexing.index_upkeep import IndexChanges, Index
 from accordant_runtime.services.indexing.indexes import Change
 from accordant_runtime.services.lazy_variables import Loader
 from accordant_runtime.services.progress_log import ProgressLog
+from accordant_runtime.services.spellings.compared import Compared, Spellings, Typed
 from accordant_runtime.services.sql import call_records as records
-from accordant_runtime.services.sql import field_orders
+from accordant_runtime.services.sql import field_orders, spelling_rows
 from accordant_runtime.services.sql.argument_parts import ArgumentParts
 from accordant_runtime.services.sql.migration import has_migration, migrate
 from accordant_runtime.services.sql.outcomes import Committed, Draft, MaybeCommitted, commit
@@ -244,6 +245,30 @@ class DatabaseConnection:
     async def may_differ(self, answer: LastAnswer) -> bool:
         """Return False if a call would probably get the same answer; see watching.py."""
         return bool(await self._ask(partial(self._watcher.may_differ, answer)))
+
+    async def register(self, offers: Spellings, *, are_stored: bool) -> Spellings:
+        """Offer spellings, and return their entries; see spellings/of_service.py."""
+
+        def offer(_: bool) -> _Draft[Spellings]:
+            entries, changes = spelling_rows.register(
+                self._database, self._own, offers, are_stored=are_stored
+            )
+            return Draft((entries, self._marks.seen), list(self._statements(changes)))
+
+        registered: Spellings = await self._ask(partial(self._commit, offer))
+        return registered
+
+    async def stored_values(self, compared: Compared) -> AsyncIterator[list[Typed]]:
+        """Yield the keys and values that can contain some types."""
+
+        def read(table: Table, start: str, _: bool) -> _Draft[tuple[list[Typed], str | None]]:
+            return Draft((spelling_rows.page(self._database, table, start), self._marks.seen))
+
+        for name, table in self._stored.items():
+            start = "" if compared.occur_in(self._declaration.variables[name]) else None
+            while start is not None:
+                values, start = await self._ask(partial(self._commit, partial(read, table, start)))
+                yield values
 
     async def state(self) -> State:
         """Read the whole state."""
