@@ -8,13 +8,25 @@ from pathlib import Path
 import pytest
 from accordant_runtime.cluster.backup import back_up_remotely
 from accordant_runtime.cluster.recovery import force_new_cluster, restore_backup
+from accordant_runtime.host.backups.restores import are_rivals, new_name
 from accordant_runtime.host.config import read_config
 from accordant_runtime.storage.directory import StorageError
+from accordant_runtime.wire.directory import Entry
 
 from tests.cluster.test_recovery import ALL, QUIET, RAFT, commands, commit
 from tests.host.test_members import Site, run, until
 
 pytestmark = pytest.mark.ci
+
+
+def test_only_different_restores_of_one_cluster_are_rivals() -> None:
+    def restored(disk: str) -> dict[str, Entry]:
+        return {new_name({"r1": disk}): Entry("Server", removed=True)}
+
+    first = restored("a")
+    assert are_rivals(first, restored("a"))
+    assert not are_rivals(first, first)
+    assert not are_rivals(first, restored("b"))
 
 
 async def restore_everywhere(site: Site, backup: bool) -> None:

@@ -261,6 +261,11 @@ def test_no_encoding_is_guessed_in_silence(data, encoding, text, warning):
         assert warning in line
 
 
+def test_a_stray_byte_does_not_make_utf_8_pass_for_a_code_page():
+    Path("a.txt").write_bytes(f"{CAFE} {CAFE} ".encode() + b"\xe9")
+    assert read(Input("a.txt", "a.txt"), None, lambda _: None) == f"{CAFE} {CAFE} \ufffd"
+
+
 def test_a_file_that_is_not_in_the_given_encoding_is_refused():
     Path("a.txt").write_bytes(CAFE.encode("cp1252"))
     with pytest.raises(BadInput, match=r"a\.txt is not in utf-8: .* position 3"):

@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 from accordant_runtime.contract import Effects, Message, Module, NodeId, Role
 from accordant_runtime.membership import make_cluster
+from accordant_runtime.node import Node
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, NO_FAULTS, Faults, weather
 from accordant_runtime.simulation.record import Duplicated, Lost, Partitioned, Taken
 from accordant_runtime.simulation.simulator import Run, simulate
@@ -185,6 +186,33 @@ def test_a_crash_keeps_what_is_durable_and_loses_the_rest() -> None:
             for variable in ("promised", "accepted"):
                 known = durable.get((node, variable))
                 assert known is None or getattr(code, variable) == known
+
+
+def test_a_restarted_node_has_no_volatile_state() -> None:
+    module = module_of(PAXOS)
+    cluster = cluster_of(module)
+    node = Node(module, cluster, cluster.learner[0], "Learner", {})
+    vote = module.Accepted(module.Ballot(1, cluster.proposer[0]), "tea")
+    node.deliver(vote, cluster.acceptor[0])
+    assert node.code.votes
+    node.crash()
+    node.boot()
+    assert not node.code.votes
+
+
+def test_a_duplicated_message_arrives_more_often_than_it_was_sent() -> None:
+    module, result = run("paxos", 2, faults=Faults(duplication=0.5), record=True)
+    sent: Counter[Any] = Counter()
+    arrived: Counter[Any] = Counter()
+    for record in result.records:
+        if not isinstance(record, Taken):
+            continue
+        if isinstance(record.step, Deliver):
+            arrived[record.step.sender, record.step.node, record.step.message] += 1
+        for effect in record.effects or ():
+            if isinstance(effect, module.Send):
+                sent[record.step.node, effect.receiver, effect.message] += 1
+    assert arrived - sent
 
 
 def test_a_torn_step_persists_and_sends_nothing() -> None:
