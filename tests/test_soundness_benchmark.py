@@ -1,17 +1,53 @@
-"""The mutants of the compiler in `benchmarks/soundness` keep up with its source."""
+"""The compiler refuses each wrong spec of `benchmarks/soundness`, and its mutant proves it."""
 
 from __future__ import annotations
 
 import ast
+from pathlib import Path
 
 import pytest
 from accordant.diagnostics import Source
 from accordant.interpreter import Machine, Spec, Upgrade, search
 from msgspec.structs import replace
 
-from benchmarks.soundness.__main__ import edited, mutants, outcome
+from benchmarks.soundness.__main__ import Mutant, edited, main, mutants, outcome, verdict_of
+from tests.command.running import run
 
 MUTANTS = mutants()
+each_mutant = pytest.mark.parametrize("mutant", MUTANTS.values(), ids=list(map("-".join, MUTANTS)))
+
+
+def run_in_process(arguments: list[str], directory: Path) -> tuple[int, str, str]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.chdir(directory)
+        patch.setenv("ACCORDANT_CACHE", str(directory / "cache"))
+        result = run(*arguments)
+    return result.code, result.out, result.err
+
+
+@pytest.mark.ci
+@each_mutant
+def test_a_wrong_spec_has_its_verdict(mutant: Mutant, tmp_path: Path) -> None:
+    found = verdict_of(mutant, tmp_path, run_in_process)
+    assert found == mutant.verdict
+    assert found.exit_code != 0
+
+
+@pytest.mark.slow
+@each_mutant
+def test_a_mutant_proves_its_wrong_spec(mutant: Mutant) -> None:
+    """If not, the spec no longer tests for the bug: change the spec, or extend the edits."""
+    assert outcome(mutant, mutate=True, check=False) == ("proved", "")
+
+
+@pytest.mark.ci
+def test_a_spec_that_fails_for_another_reason_fails_the_benchmark(monkeypatch, capsys) -> None:
+    key = "reverts", "loop_reads_own_write"
+    broken = {key: replace(MUTANTS[key], spec="protocol")}
+    monkeypatch.setattr("benchmarks.soundness.__main__.mutants", lambda: broken)
+    monkeypatch.setattr("sys.argv", ["soundness", "--unmutated"])
+    assert main() == 1
+    assert "reverts, wrong verdict: 1" in capsys.readouterr().out
 
 
 def test_every_edit_applies_and_gives_python() -> None:

@@ -8,7 +8,7 @@ mutant is applied to a temporary copy of the source, where `verify` must exit wi
 cache. Then `verify --check` runs. A NAME is that of a mutant or of a file, and may have wildcards.
 
 The exit code is 1 if an edit no longer applies or no longer gives a proof. Survivors are only
-listed.
+listed. With `--unmutated`, it is 1 unless the real compiler gives each spec its recorded verdict.
 """
 
 from __future__ import annotations
@@ -21,15 +21,31 @@ import subprocess
 import sys
 import tempfile
 from collections import Counter
+from collections.abc import Callable
 from fnmatch import fnmatchcase
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 import accordant
 import msgspec
 
 SOURCE: Final = Path(accordant.__file__).parent
-FAILURES: Final = ("stale", "not proved", "proved without the edit", "error")
+FAILURES: Final = ("stale", "not proved", "wrong verdict", "error")
+LIMITS: Final = ("--jobs=1", "--search=10", "--timeout=900")
+"""No verdict may depend on the machine's load. `--search` counts work; the timeout ends a hang."""
+RECHECK: Final = ("--check", "--timeout=120")
+"""The checker may use up its time on a false proof that it cannot refute."""
+
+Runner: TypeAlias = Callable[[list[str], Path], tuple[int, str, str]]
+"""Runs `accordant` in a directory, with the cache there; returns exit code, stdout and stderr."""
+
+
+class Verdict(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The result of `verify`. `errors` are the diagnostic codes for a spec that it rejects."""
+
+    status: str
+    exit_code: int
+    errors: tuple[str, ...] = ()
 
 
 class Mutant(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -37,9 +53,11 @@ class Mutant(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     `previous` are the versions for `--from`, and `cached` is verified first with the same cache.
     `library` is what `import library` reads. `commit` is the fix that a revert undoes.
+    `verdict` is what the compiler says about `spec` without the edits.
     """
 
     bug: str
+    verdict: Verdict
     edits: tuple[tuple[str, str, str], ...]
     spec: str
     previous: tuple[str, ...] = ()
@@ -71,10 +89,19 @@ def edited(mutant: Mutant) -> dict[str, str] | None:
     return texts
 
 
-def verify(mutant: Mutant, spec: str, directory: Path, *more: str) -> tuple[int, Any]:
-    """Run the compiler that is in `directory`; return its exit code, and its report or errors."""
-    command = [sys.executable, "-m", "accordant", "verify", "spec.accord", "--json", "--jobs=1"]
-    command += ["--timeout=120", "--search=10", "--infer-time=10", *mutant.options, *more]
+def run_process(arguments: list[str], directory: Path) -> tuple[int, str, str]:
+    """Run the copy of the compiler that is in `directory`, or else the real one."""
+    command = [sys.executable, "-m", "accordant", *arguments]
+    paths = {"PYTHONPATH": str(directory / "source"), "ACCORDANT_CACHE": str(directory / "cache")}
+    done = subprocess.run(
+        command, cwd=directory, env=os.environ | paths, capture_output=True, text=True, check=False
+    )
+    return done.returncode, done.stdout, done.stderr
+
+
+def verify(mutant: Mutant, spec: str, directory: Path, run: Runner, *more: str) -> tuple[int, Any]:
+    """Verify a spec in `directory`; return the exit code, and the report or errors."""
+    command = ["verify", "spec.accord", "--json", *LIMITS, *mutant.options, *more]
     command += [] if mutant.infer else ["--no-infer"]
     files = {"spec.accord": spec, "library.accord": mutant.library}
     for number, text in enumerate(mutant.previous, 1):
@@ -82,15 +109,23 @@ def verify(mutant: Mutant, spec: str, directory: Path, *more: str) -> tuple[int,
         command.append(f"--from=version_{number}.accord")
     for name, text in files.items():
         (directory / name).write_text(text, "utf-8")
-    paths = {"PYTHONPATH": str(directory / "source"), "ACCORDANT_CACHE": str(directory / "cache")}
-    done = subprocess.run(
-        command, cwd=directory, env=os.environ | paths, capture_output=True, text=True, check=False
-    )
-    if done.stdout.strip():
-        return done.returncode, json.loads(done.stdout)[0]
-    lines = [line.strip() for line in done.stderr.splitlines()]
+    code, out, err = run(command, directory)
+    if out.strip():
+        return code, json.loads(out)[0]
+    lines = [line.strip() for line in err.splitlines()]
     errors = [line for line in lines if "error" in line or line.startswith("rejected:")]
-    return done.returncode, {"status": " ".join(errors[:2] or lines).split("spec.accord: ")[-1]}
+    return code, {"status": " ".join(errors[:2] or lines).split("spec.accord: ")[-1]}
+
+
+def verdict_of(mutant: Mutant, directory: Path, run: Runner = run_process) -> Verdict:
+    """Verify a mutant's wrong spec, in a directory that has no cache yet."""
+    if mutant.cached:
+        code, report = verify(mutant, mutant.cached, directory, run)
+        if code:
+            return Verdict(f"the spec that fills the cache: {report['status']}", code)
+    code, report = verify(mutant, mutant.spec, directory, run)
+    errors = (one["code"] for one in report.get("diagnostics", ()) if one["severity"] == "error")
+    return Verdict(report["status"], code, tuple(errors))
 
 
 def outcome(mutant: Mutant, *, mutate: bool, check: bool) -> tuple[str, str]:
@@ -104,14 +139,16 @@ def outcome(mutant: Mutant, *, mutate: bool, check: bool) -> tuple[str, str]:
             copy = shutil.copytree(SOURCE, directory / "source" / "accordant")
             for file, text in texts.items():
                 (copy / file).write_text(text, "utf-8")
-        if mutant.cached and verify(mutant, mutant.cached, directory)[0]:
-            return "not proved", "the spec that fills the cache"
-        code, report = verify(mutant, mutant.spec, directory)
+        found = verdict_of(mutant, directory)
         if not mutate:
-            return ("fails" if code else "proved without the edit"), report["status"]
-        if code or not check:
-            return ("not proved", report["status"]) if code else ("proved", "")
-        return classified(*verify(mutant, mutant.spec, directory, "--check"))
+            if found != mutant.verdict:
+                return "wrong verdict", f"{found}, expected {mutant.verdict}"
+            return "fails", found.status
+        if found.exit_code:
+            return "not proved", found.status
+        if not check:
+            return "proved", ""
+        return classified(*verify(mutant, mutant.spec, directory, run_process, *RECHECK))
 
 
 def classified(code: int, report: Any) -> tuple[str, str]:
@@ -136,7 +173,7 @@ def main() -> int:
     parser.add_argument("names", nargs="*", default=["*"], metavar="NAME")
     kind = parser.add_mutually_exclusive_group()
     kind.add_argument("--only-prove", action="store_true", help="do not run `verify --check`")
-    kind.add_argument("--unmutated", action="store_true", help="see each spec fail as it should")
+    kind.add_argument("--unmutated", action="store_true", help="check each spec's exact verdict")
     options, every = parser.parse_args(), mutants()
     selected = {
         pattern: [key for key in every if any(fnmatchcase(part, pattern) for part in key)]
