@@ -226,6 +226,22 @@ def test_no_answer_rests_on_a_commit_that_the_standby_lacks(pair, pooled):
         asyncio.run(main(pooler.url(direct) if pooled else direct))
 
 
+def test_a_call_that_gives_up_on_the_standby_leaves_no_backend(pair, monkeypatch):
+    async def main():
+        async with opened(variables(), pair.primary.database()) as connection:
+            pair.standby.pause()
+            try:
+                with monkeypatch.context() as patch:
+                    patch.setattr("accordant_runtime.services.sql.database.PATIENCE", 1)
+                    with pytest.raises(Unknown):
+                        await connection.call("add", ("a",))
+                assert pair.waiting() == []
+            finally:
+                pair.standby.resume()
+
+    asyncio.run(main())
+
+
 def test_a_pooler_that_leads_to_a_standby_is_refused(pair):
     direct = pair.primary.database()
     call(of_text(), with_options(direct, "-c synchronous_commit=remote_apply"), "add")

@@ -8,7 +8,7 @@ A commit that is visible can still be missing on a synchronous standby: if the p
 since, or if the wait for the standby was cancelled. So every transaction, even one that only reads,
 waits for the standby to have its own commit, and thereby all that it has read. PostgreSQL waits
 only for a transaction that has an id and has written to its log. `confirm` gives it both, and so
-does `flush`, also without a standby.
+does `flush`, also without a standby. postgresql_standbys.py has the safeguards for that wait.
 
 A transaction that has the lock for commits (overlaps.py) must not keep it while it waits for the
 disk. So at `unlock` it commits without waiting, and its remaining statements run in a second
@@ -25,7 +25,7 @@ import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
@@ -37,6 +37,7 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines import postgresql_session
 from accordant_runtime.services.engines.postgresql_link import RIGHTS, Link, one_line
 from accordant_runtime.services.engines.postgresql_script import CHECK, END_PAUSED, TURN, UNLOCK
+from accordant_runtime.services.engines.postgresql_standbys import HAS_STANDBYS
 from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.services.sql import database
 from accordant_runtime.services.sql.database_urls import RefusedOption, postgresql_address
@@ -195,8 +196,7 @@ _VARIABLES: Final = {
     "put": 'INSERT INTO "{0}" SELECT * FROM unnest($1::text[], $2::text[], $3::text[]) '
     "ON CONFLICT (id) DO UPDATE SET value = excluded.value",
     # This lock on a row is logged, and conflicts with nothing that other transactions do.
-    "confirm": "SELECT 1 FROM \"{0}\" WHERE id = 'identity' "
-    "AND current_setting('synchronous_standby_names') <> '' FOR KEY SHARE",
+    "confirm": f"SELECT 1 FROM \"{{0}}\" WHERE id = 'identity' AND {HAS_STANDBYS} FOR KEY SHARE",
     "flush": "SELECT 1 FROM \"{0}\" WHERE id = 'identity' FOR KEY SHARE",
     "notify": "SELECT pg_notify('{0}', '')",
     "footprint": 'INSERT INTO "{0}" VALUES ($1, json_build_object('
@@ -218,7 +218,7 @@ _CONNECTION_ADVICE: Final = {
     "session is read-only": "check that the URL leads to the primary, and that "
     "`default_transaction_read_only` is off for this user and database",
     "timeout expired": "check the URL, and that the server runs. A pooler may stay silent if the "
-    "database does not exist; see its log",
+    "database does not exist; see its log. It also does while its pool is full",
 }
 """By parts of libpq's message; a failure to connect has no code."""
 
@@ -267,7 +267,14 @@ def _options(declaration: Declaration, place: str) -> dict[str, Any]:
     raise ServiceError(f"{declaration.name}: {problem}")
 
 
-def open_database(url: str, tables: list[str]) -> Database:
+class Server(Database, Protocol):
+    """A database of PostgreSQL."""
+
+    def is_pooled(self) -> bool:
+        """Whether the latest connection has led through a pooler."""
+
+
+def open_database(url: str, tables: list[str]) -> Server:
     """Return the database at a URL, for tables that are no service's. Raises `Unusable`."""
     return _PostgreSQL(_parse(url), tables)
 
@@ -396,6 +403,9 @@ class _PostgreSQL:
                 self.run([(_SQL["setup"], ()), (END_PAUSED, ()), (_SQL["commit"], ())])
         except Failure:
             self.close()
+
+    def is_pooled(self) -> bool:
+        return self._pooled
 
     def holds_locks(self) -> bool:
         return False

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import selectors
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -16,7 +17,7 @@ import psycopg
 from psycopg.pq import DiagnosticField, ExecStatus, Format, TransactionStatus
 from psycopg.pq.abc import PGresult
 
-from accordant_runtime.services.engines import postgresql_script
+from accordant_runtime.services.engines import postgresql_script, postgresql_standbys
 from accordant_runtime.services.engines.postgresql_script import (
     CHECK,
     CONFLICTS,
@@ -49,6 +50,8 @@ _ADVICE: Final = {
     "42P07": "it does not belong to this state; drop it, or use another schema or database",
 }
 _KEPT_SCRIPTS: Final = 256
+_CANCEL_WAITS: Final = (0.1, 0.5)
+"""Seconds to wait after each request to cancel. One that overtakes its statement has no effect."""
 _SUCCESS: Final = frozenset((ExecStatus.TUPLES_OK, ExecStatus.COMMAND_OK))
 
 
@@ -102,6 +105,26 @@ class Link:
         """
         if not statements:
             return []
+        try:
+            return self._run(statements, committed_after)
+        except Failure:
+            raise
+        except BaseException:  # we have stopped waiting, and the server may not have
+            self._cancel()
+            raise
+
+    def _cancel(self) -> None:
+        """Stay until the statement ends, since a pooler cancels only for a connected client."""
+        server = self._server
+        with suppress(psycopg.Error, OSError):
+            for seconds in _CANCEL_WAITS:
+                if server.transaction_status != TransactionStatus.ACTIVE:
+                    return
+                postgresql_standbys.cancel(self._connection)
+                if self._selector.select(seconds):
+                    return
+
+    def _run(self, statements: Sequence[Statement], committed_after: float) -> list[Result]:
         has_written = self._has_written and self.is_in_transaction
         self._has_written = has_written or postgresql_script.may_write(statements)
         # Without writes, it does no harm that the commit is sent before the check is read.
@@ -235,8 +258,7 @@ class Link:
         return Conflict(text) if code in CONFLICTS else Failure(text)
 
     def _notice(self, notice: psycopg.errors.Diagnostic) -> None:
-        # That warning has no code of its own, and its text may be translated.
-        if notice.source_function == "SyncRepWaitForLSN":
+        if postgresql_standbys.is_cancelled_wait(notice):
             self._wait_was_cancelled = True
 
     def take_notifications(self) -> bool:

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Final, TypeAlias
 from urllib.parse import quote
 
+from accordant_runtime.services.engines import postgresql_standbys
 from accordant_runtime.services.sql.transaction import Result, Statement, Unusable
 
 Run: TypeAlias = Callable[[Sequence[Statement]], list[Result]]
@@ -38,9 +39,7 @@ IS_NODE: Final = "accordant.keeps_indexes"
 
 _REQUIRED: Final = {
     IS_NODE: "on",
-    "synchronous_commit": "on",
     "row_security": "off",  # a query fails if a policy applies to it, so no row is ever hidden
-    "client_min_messages": "warning",  # only a warning says that the wait for a standby was cut off
 }
 
 _NOT_REPEATED: Final = ("search_path", "transaction_isolation", "client_encoding")
@@ -94,7 +93,7 @@ def inspect(run: Run, process: int, options: str) -> Session:
 
     A pooler announces an id of its own, since it must route requests to cancel a query.
     """
-    names = [*_PREFERRED, *_DIRECT, *_REQUIRED, "search_path", "statement_timeout"]
+    names = [*_PREFERRED, *_DIRECT, "synchronous_commit", "search_path", "statement_timeout"]
     names.append("default_transaction_read_only")
     [(actual, user)], rows = run(
         [("SELECT pg_backend_pid(), current_user", ()), (_SETTINGS, [names])]
@@ -113,8 +112,7 @@ def inspect(run: Run, process: int, options: str) -> Session:
         settings["statement_timeout"] = configured["statement_timeout"]
         settings["transaction_read_only"] = configured["default_transaction_read_only"]
     settings |= _REQUIRED
-    if configured["synchronous_commit"].lower() == "remote_apply":  # which waits even longer
-        settings["synchronous_commit"] = "remote_apply"
+    settings |= postgresql_standbys.settings(configured["synchronous_commit"])
     user = given.get("role", user)
     path = _parse_path(configured["search_path"], user)
     found_path = _parse_path(current["search_path"], user)
