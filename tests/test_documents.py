@@ -87,6 +87,7 @@ CLAIMS = {
     "tests/sharded/test_keys.py": {"docs/sharding.md": "python=1"},
     "tests/examples/test_mapreduce.py": {"docs/mapreduce.md": "console=1 python=1"},
     "tests/atomic/test_documentation.py": {"docs/atomic-commit.md": "python=1 sh=1"},
+    "tests/atomic/django_program.py": {"docs/atomic-commit.md": "python=1"},
     "tests/conformance/test_command.py": {"docs/existing-code.md#logs": "console"},
     "tests/history/test_command.py": {"docs/existing-code.md#client-histories": "console"},
     "tests/conformance/test_etcd.py": {"docs/etcd.md": "console sh=1"},

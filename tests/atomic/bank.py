@@ -25,6 +25,19 @@ def sql(url, text):
         return cursor.fetchall() if cursor.description else []
 
 
+def reset(url):
+    query = "SELECT gid FROM pg_prepared_xacts WHERE database = current_database()"
+    for (name,) in sql(url, query):
+        sql(url, f"ROLLBACK PREPARED '{name}'")
+    sql(
+        url,
+        f"""DROP SCHEMA public CASCADE; CREATE SCHEMA public;
+        GRANT ALL ON SCHEMA public TO PUBLIC;
+        CREATE TABLE accounts (id int PRIMARY KEY, balance int);
+        INSERT INTO accounts SELECT generate_series(0, {ACCOUNTS - 1}), 100""",
+    )
+
+
 @dataclass
 class Bank:
     east: str

@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.atomic.bank import ACCOUNTS, Bank, sql
+from tests.atomic.bank import Bank, reset
+from tests.atomic.drivers import DRIVERS, connected
 from tests.servers.postgresql import PostgreSQL
 
 
@@ -25,16 +26,7 @@ def bank(servers, urls):
     for server in servers.values():
         server.start()
     for url in urls:
-        query = "SELECT gid FROM pg_prepared_xacts WHERE database = current_database()"
-        for (name,) in sql(url, query):
-            sql(url, f"ROLLBACK PREPARED '{name}'")
-        sql(
-            url,
-            f"""DROP SCHEMA public CASCADE; CREATE SCHEMA public;
-            GRANT ALL ON SCHEMA public TO PUBLIC;
-            CREATE TABLE accounts (id int PRIMARY KEY, balance int);
-            INSERT INTO accounts SELECT generate_series(0, {ACCOUNTS - 1}), 100""",
-        )
+        reset(url)
     return Bank(*urls)
 
 
@@ -42,3 +34,9 @@ def bank(servers, urls):
 def databases(bank):
     with bank.databases() as databases:
         yield databases
+
+
+@pytest.fixture(params=DRIVERS)
+def both(request, bank):
+    with connected(bank, request.param) as both:
+        yield both

@@ -1,55 +1,23 @@
 """The block commits all or none, on psycopg's connections and SQLAlchemy's sessions."""
 
+import asyncio
 import os
 import pickle
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 
 import psycopg
 import pytest
 from accordant_runtime.atomic import Aborted, Databases, Outcome, UsageError
-from psycopg.rows import dict_row
-from sqlalchemy import NullPool, create_engine, event, text
+from sqlalchemy import NullPool, create_engine, event
 from sqlalchemy.exc import DBAPIError
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 from tests.atomic.bank import abandon, move, sql
+from tests.atomic.drivers import GET, PAY, engine, run, transfer
 from tests.servers.postgresql import PASSWORD, USER, PgBouncer, shared
 
 pytestmark = pytest.mark.ci
-
-PAY = "UPDATE accounts SET balance = balance - 1 WHERE id = 0"
-GET = "UPDATE accounts SET balance = balance + 1 WHERE id = 0"
-
-
-def engine(url, driver="psycopg", **options):
-    named = url.replace("postgresql:", f"postgresql+{driver}:")
-    return create_engine(named, poolclass=NullPool, **options)
-
-
-def run(connection, statement):
-    connection.execute(text(statement) if isinstance(connection, Session) else statement)
-
-
-@pytest.fixture(params=["connection", "autocommit", "psycopg", "psycopg2", "pg8000"])
-def both(request, bank):
-    if request.param in ("connection", "autocommit"):
-        autocommit = request.param == "autocommit"
-        with bank.connections(autocommit=autocommit, row_factory=dict_row) as connections:
-            yield connections
-    else:
-        with (
-            Session(engine(bank.east, request.param)) as east,
-            Session(engine(bank.west, request.param)) as west,
-        ):
-            yield east, west
-
-
-@contextmanager
-def transfer(databases, both):
-    with databases.transaction(*both) as transaction:
-        run(both[0], PAY)
-        run(both[1], GET)
-        yield transaction
 
 
 def test_a_block_commits_all_or_none(bank, databases, both):
@@ -156,6 +124,16 @@ def test_sessions_that_could_not_be_atomic_are_refused(bank, databases):
     ):
         with pytest.raises(UsageError, match=message):
             databases.transaction(session).__enter__()
+
+
+def test_a_session_on_asyncpg_is_refused(bank, databases):
+    async def main():
+        url = bank.east.replace("postgresql:", "postgresql+asyncpg:")
+        async with AsyncSession(create_async_engine(url, poolclass=NullPool)) as session:
+            await session.run_sync(lambda inner: databases.transaction(inner).__enter__())
+
+    with pytest.raises(UsageError, match="uses asyncpg"):
+        asyncio.run(main())
 
 
 @pytest.mark.parametrize("kind", [psycopg.connect, lambda url: Session(engine(url))])

@@ -11,7 +11,7 @@ PAGE = "docs/atomic-commit.md"
 def test_the_manual(bank, tmp_path):
     urls = f"export EAST={bank.east} WEST={bank.west}\n"
     with shell_in(tmp_path) as shell:
-        shell.write("transfer.py", block(PAGE, "python", "Databases"))
+        shell.write("transfer.py", block(PAGE, "python", "psycopg.connect"))
         assert shell.run(f"{urls}python transfer.py") == "Outcome.COMMITTED\n"
         assert shell.run(urls + block(PAGE, "sh", "in-doubt")) == "nothing is in doubt\n"
     assert bank.moved() == (30, 30)

@@ -159,11 +159,11 @@ class PostgreSQL:
 class SynchronousPair:
     """A `primary` whose commits wait for its `standby`; a context manager."""
 
-    def __init__(self):
+    def __init__(self, **settings):
         with ExitStack() as stack:
-            self.primary = stack.enter_context(PostgreSQL())
+            self.primary = stack.enter_context(PostgreSQL(**settings))
             self.standby = stack.enter_context(
-                PostgreSQL(self.primary, wal_retrieve_retry_interval="50ms")
+                PostgreSQL(self.primary, wal_retrieve_retry_interval="50ms", **settings)
             )
             self.primary.sql("ALTER SYSTEM SET synchronous_standby_names = '*'")
             self.primary.sql("SELECT pg_reload_conf()")

@@ -1,5 +1,11 @@
 from accordant_runtime.atomic.databases import Databases
-from accordant_runtime.atomic.errors import Aborted, OutcomeUnknown, Unavailable, UsageError
+from accordant_runtime.atomic.errors import (
+    Aborted,
+    OutcomeUnknown,
+    SplitTransaction,
+    Unavailable,
+    UsageError,
+)
 from accordant_runtime.atomic.results import Branch, Outcome, Transaction
 
 __all__ = [
@@ -8,6 +14,7 @@ __all__ = [
     "Databases",
     "Outcome",
     "OutcomeUnknown",
+    "SplitTransaction",
     "Transaction",
     "Unavailable",
     "UsageError",

@@ -8,6 +8,7 @@ import signal
 import sys
 import time
 from collections.abc import Sequence
+from contextlib import closing
 from typing import Final, NoReturn
 
 from accordant_common.errors import without_passwords
@@ -15,6 +16,7 @@ from accordant_common.errors import without_passwords
 from accordant_runtime.atomic import names
 from accordant_runtime.atomic.databases import GRACE, RETENTION, Databases
 from accordant_runtime.atomic.errors import Unavailable, UsageError
+from accordant_runtime.atomic.log import Log
 
 _UNAVAILABLE: Final = 1
 _BAD_INPUT: Final = 2
@@ -70,8 +72,34 @@ def _urls(arguments: Sequence[str]) -> dict[str, str]:
     return urls
 
 
+def _compare_names(options: argparse.Namespace) -> bool:
+    """Report where the given names differ from the recorded ones; return whether they cover all.
+
+    That is no error, since each database may have its own sweeper, and a new one has no record.
+    """
+    given = _urls(options.databases)
+    with closing(Log(options.decisions, may_create=False)) as log:
+        recorded = log.identities()
+    covered = {identity: name for name, identity in recorded.items() if name in given}
+    for name in given:
+        if name not in recorded:
+            print(f"warning: no application has used the name `{name}`", file=sys.stderr)
+    for name, identity in recorded.items():
+        if name in given:
+            continue
+        advice = f"add {name}=URL"
+        if identity in covered:
+            advice = (
+                f"it is another name for `{covered[identity]}`, or a clone of it. If no "
+                "application uses that name, delete its row from prepared_commit__sites"
+            )
+        print(f"warning: the database `{name}` is not given; {advice}", file=sys.stderr)
+    return all(identity in covered for identity in recorded.values())
+
+
 def _list(databases: Databases, options: argparse.Namespace) -> None:
     """List all that can be reached, since this is needed most while a server is down."""
+    is_complete = _compare_names(options)
     branches = []
     failures = []
     for name in _urls(options.databases):
@@ -85,16 +113,19 @@ def _list(databases: Databases, options: argparse.Namespace) -> None:
     if failures:
         raise Unavailable("\n".join(dict.fromkeys(failures)))
     if not branches:
-        print("nothing is in doubt")
+        given = ", ".join(_urls(options.databases))
+        print("nothing is in doubt" if is_complete else f"no branch is in doubt in {given}")
 
 
 def _sweep(databases: Databases, options: argparse.Namespace) -> None:
     if options.every is None:
+        _compare_names(options)
         databases.sweep()
         return
     sweeping = databases.sweeping(options.every)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     try:
+        _compare_names(options)
         databases.sweep()  # a wrong URL or name ends the command here
     except Unavailable as error:
         print(error, file=sys.stderr)

@@ -14,6 +14,7 @@ from accordant_runtime.atomic.errors import UsageError
 from accordant_runtime.atomic.log import Log
 from accordant_runtime.atomic.protocol import Node, spec
 from accordant_runtime.atomic.results import Branch, Outcome, Transaction
+from accordant_runtime.atomic.signals import Signals
 from accordant_runtime.atomic.sites import Sites
 from accordant_runtime.atomic.sweeping import Sweeper, in_background
 from accordant_runtime.atomic.writing import Writer
@@ -65,9 +66,10 @@ class Databases:
     def transaction(self, *connections: object) -> AbstractContextManager[Transaction]:
         """Return a block whose work on these connections commits in all databases, or in none.
 
-        Each connection is a `Connection` of psycopg 3 or a `Session` of SQLAlchemy, outside a
-        transaction. An exception in the block rolls back all of them. Leaving the block can raise
-        `Aborted` or `OutcomeUnknown`. After `UsageError` and `Unavailable`, nothing has committed.
+        Each connection is a `Connection` of psycopg 3, a `Session` of SQLAlchemy or one of Django's
+        `connections`, outside a transaction. An exception in the block rolls back all of them.
+        Leaving the block can raise `Aborted`, `OutcomeUnknown` or `SplitTransaction`. After any
+        other `UsageError`, and after `Unavailable`, nothing has committed.
         """
         if not connections:
             raise UsageError("give `transaction` the connections or sessions that the block uses")
@@ -79,6 +81,9 @@ class Databases:
         Raises `Unavailable` if the decisions cannot be reached, and `UsageError` for an id that is
         not from these databases.
         """
+        return Signals().watch(lambda: self._outcome(id))
+
+    def _outcome(self, id: str) -> Outcome:
         parts = names.read_id(id) if isinstance(id, str) else None
         if parts is None:
             raise UsageError(f"{id!r:.100} is not the id of a transaction")
@@ -96,15 +101,18 @@ class Databases:
     def in_doubt(self, database: str | None = None) -> list[Branch]:
         """Return the branches that are prepared and not finished, in all databases or in one.
 
-        The oldest is first. Raises `Unavailable`.
+        The oldest is first. Each has the name under which it was prepared. Raises `Unavailable`.
         """
+        return Signals().watch(lambda: self._in_doubt(database))
+
+    def _in_doubt(self, database: str | None) -> list[Branch]:
         if database is not None and database not in self._sites:
             raise UsageError(
                 f"no database is called {database!r}; there are {', '.join(self._sites)}"
             )
         branches: list[Branch] = []
         for site in self._sites.values() if database is None else [self._sites[database]]:
-            branches += site.in_doubt().values()
+            branches += [branch for _, branch in site.in_doubt()]
             if foreign := site.count_foreign():
                 _logger.warning(
                     "%s: %d other prepared transactions have their decisions elsewhere; to list or "
@@ -122,7 +130,7 @@ class Databases:
         failures = []
         for sweeper in self._sweepers():
             try:
-                sweeper.sweep()
+                Signals().watch(sweeper.sweep)
             except AccordantError as error:
                 failures.append(error)
         if failures:
@@ -138,8 +146,7 @@ class Databases:
     def close(self) -> None:
         """Close the connections that this object has opened."""
         self._log.close()
-        for site in self._sites.values():
-            site.close()
+        self._sites.close()
 
     def __enter__(self) -> Self:
         return self

@@ -26,6 +26,13 @@ class Aborted(_OfTransaction):
     """The transaction `id` commits in no database. You can run its block again."""
 
 
+class SplitTransaction(_OfTransaction, UsageError):
+    """The block of the transaction `id` has ended a branch itself, as with `COMMIT` in SQL.
+
+    Its writes to the databases that the message names may be committed. All others are rolled back.
+    """
+
+
 class OutcomeUnknown(_OfTransaction):
     """It is not known whether the transaction `id` commits in all databases or in none.
 

@@ -38,10 +38,9 @@ _CREATE: Final = (
     f"""CREATE TABLE {_SITES} (
         name text PRIMARY KEY, identity text NOT NULL, settled bigint NOT NULL)""",
 )
-# Writing an earlier decision again makes the answer wait until that is on the standbys too.
-_PROPOSE: Final = f"""INSERT INTO {_DECISIONS} AS earlier
+_PROPOSE: Final = f"""INSERT INTO {_DECISIONS}
     SELECT $1::bigint, $2::text, $3::boolean, $4::text[] FROM {_HORIZON} WHERE horizon <= $1::bigint
-    ON CONFLICT (began, id) DO UPDATE SET committed = earlier.committed"""
+    ON CONFLICT (began, id) DO NOTHING"""
 _VERDICT: Final = f"SELECT committed FROM {_DECISIONS} WHERE began = $1::bigint AND id = $2"
 _ADVANCE: Final = f"UPDATE {_HORIZON} SET horizon = greatest(horizon, $1::bigint)"
 _SETTLE: Final = f"UPDATE {_SITES} SET settled = greatest(settled, $2::bigint) WHERE name = $1"
@@ -109,8 +108,7 @@ class Log:
 
     def connect(self) -> None:
         """Have a connection ready. Raises `Unavailable` and `UsageError`."""
-        with self._pool.connection():
-            pass
+        self._pool.connect()
 
     def clock(self) -> int:
         """Return the time on the server."""
@@ -119,25 +117,44 @@ class Log:
 
     def batch_end(self, site: str, limit: int) -> int:
         """Return a time up to `limit` for which the next `purge` is a short transaction."""
-        [rows] = self._pool.transact((_BATCH_END, [site, str(limit), str(PURGED_AT_ONCE)]))
+        [rows] = self._pool.read((_BATCH_END, [site, str(limit), str(PURGED_AT_ONCE)]))
         return int(rows[0][0]) if rows else limit
 
+    def identities(self) -> dict[str, str]:
+        """Return the identity of the database that each recorded name stands for."""
+        [rows] = self._pool.read((f"SELECT name, identity FROM {_SITES} ORDER BY name", ()))
+        return {row[0]: row[1] for row in rows}
+
     def bind(self, site: str, identity: str) -> None:
-        """Record which database a name stands for, or raise `UsageError` if it is another.
+        """Record which database a name stands for, unless the name is taken."""
+        insert = f"INSERT INTO {_SITES} VALUES ($1, $2, 0) ON CONFLICT DO NOTHING"
+        self._pool.transact((insert, [site, identity]))
+
+    def is_bound(self, site: str, identity: str, given: Collection[str]) -> bool:
+        """Whether a name is recorded. Raises `UsageError` if it is wrong for this database.
 
         In another one, a sweeper would find no branch left, and purge decisions that are needed.
+        Clones share an identity, so it can get a second name if the first is `given` too.
         """
-        select = (f"SELECT identity FROM {_SITES} WHERE name = $1", [site])
-        [rows] = self._pool.transact(select)
-        if not rows:
-            insert = f"INSERT INTO {_SITES} VALUES ($1, $2, 0) ON CONFLICT DO NOTHING"
-            _, rows = self._pool.transact((insert, [site, identity]), select)
-        if rows != [(identity,)]:
+        recorded = self.identities()
+        known = [name for name in recorded if recorded[name] == identity]
+        if site in known:
+            return True
+        called = " or ".join(f"`{name}`" for name in known)
+        if site in recorded:
+            which = f", which is recorded as {called}" if known else ""
             raise UsageError(
-                f"the URL of `{site}` leads to another database than before; correct it. If you "
-                "have moved that database while nothing was in doubt, run this beside the "
+                f"the URL of `{site}` leads to another database than before{which}; correct it. If "
+                "you have moved that database while nothing was in doubt, run this beside the "
                 f"decisions: UPDATE {_TABLES[2]} SET identity = '{identity}' WHERE name = '{site}'"
             )
+        if known and not any(name in given for name in known):
+            raise UsageError(
+                f"the database given as `{site}` is recorded as {called}; use the name that the "
+                f"application uses. If `{site}` is right, as for a clone of that server, run this "
+                f"beside the decisions: INSERT INTO {_TABLES[2]} VALUES ('{site}', '{identity}', 0)"
+            )
+        return False
 
     def close(self) -> None:
         """Close the idle connections."""

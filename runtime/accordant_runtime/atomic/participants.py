@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Final, Protocol, TypeAlias
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
+from typing import Protocol
 
+from accordant_runtime.atomic.branches import Driver, OpenBranch
+from accordant_runtime.atomic.signals import Signals
 from accordant_runtime.atomic.sites import Login, Sites
-from accordant_runtime.services.engines.postgresql_session import identifier
-
-Execute: TypeAlias = Callable[[str], object]
-"""Runs the SQL that prepares, in the open transaction of an application's connection."""
-
-REOPEN: Final = "; BEGIN"
-"""For a driver that will send COMMIT anyway, which outside a transaction logs a warning."""
 
 
 class Enlisted(Protocol):
@@ -20,29 +16,34 @@ class Enlisted(Protocol):
 
     id: str
     sites: Sites
+    signals: Signals
 
-    def enlist(self, login: Login, execute: Execute) -> None:
+    def enlist(self, login: Login, driver: Driver) -> OpenBranch:
         """Make a connection's open transaction a branch. Raises `UsageError`."""
 
 
-class Participant(Protocol):
-    """A connection or session. Creating one checks it, and opens its transaction."""
+class Participant(ABC):
+    """A connection or session. Creating one checks it, and leaves no transaction open.
 
+    `site` is the name of its database, if that is known before the block. Its `callbacks` are run
+    after a commit, when all participants are released.
+    """
+
+    site = ""
+    callbacks: Sequence[Callable[[], object]] = ()
+
+    @abstractmethod
+    def begin(self) -> None:
+        """Open its transaction. `release` follows even if this fails."""
+
+    @abstractmethod
     def flush(self) -> bool:
         """Send all pending writes; return whether there were any."""
 
+    def wants_rollback(self) -> bool:
+        """Whether the application has asked for a rollback without an exception."""
+        return False
+
+    @abstractmethod
     def release(self, *, committed: bool) -> None:
         """Leave it ready for another transaction, rolling back whatever is not prepared."""
-
-
-def preparing(name: str, role: str) -> str:
-    """Return the SQL that prepares a branch.
-
-    If the transaction has failed or ended, PREPARE alone would roll back without an error. The
-    savepoint raises one. Only the branch's owner may finish it, so SET ROLE is undone, after the
-    deferred triggers have run under it.
-    """
-    return (
-        f"SAVEPOINT accordant; SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL ROLE {identifier(role)}; "
-        f"PREPARE TRANSACTION '{name}'"
-    )

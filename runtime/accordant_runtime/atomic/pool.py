@@ -1,15 +1,21 @@
-"""Our own connections to one database, for any number of threads."""
+"""Our own connections to one database, for any number of threads.
+
+Behind a pooler the threads take turns on one connection. In session mode, a second one could wait
+for ever for a server connection that the application holds, and a client cannot find out the mode.
+"""
 
 from __future__ import annotations
 
 import os
+import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import Final
+from typing import Final, TypeVar
 
 from accordant_runtime.atomic.errors import Unavailable, UsageError
+from accordant_runtime.services.sql.database import PATIENCE
 from accordant_runtime.services.sql.database_urls import as_url, scheme
 from accordant_runtime.services.sql.transaction import (
     Database,
@@ -21,10 +27,13 @@ from accordant_runtime.services.sql.transaction import (
 
 try:
     from accordant_runtime.services.engines.postgresql import open_database
+    from accordant_runtime.services.engines.postgresql_standbys import CONFIRM
 except ImportError as missing:
     raise ImportError(
         f"atomic commit needs psycopg ({missing}): pip install 'psycopg[binary]'", name="psycopg"
     ) from None
+
+_T = TypeVar("_T")
 
 _TRUSTED_SECONDS: Final = 1.0
 """A connection that was idle for longer is tested, since a failed call has an unknown outcome."""
@@ -39,37 +48,59 @@ class Pool:
         url = as_url(place)
         if not isinstance(url, str) or scheme(url) not in ("postgresql", "postgres"):
             raise UsageError(f"{title}: give a URL like postgresql://USER@HOST:PORT/DATABASE")
+        self.may_be_pooled = True
         self._title = title
         self._url = url
         self._tables = tables
         self._check = check
         # By process: after a fork, the parent's connections must be neither used nor closed.
         self._idle: dict[int, deque[tuple[Database, float]]] = {}
+        self._turns: dict[int, threading.RLock] = {}
         with self._translating():
             open_database(url, tables)  # this only reads the URL
 
     def run(self, *statements: Statement) -> list[Result]:
         """Run statements once, in one round trip. Raises `Unavailable` and `UsageError`."""
-        with self.connection() as database:
-            return database.run(statements)
+        return self.use(lambda database: database.run(statements))
 
-    def transact(self, *statements: Statement) -> Sequence[Result]:
+    def read(self, *statements: Statement) -> Sequence[Result]:
         """Run statements in one transaction, in which each sees all earlier commits."""
         begin = ("BEGIN ISOLATION LEVEL READ COMMITTED", ())
         return self.run(begin, *statements, ("COMMIT", ()))[1:-1]
 
-    @contextmanager
-    def connection(self) -> Iterator[Database]:
+    def transact(self, *statements: Statement) -> Sequence[Result]:
+        """Like `read`, but the standbys then have all that the statements have seen or written."""
+        return self.read(*statements, *CONFIRM)[: len(statements)]
+
+    def connect(self) -> None:
+        """Have a connection ready."""
+        self.run()
+
+    def use(self, work: Callable[[Database], _T]) -> _T:
         """Lend a connection. After an error it is dropped, so it never reconnects unchecked."""
-        with self._translating():
-            database = self._take() or self._open()
-            try:
-                yield database
-            except BaseException:
-                database.close()
-                self.close()  # the others have probably broken too
-                raise
-            self._own().append((database, time.monotonic()))
+        turn = self._turns.setdefault(os.getpid(), threading.RLock())
+        try:
+            with self._translating():
+                if self.may_be_pooled and not turn.acquire(timeout=PATIENCE):
+                    raise Failure("the server does not answer")
+                return self._lend(work)
+        finally:
+            # The lock knows whether we have it. A signal could interrupt a flag, or `suppress`.
+            try:  # noqa: SIM105
+                turn.release()
+            except RuntimeError:
+                pass
+
+    def _lend(self, work: Callable[[Database], _T]) -> _T:
+        database = self._take() or self._open()
+        try:
+            result = work(database)
+        except BaseException:
+            database.close()
+            self.close()  # the others have probably broken too
+            raise
+        self._own().append((database, time.monotonic()))
+        return result
 
     def close(self) -> None:
         """Close the idle connections."""
@@ -101,6 +132,7 @@ class Pool:
         except BaseException:
             database.close()
             raise
+        self.may_be_pooled = database.is_pooled()
         return database
 
     @contextmanager

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import math
+import os
+import time
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final, NamedTuple
 
@@ -11,6 +15,7 @@ from accordant_runtime.atomic.errors import Unavailable, UsageError
 from accordant_runtime.atomic.log import Log
 from accordant_runtime.atomic.pool import Pool
 from accordant_runtime.atomic.results import Branch
+from accordant_runtime.atomic.signals import Signals
 from accordant_runtime.services.sql.transaction import Database
 
 EXAMINE: Final = """SELECT
@@ -24,6 +29,7 @@ EXAMINE: Final = """SELECT
 _PREPARED: Final = """SELECT gid, extract(epoch FROM prepared), extract(epoch FROM now() - prepared)
     FROM pg_catalog.pg_prepared_xacts WHERE database = current_database() ORDER BY prepared"""
 _OWNER: Final = "SELECT owner FROM pg_catalog.pg_prepared_xacts WHERE gid = $1"
+_FRESH_SECONDS: Final = 1.0
 
 
 class Login(NamedTuple):
@@ -48,36 +54,75 @@ class Login(NamedTuple):
 
 
 class Site:
-    """The database of a `name`."""
+    """The database of a `name`, which is one of the `sites`."""
 
-    def __init__(self, name: str, place: object, log: Log) -> None:
+    def __init__(self, name: str, place: object, log: Log, sites: Mapping[str, Site]) -> None:
         self.name = name
         self._log = log
+        self._sites = sites
         self._login: Login | None = None
+        self._bound_identity: str | None = None
+        self._fresh_until = math.inf
         self._pool = Pool(f"the database `{name}`", place, ["prepared_commit"], self._check)
 
-    def finish(self, tx: Any, commit: bool) -> None:
-        """Commit or roll back a branch, unless it is not prepared."""
+    def confirm(self, tx: Any) -> None:
+        """Wait until the standbys have a prepared branch. Raises `Unavailable`."""
         name = names.branch_name(self._log.instance, tx, self.name)
-        with self._pool.connection():  # if the server is down, it is not tried a second time
-            pass
+        [owners] = self._pool.transact((_OWNER, [name]))
+        if not owners:
+            raise Unavailable("a failover has lost the branch, or a sweeper has rolled it back")
+
+    def finish(self, tx: Any, commit: bool, *, may_have_standbys: bool = True) -> None:
+        """Commit or roll back a branch, unless it is not prepared.
+
+        A rollback is not confirmed: if a failover undoes it, a sweeper can only repeat it.
+        """
+        name = names.branch_name(self._log.instance, tx, self.name)
+        owner = (_OWNER, [name])
+        self._pool.connect()  # if the server is down, it is not tried a second time
+        if not commit and not self._pool.read(owner)[0]:
+            return  # an error would cost the connection, and with it our place in a pooler
         try:
             self._pool.run((f"{'COMMIT' if commit else 'ROLLBACK'} PREPARED '{name}'", ()))
         except Unavailable:
-            [owners] = self._pool.run((_OWNER, [name]))
+            [owners] = self._pool.transact(owner) if commit else self._pool.read(owner)
             if owners:
                 self.check_role(owners[0][0])
                 raise
+            return
+        is_unconfirmed = commit and may_have_standbys and self._pool.may_be_pooled
+        if is_unconfirmed and self._pool.transact(owner)[0]:
+            raise Unavailable(f"the database `{self.name}`: a failover has undone a commit")
 
-    def in_doubt(self) -> dict[Any, Branch]:
-        """Return our prepared branches by the spec's `Tx`, the oldest first."""
+    def in_doubt(self, *, confirmed: bool = False) -> list[tuple[Any, Branch]]:
+        """Return our log's branches under any name, with the spec's `Tx`, the oldest first.
+
+        If the list is `confirmed`, no failover brings back a branch that it lacks.
+        """
         ours = self._log.instance
-        return {tx: branch for log, tx, branch in self._branches() if log == ours}
+        return [
+            (tx, branch)
+            for log, tx, branch in self._branches(confirmed=confirmed)
+            if log == ours and not self._is_also_given_as(branch.database)
+        ]
 
     def count_foreign(self) -> int:
-        """Return how many branches are prepared under this database's name for other logs."""
+        """Return how many branches are prepared in this database for other logs."""
         ours = self._log.instance
-        return sum(log != ours for log, _, _ in self._branches())
+        return sum(log != ours for log, _, _ in self._branches(confirmed=False))
+
+    def is_bound(self) -> bool:
+        """Whether the log has recorded the name for this database. Raises `UsageError`."""
+        if self._bound_identity is None:
+            self.examine()
+        return self._bound_identity is not None
+
+    def bind(self) -> None:
+        """Record the name. Only a block does, so a mistyped command leaves nothing behind."""
+        if not self.is_bound():
+            assert self._login is not None
+            self._log.bind(self.name, self._login.identity)
+            self.examine()  # another process may have been first
 
     def is_reached_by(self, login: Login) -> bool:
         """Whether a connection leads here, as far as our latest one has shown."""
@@ -95,30 +140,48 @@ class Site:
 
     def examine(self) -> None:
         """Find out again where the URL leads, since the server may have restarted."""
-        with self._pool.connection() as database:
-            self._check(database)
+        self._pool.use(self._check)
+
+    def refresh(self) -> None:
+        """Notice a restart behind a pooler now, while the caller holds no server connection."""
+        if self._pool.may_be_pooled and time.monotonic() > self._fresh_until:
+            try:
+                self.examine()
+            except Unavailable:  # it must not delay every block, since some may not need it
+                self._fresh_until = math.inf
 
     def close(self) -> None:
         """Close the idle connections."""
         self._pool.close()
 
-    def _branches(self) -> Iterator[tuple[str, Any, Branch]]:
-        [rows] = self._pool.run((_PREPARED, ()))
+    def _is_also_given_as(self, name: str) -> bool:
+        other = self._sites.get(name)
+        if other is None or other is self or self._login is None:
+            return False
+        with suppress(Unavailable, UsageError):
+            other.examine()
+        return other.is_reached_by(self._login)
+
+    def _branches(self, *, confirmed: bool) -> Iterator[tuple[str, Any, Branch]]:
+        run = self._pool.transact if confirmed else self._pool.read
+        [rows] = run((_PREPARED, ()))
         for name, prepared, age in rows:
             if (parts := names.read_branch_name(name)) is None:
                 continue
             log, tx, database = parts
-            if database == self.name:
-                since = datetime.fromtimestamp(float(prepared), UTC)
-                waited = timedelta(seconds=max(float(age), 0))
-                yield log, tx, Branch(names.transaction_id(log, tx), database, since, waited)
+            since = datetime.fromtimestamp(float(prepared), UTC)
+            waited = timedelta(seconds=max(float(age), 0))
+            yield log, tx, Branch(names.transaction_id(log, tx), database, since, waited)
 
     def _check(self, database: Database) -> None:
         [[row]] = database.run([(EXAMINE, ())])
         login = Login.of(row)
-        if self._login is None or self._login.identity != login.identity:
-            self._log.bind(self.name, login.identity)
+        identity = login.identity
+        if self._bound_identity != identity:
+            is_bound = self._log.is_bound(self.name, identity, self._sites)
+            self._bound_identity = identity if is_bound else None
         self._login = login
+        self._fresh_until = time.monotonic() + _FRESH_SECONDS
 
 
 class Sites(dict[str, Site]):
@@ -130,7 +193,26 @@ class Sites(dict[str, Site]):
         for name, place in places.items():
             if not isinstance(name, str) or not names.DATABASE.fullmatch(name):
                 raise UsageError("a database's name has at most 63 letters, digits, `_` and `-`")
-            self[name] = Site(name, place, log)
+            self[name] = Site(name, place, log, self)
+        self._log = log
+        self._connected_in: int | None = None
+
+    def connect(self) -> None:
+        """Open our own connections, once in a process, before its blocks can fill a pooler."""
+        if self._connected_in == os.getpid():
+            return
+        self._log.connect()
+        for site in self.values():
+            with suppress(Unavailable, UsageError):  # a block that uses the site will report it
+                site.examine()
+                site.bind()
+        self._connected_in = os.getpid()
+
+    def close(self) -> None:
+        """Close the idle connections."""
+        self._connected_in = None
+        for site in self.values():
+            site.close()
 
     def knows(self, login: Login | None) -> bool:
         """Whether a remembered login is still good. After a restart of its server it is not."""
@@ -144,8 +226,9 @@ class Sites(dict[str, Site]):
                 "set it to at least max_connections, and restart the server"
             )
         known = next((site for site in self.values() if site.is_reached_by(login)), None)
-        site = known or self._search(login)
+        site = known or Signals().watch(lambda: self._search(login))
         site.check_role(login.role)
+        site.bind()
         return site
 
     def _search(self, login: Login) -> Site:

@@ -6,16 +6,19 @@ They ignore a session that is not in one of our transactions.
 
 from __future__ import annotations
 
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
 from typing import Any, Final
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from sqlalchemy import Connection, Engine, event
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session, SessionTransaction
 
+from accordant_runtime.atomic.branches import REOPEN, OpenBranch
 from accordant_runtime.atomic.errors import Aborted, UsageError
-from accordant_runtime.atomic.participants import REOPEN, Enlisted
+from accordant_runtime.atomic.participants import Enlisted, Participant
+from accordant_runtime.atomic.signals import Signals
 from accordant_runtime.atomic.sites import EXAMINE, Login, Sites
 
 _KEY: Final = "accordant_runtime.atomic"
@@ -24,10 +27,11 @@ _KEY: Final = "accordant_runtime.atomic"
 _ENDED: Final = "the block has ended a session's transaction; to roll back, raise an exception"
 _COMMITS: Final = "a session cannot commit inside the block, which commits at its end"
 
-_checked: Final = WeakSet[Engine]()
+_checked: Final = WeakKeyDictionary[Engine, str]()
+"""The name of the site to which each engine has led."""
 
 
-class SessionParticipant:
+class SessionParticipant(Participant):
     """It enlists each connection when the session begins to use it."""
 
     def __init__(self, session: Session, transaction: Enlisted) -> None:
@@ -43,20 +47,27 @@ class SessionParticipant:
                 "decision; listen for before_flush instead"
             )
         for bind in _binds(session):
-            if isinstance(bind, Engine) and bind not in _checked:
-                with bind.connect() as connection:
-                    transaction.sites.reached_by(_login(connection, transaction.sites))
-                _checked.add(bind)
+            if isinstance(bind, Engine):
+                _check(bind, transaction.sites)
             elif isinstance(bind, Connection) and bind.in_transaction():
                 raise UsageError(
                     "a session's connection is in a transaction already; bind it to the engine"
                 )
         self._session = session
         self._transaction = transaction
-        self._refusal: Exception | None = None
-        self._connections: list[Connection] = []
-        self._root = session.begin()
-        session.info[_KEY] = self
+        self._refusal: BaseException | None = None
+        self._branches: dict[Connection, OpenBranch] = {}
+        self._root: SessionTransaction | None = None
+
+    def begin(self) -> None:
+        """Open the session's transaction, which connects only when it is used."""
+        if self._session.in_transaction():
+            raise UsageError("a session is given twice; give it once")
+        self._transaction.signals.defer(self._enter)
+
+    def _enter(self) -> None:
+        self._root = self._session.begin()
+        self._session.info[_KEY] = self
 
     def flush(self) -> bool:
         """Flush the session. Raises if the block has caught an error that leaves it incomplete."""
@@ -74,11 +85,18 @@ class SessionParticipant:
 
     def release(self, *, committed: bool) -> None:
         """Let the session's objects and listeners know the outcome."""
+        if self._root is None:
+            return
         del self._session.info[_KEY]
-        for connection in self._connections:
-            event.remove(connection, "commit", self._refuse_commit)
+        for connection in self._branches:
+            for name, listener in (("commit", self._refuse_commit), ("rollback", self._inspect)):
+                if event.contains(connection, name, listener):
+                    event.remove(connection, name, listener)
         if committed:
             try:
+                for connection in self._branches:
+                    if connection.dialect.driver == "pg8000":
+                        event.listen(connection, "commit", _reopen, once=True)
                 self._session.commit()
                 return
             except DBAPIError:
@@ -91,30 +109,79 @@ class SessionParticipant:
 
     def enlist(self, connection: Connection) -> None:
         """Make a branch of a connection that the session has begun to use."""
-        begun = connection.get_transaction()
-
-        def execute(text: str) -> None:
-            if connection.get_transaction() is not begun:
-                raise UsageError(_ENDED)
-            if connection.dialect.driver != "psycopg":  # it sees that the transaction has ended
-                text += REOPEN
-            connection.exec_driver_sql(text, execution_options={"no_parameters": True})
-
         try:
             if self._session.get_transaction() is not self._root:
                 raise UsageError(_ENDED)
-            self._transaction.enlist(_login(connection, self._transaction.sites), execute)
-        except Exception as error:
+            login = _login(connection, self._transaction.sites)
+            self._branches[connection] = self._transaction.enlist(login, _Driver(connection))
+        except BaseException as error:
             self._refusal = error
             raise
         event.listen(connection, "commit", self._refuse_commit)
-        self._connections.append(connection)
+        event.listen(connection, "rollback", self._inspect)
+
+    def _inspect(self, connection: Connection) -> None:
+        """Look before SQLAlchemy rolls back and returns the connection, as after a failed flush."""
+        Signals().watch(self._branches[connection].inspect)
 
     def _refuse_commit(self, connection: Connection) -> None:
         """Stop `session.connection().commit()`, of which the session's listeners hear nothing."""
         self._refusal = UsageError(_COMMITS)
+        self._inspect(connection)
         connection.connection.rollback()  # SQLAlchemy sends none after a commit that has failed
         raise self._refusal
+
+
+class _Driver:
+    """Runs SQL in the transaction that a connection has now."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+        self._begun = connection.get_transaction()
+
+    def execute(self, text: str) -> None:
+        with self._using() as connection:
+            connection.exec_driver_sql(text, execution_options={"no_parameters": True})
+
+    def query(self, text: str) -> Sequence[str]:
+        with self._using() as connection, closing(connection.connection.cursor()) as cursor:
+            cursor.execute(text)
+            return tuple(cursor.fetchall()[0]) if cursor.description else ()
+
+    def prepare(self, text: str) -> None:
+        if self._connection.dialect.driver in ("psycopg", "pg8000"):
+            self.execute(text)  # these see that the transaction has ended
+        else:
+            self.execute(text + REOPEN)
+            self._connection.connection.commit()
+
+    @contextmanager
+    def _using(self) -> Iterator[Connection]:
+        connection = self._connection
+        if connection.get_transaction() is not self._begun:
+            raise UsageError(_ENDED)
+        try:
+            yield connection
+        except (DBAPIError, connection.dialect.loaded_dbapi.Error, GeneratorExit):
+            raise
+        except BaseException:
+            connection.invalidate()  # an unread answer must not pass for that of a later statement
+            raise
+
+
+def _reopen(connection: Connection) -> None:
+    """pg8000 sends COMMIT even outside a transaction, where the server would log a warning."""
+    connection.exec_driver_sql("SELECT 1")
+
+
+def _check(engine: Engine, sites: Sites) -> None:
+    """Find an engine's site before the block, so that `enlist` needs no connection of ours."""
+    if site := sites.get(_checked.get(engine, "")):
+        site.refresh()
+        return
+    with engine.connect() as connection:
+        login = _login(connection, sites)
+    _checked[engine] = sites.reached_by(login).name
 
 
 def _binds(session: Session) -> set[Any]:
@@ -127,6 +194,8 @@ def _binds(session: Session) -> set[Any]:
 def _login(connection: Connection, sites: Sites) -> Login:
     if connection.dialect.name != "postgresql":
         raise UsageError(f"a session uses {connection.dialect.name}; only PostgreSQL can take part")
+    if connection.dialect.driver == "asyncpg":
+        raise UsageError("a session uses asyncpg; give one with psycopg, psycopg2 or pg8000")
     if getattr(connection.connection.dbapi_connection, "autocommit", False):
         raise UsageError(
             "a session has the isolation level AUTOCOMMIT, which cannot roll back; choose another"

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from accordant_common.errors import AccordantError
 
+from accordant_runtime.atomic.errors import UsageError
 from accordant_runtime.atomic.log import Log
 from accordant_runtime.atomic.protocol import Node, spec
 from accordant_runtime.atomic.results import Branch
@@ -28,21 +29,35 @@ class Sweeper:
         self._grace = grace
         self._retention = retention
         self._found: dict[Any, Branch] = {}
+        self._misnamed: list[Branch] = []
+        self._is_purging = False
         self._node = Node("Sweeper", {"Db": self, "Log": log}, self._is_overdue)
 
     def sweep(self) -> None:
         """Finish the overdue branches, and purge. Raises the first failure, after the rest."""
         failures = self._node.failures
         failures.clear()
+        self._is_purging = False
         self._node.request(spec.Sweep(self._site.name))
-        if not failures:
+        if not failures and self._misnamed:
+            branch = self._misnamed[0]
+            raise UsageError(
+                f"the database given as `{self._site.name}` has {branch.id} in doubt under the "
+                f"name `{branch.database}`; sweep it under that name"
+            )
+        # A name that is not recorded yet may come to stand for another database.
+        if not failures and self._site.is_bound():
+            self._is_purging = True
             self._purge()
         if failures:
             raise failures[0]
 
     def in_doubt(self, site: str) -> frozenset[Any]:
         """Return the transactions that have a prepared branch."""
-        self._found = self._site.in_doubt()
+        # A branch that a failover brings back would need its decision.
+        found = self._site.in_doubt(confirmed=self._is_purging)
+        self._found = {tx: branch for tx, branch in found if branch.database == site}
+        self._misnamed = [branch for _, branch in found if branch.database != site]
         return frozenset(self._found)
 
     def finish(self, site: str, tx: Any, commit: bool) -> None:
