@@ -40,6 +40,10 @@ def test_one_server_connection_is_enough_in_transaction_mode(bank, pooled, drive
         for refusing in both:
             with pytest.raises(Aborted, match="NOTIFY"), transfer(databases, both):
                 run(refusing, "NOTIFY news")
+            # Unlike a failure of PREPARE itself, this one leaves the transaction open.
+            with pytest.raises(Aborted, match="duplicate key"), transfer(databases, both):  # noqa: PT012
+                run(refusing, "CREATE TABLE notes (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)")
+                run(refusing, "INSERT INTO notes VALUES (1), (1)")
         assert (bank.moved(), bank.prepared()) == ((1, 1), [])
     assert "a sweeper must finish" not in caplog.text
 
