@@ -100,8 +100,8 @@ __all__ = [
     "Store", "Router", "Mover", "Request", "Output", "ROLES", "CLUSTER_FIELDS", "MESSAGES",
     "REQUESTS", "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS",
     "SINGLE", "NEVER_CRASHES", "GIVEN_UP", "PAUSES", "VOLATILE_OUTPUTS", "SENDS", "SERVICES",
-    "NEEDS_CLUSTER", "GROUPS", "TASKS", "CALLS", "CAUGHT_CALLS", "AWAIT_LINES", "FIXED_ROLES",
-    "TYPES", "DEFAULTS", "UPGRADES",
+    "NEEDS_CLUSTER", "GROUPS", "TASKS", "CALLS", "CAUGHT_CALLS", "AWAIT_LINES", "COMPARED",
+    "FIXED_ROLES", "TYPES", "DEFAULTS", "UPGRADES",
     # What calls to services become.
     "RouterRefreshAwaits", "RouterPutAwaits", "RouterGetAwaits", "RouterTransferAwaits",
     "RouterResolveAwaits", "RouterFetchAwaits", "RouterSwapAwaits", "MoverMoveAwaits",
@@ -9145,6 +9145,7 @@ AWAIT_LINES: Final[Mapping[str, str]] = {
     "Mover.Store.survey": "line 569 of the spec",
     "Mover.Store.scan": "line 573 of the spec",
 }
+COMPARED: Final[Mapping[str, list[str]]] = {"Directory": ["Document"], "Store": ["Document", "Id"]}
 FIXED_ROLES: Final[Mapping[str, str]] = {
     "Directory": "line 123 of the spec declares it `single`",
     "Store": "line 168 of the spec declares it `single`",
@@ -13465,6 +13466,7 @@ def _version_33044ddc() -> Mapping[str, object]:
         "Mover.Store.drop": "line 321 of the spec",
         "Mover.Directory.advance": "line 322 of the spec",
     }
+    COMPARED: Final[Mapping[str, list[str]]] = {"Directory": ["Group"]}
     FIXED_ROLES: Final[Mapping[str, str]] = {
         "Directory": "line 79 of the spec declares it `single`",
         "Store": "line 108 of the spec declares it `single`",

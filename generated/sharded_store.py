@@ -80,7 +80,7 @@ __all__ = [
     "Router", "Mover", "Request", "Output", "ROLES", "CLUSTER_FIELDS", "MESSAGES", "REQUESTS",
     "OUTPUTS", "QUESTIONS", "ANSWERS", "ENUMS", "RECORDS", "ORDEREDS", "TIMERS", "SINGLE",
     "NEVER_CRASHES", "GIVEN_UP", "PAUSES", "VOLATILE_OUTPUTS", "SENDS", "SERVICES", "NEEDS_CLUSTER",
-    "GROUPS", "TASKS", "CALLS", "CAUGHT_CALLS", "AWAIT_LINES", "FIXED_ROLES", "TYPES",
+    "GROUPS", "TASKS", "CALLS", "CAUGHT_CALLS", "AWAIT_LINES", "COMPARED", "FIXED_ROLES", "TYPES",
     # What calls to services become.
     "RouterRefreshAwaits", "RouterPutAwaits", "RouterGetAwaits", "RouterTransferAwaits",
     "RouterResolveAwaits", "MoverMoveAwaits", "MoverLocateAwaits", "MoverEveryAwaits",
@@ -6232,6 +6232,7 @@ AWAIT_LINES: Final[Mapping[str, str]] = {
     "Mover.Store.drop": "line 321 of the spec",
     "Mover.Directory.advance": "line 322 of the spec",
 }
+COMPARED: Final[Mapping[str, list[str]]] = {"Directory": ["Group"]}
 FIXED_ROLES: Final[Mapping[str, str]] = {
     "Directory": "line 79 of the spec declares it `single`",
     "Store": "line 108 of the spec declares it `single`",

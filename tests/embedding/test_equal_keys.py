@@ -266,8 +266,8 @@ def test_equal_keys_have_one_task_and_an_adapter_gets_each_as_given():
 
 
 @pytest.mark.ci
-def test_a_comparison_finds_equal_payloads_equal(module, tmp_path, monkeypatch):
-    monkeypatch.setattr(module, "COMPARED", {"Keeper": ["Price"]}, raising=False)
+def test_a_comparison_finds_equal_payloads_equal(module, tmp_path):
+    assert module.COMPARED == {"Keeper": ["Price"]}
     with start(
         module, "k", data=tmp_path, role="Keeper", answers={"offer": Decimal("1.0")}
     ) as node:

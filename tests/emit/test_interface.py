@@ -81,6 +81,32 @@ def test_an_earlier_module_validates_and_an_edited_table_does_not(built):
     assert (count, run("validate", built).code) == (1, 0)
 
 
+GUESSES = """\
+protocol Guesses
+opaque Price
+request Guess(price: Price)
+output Same
+role Keeper:
+    durable last: option Price
+    on request Guess(price):
+        if last = some price: output Same
+        last := some price
+"""
+
+
+@pytest.mark.ci
+def test_a_module_validates_without_the_types_that_its_versions_compare(tmp_path):
+    (tmp_path / "old.accord").write_text(GUESSES)
+    newer = GUESSES.replace("    on request", "    durable count: int\n    on request")
+    (tmp_path / "guesses.accord").write_text(f"{newer}        count += 1\n")
+    earlier = f"--from={tmp_path / 'old.accord'}"
+    run("build", tmp_path / "guesses.accord", earlier, "--unproved", f"--output={tmp_path}")
+    module = tmp_path / "guesses.py"
+    text, count = re.subn(r'(?m)^ *COMPARED: .*\n|"COMPARED",', "", module.read_text())
+    module.write_text(text)
+    assert (count, run("validate", module, earlier).code) == (3, 0)
+
+
 PROGRAM = """\
 from typing import assert_type
 import documented

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from accordant.emit.code.simplify import executable
 from accordant.emit.code.traits import needs_now
+from accordant.emit.interface.compared import compared_types
 from accordant.emit.interface.open_roles import fixed_roles, line_of, needing_cluster
 from accordant.emit.python.text import WIDTH, dict_text, literal
 from accordant.emit.python.wrap import wrap
@@ -131,6 +132,9 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
     if tuned := {f"{timer.role}.{timer.name}": timer.tuned for timer in timers if timer.tuned}:
         pairs = (f"{literal(name)}: {json.dumps(ends)}" for name, ends in tuned.items())
         lines += table("TUNED_TIMERS", "Mapping[str, list[int | str]]", f"{{{', '.join(pairs)}}}")
+    if compared := {r.type.name: found for r in protocol.roles if (found := compared_types(r))}:
+        pairs = (f"{literal(r)}: [{', '.join(map(literal, own))}]" for r, own in compared.items())
+        lines += table("COMPARED", "Mapping[str, list[str]]", f"{{{', '.join(pairs)}}}")
     fixed = (f"{literal(r)}: {literal(why)}" for r, why in fixed_roles(protocol, names).items())
     lines += table("FIXED_ROLES", "Mapping[str, str]", f"{{{', '.join(fixed)}}}")
     return lines

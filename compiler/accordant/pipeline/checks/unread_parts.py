@@ -37,12 +37,12 @@ _UNREAD_FUNCTIONS: Final = ("broken_assumptions", "most_faulty")
 OPTIONAL: Final = (
     *("CLOCK_DRIFT", "DEFAULTS", "FORGEABLE", "LINKS", "PAUSES", "SHARED_CONSTANTS", "STOPS"),
     *("BUCKETS", "CALLS", "FRESH", "GROUPS", "NEEDS_CLUSTER", "SERVICES", "TASKS"),
-    *("AWAIT_LINES", "CAUGHT_CALLS", "SETTINGS", "TUNED_TIMERS"),
+    *("AWAIT_LINES", "CAUGHT_CALLS", "COMPARED", "SETTINGS", "TUNED_TIMERS"),
     *("TIME_BOUNDS", "UPGRADES", "VOLATILE_OUTPUTS", *_UNREAD_FUNCTIONS),
 )
 """What the runtime looks for in a module, and only some modules have."""
 
-_MAY_BE_MISSING: Final = ("__all__", "AWAIT_LINES", "CAUGHT_CALLS")
+_MAY_BE_MISSING: Final = ("__all__", "AWAIT_LINES", "CAUGHT_CALLS", "COMPARED")
 """Earlier compilers did not write these, and no step depends on them."""
 
 _UPGRADE_CODE: Final = re.compile(r"UPGRADES_*|_(version|migration)_[0-9a-f]{8}")
@@ -126,6 +126,7 @@ def _differences(text: str, emitted: str, *, upgrades_known: bool) -> Iterator[_
     roles = _mentioned([assigned(reference, "ROLES") or ast.Pass()])
     tree = _normalized(text)
     mentioned = _mentioned([tree])
+    _drop_newer_tables(tree, reference)
     _drop_validated_upgrade_code(tree, reference)
     actual, expected = _definitions(tree, roles), _definitions(reference, roles)
     for name in roles & actual.keys():
@@ -150,6 +151,22 @@ def _differences(text: str, emitted: str, *, upgrades_known: bool) -> Iterator[_
         is_optional = name in _MAY_BE_MISSING or name.rstrip("_") in _MAY_BE_MISSING
         if name in unread and name not in actual and not (unused or is_optional):
             yield None, f"`{name}` is missing, {_UNCOVERED}"
+
+
+def _drop_newer_tables(tree: ast.Module, reference: ast.Module) -> None:
+    """Remove the tables that an earlier compiler lacked, also from upgrade code and `__all__`."""
+    present = {node.id for node in ast.walk(tree) if isinstance(node, ast.Name)}
+    dropped = set[object]()
+    functions = [node for node in reference.body if isinstance(node, ast.FunctionDef)]
+    for body in (reference.body, *(function.body for function in functions)):
+        for node in list(body):
+            if isinstance(node, ast.AnnAssign) and isinstance(node.target, ast.Name):
+                name = node.target.id
+                if name.rstrip("_") in _MAY_BE_MISSING and name not in present:
+                    body.remove(node)
+                    dropped.add(name)
+    if isinstance(exported := assigned(reference, "__all__"), ast.List):
+        exported.elts = [one for one in exported.elts if ast.literal_eval(one) not in dropped]
 
 
 def _drop_validated_upgrade_code(tree: ast.Module, reference: ast.Module) -> None:
