@@ -9,7 +9,7 @@ import pytest
 from accordant.cache import Cache, key_of, keys
 from accordant.cache.store import Store
 from accordant.native import build
-from hypothesis import HealthCheck, example, given, settings
+from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
@@ -55,17 +55,25 @@ OPTIONS = [(), ("--only=arrives",), ("--only=asked",), ("--liveness-states=3",),
 HURRIED = [("--search=0.001",), ("--timeout=0.001",)]
 
 
-@pytest.mark.ci
+@pytest.mark.slow
 @settings(max_examples=examples(25), deadline=None, suppress_health_check=list(HealthCheck))
 @given(
     st.sampled_from([*edits(RETRY), *edits(ONCE)]),
     st.sampled_from(OPTIONS + HURRIED),
     st.sampled_from(OPTIONS),
 )
-@example((RETRY, RETRY.replace("to Server\n        arm retry", "to Server")), (), ())
-@example((RETRY, RETRY), (), ("--liveness-states=3",))
 def test_a_warm_cache_changes_no_verdict(edit, earlier, options):
-    original, edited = edit
+    compare_warm_with_cold(*edit, earlier, options)
+
+
+@pytest.mark.ci
+def test_a_warm_cache_hides_neither_a_lost_timer_nor_a_lower_limit():
+    without_timer = RETRY.replace("to Server\n        arm retry", "to Server")
+    compare_warm_with_cold(RETRY, without_timer, (), ())
+    compare_warm_with_cold(RETRY, RETRY, (), ("--liveness-states=3",))
+
+
+def compare_warm_with_cold(original, edited, earlier, options):
     assert verdicts(original)[0] == 0
     verdicts(edited, "--search=2", *earlier)
     code, claims = verdicts(edited, "--search=2", *options)

@@ -60,7 +60,7 @@ def test_the_banks_keep_the_sum(tmp_path: Path) -> None:
     assert "no transfer is half done" in printed
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_words_are_counted_as_in_a_sequential_run(tmp_path: Path) -> None:
     text = tmp_path / "text"
     text.mkdir()

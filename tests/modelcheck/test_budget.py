@@ -136,7 +136,7 @@ def test_duplicates_are_bounded_if_they_are_counted():
     assert decided(TALLY) == ["1 Voter, 1 Counter, integers -8..8, up to 1 duplicate"]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.parametrize("clause", ["", " when stable"])
 def test_resends_wait_so_that_replies_have_room(clause):
     text = TWO_CALLS.replace("finishes:", f"finishes{clause}:")

@@ -22,7 +22,6 @@ SLOW = {
     "passed_once",
     "resent_reading",
     "same_question",
-    "two_resent_terms",
 }
 
 

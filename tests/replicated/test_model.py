@@ -299,8 +299,8 @@ class Model(RuleBasedStateMachine):
         await self.nodes.start(self.deployed(Shop))
 
 
-@pytest.mark.ci
-@pytest.mark.parametrize(("size", "examples"), [(1, 8), (3, 12)])
+@pytest.mark.ci_cases("1-3")
+@pytest.mark.parametrize(("size", "examples"), [(1, 3), (1, 8), (3, 12)])
 def test_a_replicated_object_behaves_like_a_plain_one(
     size: int, examples: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:

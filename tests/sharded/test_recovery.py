@@ -132,7 +132,7 @@ def test_a_group_that_goes_back_with_the_directory_is_refused(other):
             assert list(everything(store).values()).count(7) == rows("b")
 
 
-@pytest.mark.ci_cases("get")
+@pytest.mark.ci
 @pytest.mark.parametrize("first", ["get", "keys", "backup", "check"])
 def test_a_directory_that_goes_back_is_reminded_of_a_restore(store, other, calls, first):
     store.backup("file")

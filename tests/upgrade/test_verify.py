@@ -93,7 +93,7 @@ def test_rolling_back_needs_the_reverse_migration() -> None:
 @pytest.mark.parametrize(
     ("old", "new"),
     [
-        pytest.param(specs.GRANTING, specs.REFUSING, id="meaning", marks=slow),
+        pytest.param(specs.GRANTING, specs.REFUSING, id="meaning"),
         pytest.param(specs.READ_ONE, specs.READ_MAJORITY, id="quorums"),
     ],
 )

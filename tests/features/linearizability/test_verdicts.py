@@ -188,7 +188,7 @@ role Node:
 """
     model = model_of(text)
     (claim,) = model.linearizabilities
-    for seconds in (10.0, 300.0):  # it searches the large instances for a share of the time
+    for seconds in (2.0, 10.0, 300.0):  # it searches the large instances for a share of the time
         verdict = decide(model, claim, seconds, 100)
         assert isinstance(verdict, Unknown)
         if "more than" in verdict.reason:
