@@ -90,6 +90,10 @@ def roll_back():
     for alias in connections:
         with transfer():
             transaction.set_rollback(True, using=alias)
+    with transfer():
+        with suppress(IntegrityError), transaction.atomic():
+            Account.objects.create(id=0, balance=0)
+        transaction.set_rollback(True)
     with pytest.raises(Aborted), transfer() as begun:
         databases.outcome(begun.id)
     with pytest.raises(Aborted, match="closed"), transfer():

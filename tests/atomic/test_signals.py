@@ -1,5 +1,6 @@
 """The exception of a signal handler is neither lost nor mistaken for a rollback."""
 
+import faulthandler
 import gc
 import signal
 import threading
@@ -72,3 +73,15 @@ def test_a_signal_ends_a_wait_for_the_server(bank, databases, driver):
         with pytest.raises(TimeLimit), transfer(databases, both):
             run(both[1], "INSERT INTO notes VALUES (1)")
     assert (bank.moved(), bank.prepared()) == ((0, 0), [])
+
+
+def test_a_block_keeps_a_handler_that_is_written_in_c(bank, databases, tmp_path):
+    with raising(TimeLimit), (tmp_path / "stacks").open("w") as file:
+        faulthandler.register(signal.SIGUSR1, file, all_threads=False, chain=True)
+        try:
+            bank.transfer(databases)
+            with pytest.raises(TimeLimit):
+                interrupt()
+        finally:
+            faulthandler.unregister(signal.SIGUSR1)
+    assert "in interrupt" in (tmp_path / "stacks").read_text()

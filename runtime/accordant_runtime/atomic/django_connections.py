@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from importlib import import_module
 from typing import Any, Final
@@ -63,6 +63,8 @@ class DjangoParticipant(Participant):
         # After a signal at the very edge of the block, the garbage collector calls this, anywhere.
         if self._atomic not in _db.connections[connection.alias].atomic_blocks:
             return
+        with suppress(ValueError):  # the block may have cleared the list
+            connection.execute_wrappers.remove(_forget_failure)
         self.callbacks = [entry[1] for entry in connection.run_on_commit]
         connection.run_on_commit = []
         connection.needs_rollback = not committed
@@ -93,6 +95,17 @@ class DjangoParticipant(Participant):
         atomic.__enter__()
         self._atomic = atomic
         self._connection.rollback_exc = None  # Django keeps that of an earlier transaction
+        self._connection.execute_wrappers.insert(0, _forget_failure)
+
+
+def _forget_failure(
+    execute: Callable[..., object], sql: str, parameters: object, many: bool, context: Any
+) -> object:
+    """Django also keeps a failure after a rollback to a savepoint, which comes through here."""
+    connection = context["connection"]
+    if not connection.needs_rollback:
+        connection.rollback_exc = None
+    return execute(sql, parameters, many, context)
 
 
 def _check(connection: Any) -> None:

@@ -6,6 +6,7 @@ would take it for a failure of their own. Only a wrapper around the handler can 
 
 from __future__ import annotations
 
+import os
 import signal
 import threading
 from collections.abc import Callable
@@ -16,6 +17,16 @@ from typing import Final, TypeAlias, TypeVar
 _T = TypeVar("_T")
 _Handler: TypeAlias = Callable[[int, FrameType | None], object]
 _NUMBERS: Final = tuple(signal.valid_signals())
+_ACTION_BYTES: Final = 1024
+"""More than a `struct sigaction` has on any system. Its content is only passed back."""
+
+_sigaction: Callable[[int, object, object], int] | None
+try:
+    import ctypes
+
+    _sigaction = ctypes.PyDLL(None).sigaction if os.name == "posix" else None
+except (ImportError, OSError, AttributeError):  # a Python without ctypes, or a static build
+    _sigaction = None
 
 
 class Signals:
@@ -35,15 +46,16 @@ class Signals:
             for number in _NUMBERS:
                 if callable(handler := signal.getsignal(number)):
                     wrapper = partial(self._handle, handler)
-                    wrapped.append((number, handler, wrapper))
-                    _install(number, wrapper)
+                    action = _read_action(number)
+                    wrapped.append((number, handler, wrapper, action))
+                    _install(number, wrapper, action)
             return work()
         finally:
             self._defers = True
             try:
-                for number, handler, wrapper in wrapped:
+                for number, handler, wrapper, action in wrapped:
                     if signal.getsignal(number) is wrapper:
-                        signal.signal(number, handler)
+                        _install(number, handler, action)
             finally:
                 self._defers = False
             self.check()
@@ -71,9 +83,25 @@ class Signals:
                 raise
 
 
-def _install(number: int, handler: _Handler) -> None:
+def _read_action(number: int) -> object:
+    """Return the operating system's `struct sigaction` for a signal; None if it cannot be read."""
+    if _sigaction is None:
+        return None
+    action = ctypes.create_string_buffer(_ACTION_BYTES)
+    return action if _sigaction(number, None, action) == 0 else None
+
+
+def _install(number: int, handler: _Handler, action: object) -> None:
+    """Replace only Python's handler.
+
+    By itself, `signal.signal` also undoes `siginterrupt`, which asyncio and Gunicorn use, and
+    removes a handler that C code has installed, such as that of `faulthandler`.
+    """
     try:
         signal.signal(number, handler)
     except ValueError as error:
         if "main interpreter" not in str(error):  # in any other, no handler runs
             raise
+    finally:
+        if _sigaction is not None and action is not None:
+            _sigaction(number, action, None)
