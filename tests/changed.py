@@ -70,7 +70,9 @@ def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("touched"):
         config.option.changed = True
     if config.getoption("changed"):
-        config.stash[CHANGED] = changed_files(config.getoption("since"))
+        config.stash[CHANGED] = changed_files(since := config.getoption("since"))
+        if config.getoption("touched") and not config.stash[CHANGED]:
+            raise pytest.UsageError(f"nothing has changed since {since}; give --since COMMIT")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

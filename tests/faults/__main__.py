@@ -21,6 +21,8 @@ from tests.faults.trial import Outcome, run_tests, try_fault
 
 
 def named(pattern: str) -> dict[str, Fault]:
+    if pattern.endswith(".toml"):
+        pattern = Path(pattern).stem
     return {
         name: fault
         for name, fault in faults().items()
@@ -34,8 +36,11 @@ def main() -> int:
     parser.add_argument("--no-control", action="store_true", help="do not run the unchanged code")
     options = parser.parse_args()
     chosen = {}
-    for pattern in options.names:
-        chosen |= named(pattern) or parser.error(f"no fault is called {pattern}")
+    try:
+        for pattern in options.names:
+            chosen |= named(pattern) or parser.error(f"no fault is called {pattern}")
+    except ValueError as error:
+        parser.error(str(error))
     caught = []
     with tempfile.TemporaryDirectory() as folder:
         copy = copy_checkout(Path(folder))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tomllib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from importlib.util import cache_from_source
@@ -29,11 +30,16 @@ class Stale(Exception):
 
 def faults(folder: Path = Path(__file__).parent) -> dict[str, Fault]:
     """Return the faults by their names, each of which begins with its file's stem and a slash."""
-    return {
-        f"{path.stem}/{name}": fault
-        for path in sorted(folder.glob("*.toml"))
-        for name, fault in msgspec.toml.decode(path.read_bytes(), type=dict[str, Fault]).items()
-    }
+    found = {}
+    for path in sorted(folder.glob("*.toml")):
+        place = path.name
+        try:
+            for name, table in tomllib.loads(path.read_text("utf-8-sig")).items():
+                place = f"{path.name}, [{name}]"
+                found[f"{path.stem}/{name}"] = msgspec.convert(table, Fault)
+        except (ValueError, msgspec.ValidationError) as error:
+            raise ValueError(f"{place}: {error}; see Known faults in CONTRIBUTING.md") from None
+    return found
 
 
 def edited(fault: Fault, root: Path) -> dict[Path, str]:

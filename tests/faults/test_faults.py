@@ -26,6 +26,12 @@ def test_every_edit_applies():
     assert stale == {}
 
 
+def test_an_incomplete_fault_is_named(tmp_path):
+    (tmp_path / "wire.toml").write_text("[no_checksum]\nedits = []\n")
+    with pytest.raises(ValueError, match=r"wire.toml, \[no_checksum\]: .*`bug`"):
+        faults(tmp_path)
+
+
 def test_the_advisories_have_what_the_faults_quote():
     page = (ROOT / "docs/advisories.md").read_text("utf-8")
     assert [name for name, fault in FAULTS.items() if fault.advisory not in page] == []
