@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import contextmanager
+import sqlite3
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from datetime import datetime, time
 from decimal import Decimal
@@ -12,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from accordant.pipeline.files.modules import emitted, module_of
-from accordant_runtime import HostOptions, start
+from accordant_runtime import HostOptions, TaskEnded, start
 from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.load import load
 from accordant_runtime.payloads import PREFIX, pack
@@ -273,3 +274,83 @@ def test_a_comparison_finds_equal_payloads_equal(module, tmp_path):
     ) as node:
         assert node.call(module.Match(Decimal("1.00")), module.Matched).same
         assert not node.call(module.Match(Decimal("1.01")), module.Matched).same
+
+
+@pytest.mark.ci
+def test_a_restored_backup_makes_no_second_row(module, tmp_path):
+    url = f"sqlite:///{tmp_path}/store.db"
+    with earlier_release(), caller(module, url) as node:
+        first_note(node, Decimal("2.0"), "old")
+    with (
+        caller(module, url) as node,
+        closing(sqlite3.connect(tmp_path / "store.db")) as live,
+        closing(sqlite3.connect(":memory:")) as backup,
+    ):
+        live.backup(backup)
+        first_note(node, Decimal("1.0"), "lost")
+        backup.backup(live)
+        first_note(node, "any call", "notices the restore")
+        assert first_note(node, Decimal("2.00"), "new") == "old"
+        with caller(module, url) as other:
+            first_note(other, Decimal("1.00"), "other")
+        assert first_note(node, Decimal("1.0"), "new") == "other"
+
+
+ANSWERS = """protocol Answers
+opaque Key
+request Set(key: Key, number: int)
+request Get(key: Key)
+request Take(id: int, key: Key)
+output Got(key: Key, number: int)
+output Won(key: Key)
+output Lost(id: int)
+service Store:
+    taken: set Key
+    operation take(key: Key): option Key:
+        if key in taken: return none
+        taken += {key}
+        return some key
+    operation free(key: Key): taken -= {key}
+role Front:
+    async on request Take(id, key) by id:
+        if id = 0:
+            await Store.free(key)
+            output Lost(id)
+        else:
+            let won = await Store.take(key)
+            if won is some own: output Won(own)
+role Keeper:
+    durable numbers: map Key to int
+    timer look(key: Key) after 1 to 1
+    on request Set(key, number): numbers[key] := number
+    on request Get(key): arm look(key)
+    on timeout look(key): output Got(key, numbers[key])
+"""
+
+
+@pytest.mark.ci
+def test_calls_for_two_old_rows_each_get_their_own_answer(tmp_path):
+    spec = module_of(compile_text(ANSWERS).protocol)
+    with earlier_release(), start(spec, "k", data=tmp_path, role="Keeper") as node:
+        node.request(spec.Set(Decimal("3.0"), 1))
+        node.request(spec.Set(Decimal("3.00"), 2))
+
+    async def main():
+        async with start(spec, "k", data=tmp_path, role="Keeper") as node:
+            requests = (spec.Get(Decimal(text)) for text in ("3.0", "3.00", "3"))
+            return await asyncio.gather(*(node.call(one, spec.Got) for one in requests))
+
+    assert [answer.number for answer in asyncio.run(main())] in ([1, 2, 1], [1, 2, 2])
+
+
+@pytest.mark.ci
+def test_an_output_in_the_services_spelling_answers_only_its_own_request(tmp_path):
+    spec = module_of(compile_text(ANSWERS).protocol)
+
+    async def main():
+        async with caller(spec, f"sqlite:///{tmp_path}/store.db") as node:
+            await node.call(spec.Take(0, Decimal("1.0")), spec.Lost)
+            calls = (node.call(spec.Take(id, Decimal("1.00")), spec.Won) for id in (1, 2))
+            return await asyncio.gather(*calls, return_exceptions=True)
+
+    assert {type(one) for one in asyncio.run(main())} == {spec.Won, TaskEnded}

@@ -234,6 +234,9 @@ class ServiceCalls:
     def _went_back(self, service: str, reason: str) -> None:
         """Report a state that is older than one which was seen; from any thread."""
         self._older_states[service] += 1
+        connection = self._connections.get(service)
+        if connection is not None and (spellings := self._spellings.get(connection)):
+            spellings.went_back()
         self._host.logger.error(
             "service went back to an older state",
             service=service,

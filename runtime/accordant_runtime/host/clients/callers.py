@@ -80,6 +80,7 @@ class Waiting:
 
 
 _ByValues: TypeAlias = dict[Hashable, dict[Waiting, None]]
+_Agree: TypeAlias = Callable[[Message, Message], bool]
 
 
 class Callers:
@@ -88,6 +89,7 @@ class Callers:
     def __init__(self, module: Module, node: NodeId, role: str, spellings: NodeSpellings) -> None:
         self.tasks = Tasks(module, role, spellings)
         self._unspelled = spellings.unspelled
+        self._as_keyed = spellings.as_keyed
         self.answered = False
         self._module = module
         self._node = node
@@ -259,12 +261,22 @@ class Callers:
         origin = self._undelivered.popleft()
         for names, by_values in self._waiting.get(type(output), {}).items():
             for waiting in by_values.get(_values(self._unspelled(output), names), ()):
-                if not _may_answer(waiting, output, origin, position):
+                if not _may_answer(waiting, output, origin, position, self._agree):
                     continue
+                is_foreign = origin is None or origin is not waiting.follows
+                if names and is_foreign and not self._agree(waiting.request, output):
+                    continue  # it is about another old row with an equal key
                 if _is_second_choice(waiting, output, origin):
                     waiting.held.append(output)
                 elif _offer(waiting, output):
                     self.answered = True
+
+    def _agree(self, request: Message, output: Message) -> bool:
+        """Whether the fields of the same name are equal, however they are spelled."""
+        names = _common(type(request), type(output))
+        if _values(request, names) == _values(output, names):
+            return True
+        return _values(self._as_keyed(request), names) == _values(self._as_keyed(output), names)
 
     def give_up(self, run: Origin) -> None:
         """Fail the callers of a run that cannot get past its `problem`."""
@@ -302,7 +314,9 @@ class Callers:
         waiting.answer.set_exception(error)
 
 
-def _may_answer(waiting: Waiting, output: Message, origin: Origin | None, position: int) -> bool:
+def _may_answer(
+    waiting: Waiting, output: Message, origin: Origin | None, position: int, agree: _Agree
+) -> bool:
     """Whether an output that fits a caller can be the answer to its request."""
     if waiting.position is None:
         return False
@@ -323,21 +337,20 @@ def _may_answer(waiting: Waiting, output: Message, origin: Origin | None, positi
             return False  # it comes from another run of the same task
         if origin is not None and origin.task and origin.task.request is type(waiting.request):
             return _selects(waiting, type(output))  # it may answer a request from before a pause
-    elif _is_answer_to(origin, output, type(waiting.request)):
+    elif _is_answer_to(origin, output, type(waiting.request), agree):
         return waiting.where is not None and own is not None and run is None
     return own is not None or waiting.repeats or _selects(waiting, type(output))
 
 
-def _is_answer_to(origin: Origin, output: Message, competitor: type) -> bool:
+def _is_answer_to(origin: Origin, output: Message, competitor: type, agree: _Agree) -> bool:
     """Whether an output answers the request that made it, and is thus not meant for another.
 
     Its caller may have named no class, but it expects the same as a `competitor` of its own class.
     """
     request = origin.request
     assert request is not None
-    names = _common(type(request), type(output))
     expected = type(output) in origin.awaited or type(request) is competitor
-    return expected and _values(request, names) == _values(output, names)
+    return expected and agree(request, output)
 
 
 def _is_second_choice(waiting: Waiting, output: Message, origin: Origin | None) -> bool:

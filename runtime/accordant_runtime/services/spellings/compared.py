@@ -123,9 +123,14 @@ class Compared:
 
         return self._replaced(shape, value, choose)
 
-    def unspelled(self, shape: Shape, value: Any) -> Any:
-        """Return a stand-in that is the same for equal values. It serves only for comparing."""
-        return self._replaced(shape, value, lambda found: found.digest.encode())
+    def unspelled(self, shape: Shape, value: Any, apart: Spellings) -> Any:
+        """Return a stand-in for comparing, the same for equal values unless they are `apart`."""
+
+        def choose(found: Found) -> bytes:
+            is_other_key = found.spelling in apart.get(found.digest, [])[1:]
+            return f"{found.digest} {found.spelling if is_other_key else ''}".encode()
+
+        return self._replaced(shape, value, choose)
 
     def _replaced(self, shape: Shape, value: Any, choose: Callable[[Found], bytes | None]) -> Any:
         if (found := self._found(shape, value)) is not None:

@@ -79,10 +79,18 @@ class NodeSpellings:
 
     def unspelled(self, message: Message) -> Message:
         """Return a stand-in for a request or an output, whose fields are equal for equal values."""
+        return self._stand_in(message, {})
+
+    def as_keyed(self, message: Message) -> Message:
+        """Like `unspelled`, but spellings that are known to be different keys stay different."""
+        return self._stand_in(message, self._apart)
+
+    def _stand_in(self, message: Message, apart: Spellings) -> Message:
         detect = self._matched.get(type(message))
         if detect is None or not detect(message):
             return message
-        stand_in: Message = self._anywhere.unspelled(self._types.of_class(type(message)), message)
+        shape = self._types.of_class(type(message))
+        stand_in: Message = self._anywhere.unspelled(shape, message, apart)
         return stand_in
 
     def keep_apart(self, owner: str, stored: Spellings) -> None:

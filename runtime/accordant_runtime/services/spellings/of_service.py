@@ -76,6 +76,7 @@ class ServiceSpellings:
         self._turn = asyncio.Lock()
         self._waiting: dict[bool, Spellings] = {False: {}, True: {}}  # by `are_stored`
         self._has_warned = False
+        self._is_stale = False
 
     async def arguments(self, operation: str, given: Values) -> Values:
         """Return equal arguments, as the service must get them. Raises like a call."""
@@ -97,12 +98,20 @@ class ServiceSpellings:
         if shape is not None and self._in_result[operation](result):
             await self._entries(self._compared.spellings([(shape, result)]), are_stored=True)
 
+    def went_back(self) -> None:
+        """Learn that the place has an older state, and so an older register; from any thread."""
+        self._is_stale = True
+
     def close(self) -> None:
         """Stop scanning."""
         if self._scanning is not None:
             self._scanning.cancel()
 
     async def _entries(self, offers: Spellings, *, are_stored: bool) -> Spellings:
+        if self._is_stale and (self._scanning is None or self._scanning.done()):
+            self._is_stale = False
+            self._scanning = None
+            self._cache.clear()
         if (known := self._cached(offers)) is not None:
             return known
         try:
