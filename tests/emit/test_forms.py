@@ -168,6 +168,28 @@ def test_effects_have_the_value_at_their_statement() -> None:
     ]
 
 
+def test_an_output_does_not_see_a_later_assignment() -> None:
+    spec = compiled_text(
+        "protocol Tickets\nrequest Take\noutput Ticket(n: int)\nrole Desk:\n    count: int\n"
+        "    on request Take:\n        output Ticket(count)\n        count += 1\n"
+    )
+    module = loaded_text(emit(spec, spec_path="tickets.accord", proved=False), "tickets")
+    desk = module.Desk("d", module.Cluster(desk=("d",)))
+    assert desk.request(module.Take()) == [module.Tell(module.Ticket(0))]
+
+
+def test_a_durable_state_survives_a_restart() -> None:
+    spec = compiled_text(
+        "protocol Vote\nrequest Cast\nrole Voter:\n    durable state\n"
+        "    state Fresh (initial):\n        on request Cast: become Voted\n    state Voted\n"
+    )
+    module = loaded_text(emit(spec, spec_path="vote.accord", proved=False), "vote")
+    cluster = module.Cluster(voter=("v",))
+    effects = module.Voter("v", cluster).request(module.Cast())
+    writes = [write for persist in effects for write in persist.writes]
+    assert module.Voter("v", cluster, writes).request(module.Cast()) is None
+
+
 def test_what_was_assigned_is_read_after() -> None:
     node = worker()
     assert told(node.request(forms.Cheer())) == [forms.Felt(forms.Mood.TENSE)]

@@ -108,6 +108,14 @@ def test_a_liveness_counterexample_has_a_loop() -> None:
     assert found["loop"] == len(found["states"]) - 1  # no client asks, so nothing more happens
 
 
+def test_the_loop_begins_after_the_steps_that_lead_to_it() -> None:
+    claim = "eventually freed: forall s: Store: s.kept != none leads to s.kept = none\n"
+    Path("x.accord").write_text(f"{ONCE}\n{claim}")
+    assert accordant.verify("x.accord", itf="out", jobs=1).status == "refuted"
+    found = trace("x_freed")
+    assert found["loop"] == len(found["states"]) - 1 > 0
+
+
 def test_an_unwritable_directory_is_an_error() -> None:
     Path("x.accord").write_text(FORGETFUL)
     result = run("explore", "x.accord", "--itf", "x.accord")

@@ -159,6 +159,29 @@ def test_an_infinite_quantifier_is_undecided_and_no_violation():
     assert (found.violation, list(found.undecided)) == (None, ["s"])
 
 
+def test_pending_messages_are_in_the_order_of_their_sends():
+    text = (
+        "network fifo\nmessage A\nmessage B\nrequest Go\nrole N single:\n    durable gone: bool\n"
+        "    on request Go when not gone:\n        gone := true\n"
+        "        send A to self\n        send B to self\n    on A: pass\n    on B: pass\n"
+        "safety s: not pending A before pending B"
+    )
+    assert search(Machine(Spec(source(text)))).violation is not None
+
+
+def test_a_counterexample_may_need_any_order_of_a_loop_over_a_set():
+    text = (
+        "network fifo\nenum Key: x, y\nmessage A(key: Key)\nrequest Go\nrole N single:\n"
+        "    durable gone: bool\n    on request Go when not gone:\n        gone := true\n"
+        "        for key in Key: send A(key) to self\n    on A(_): pass\n"
+    )
+    for first, second in ("xy", "yx"):
+        claim = f"safety s: not pending A({first}) before pending A({second})"
+        compiled, report = verified(text + claim)
+        assert report.status == "refuted"
+        assert interpret(compiled, report).disagreement is None
+
+
 def test_a_message_to_nobody_is_not_evaluated():
     text = """request Go
 message M(x: int)

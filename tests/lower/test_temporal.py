@@ -88,6 +88,14 @@ def test_the_meaning_of_a_claim(
     )
 
 
+@pytest.mark.ci
+def test_only_the_first_occurrences_decide_the_order(tmp_path: Path) -> None:
+    claim = f"Node is Done and {ORDER}"
+    text = EVENTS.format(first=TWO + NEXT + ONE, second=TWO, claim=claim)
+    spec = written(tmp_path, text.replace("    on Note(_): pass\n", ""))
+    assert accordant.verify(spec, jobs=1).status == "refuted"
+
+
 @pytest.mark.slow
 def test_the_shop_is_proved_from_safety_alone() -> None:
     assert accordant.verify(SHOP, jobs=1).status == "proved"

@@ -128,6 +128,27 @@ def test_a_next_value_in_a_loop_refutes_nothing(text: str) -> None:
     assert isinstance(decided(text), Possible)
 
 
+def test_a_pass_names_the_bound_on_a_loop_that_takes_next_values() -> None:
+    """The claim is false after 29 requests, which no instance has the values for."""
+    verdict = decided("""protocol Growing
+counter Index
+request Grow
+role Node single never crashes:
+    used: set Index = {zero}
+    done: bool
+    timer finish
+    on start: arm finish
+    on request Grow:
+        let earlier = used
+        for index in earlier: used += index.next
+    on timeout finish:
+        if size(used) < 30: done := true
+eventually ends: true leads to Node.done
+""")
+    assert isinstance(verdict, Possible)
+    assert verdict.budget == "up to 2 requests"
+
+
 def test_only_a_loop_may_need_further_values() -> None:
     text = edited(
         PINGS,

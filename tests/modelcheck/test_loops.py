@@ -82,3 +82,16 @@ def test_a_fair_loop_is_found_if_there_is_one(
         kinds = [graph.kinds[number] for _, _, number in found]
         assert all(kind.lasts for kind in kinds)
         assert is_fair(graph, {first, *(to for _, to, _ in found)}, kinds)
+
+
+def test_a_loop_is_found_that_is_fair_only_as_a_whole() -> None:
+    graph = graph_of([AWAITED] * 3, [(at, (at + 1) % 3, AWAITED, 0, True) for at in range(3)])
+    part = fair_part(graph, range(3), graph.can)
+    assert part is not None
+    assert set(part.states) == {0, 1, 2}
+
+
+def test_a_message_that_is_not_sent_again_may_stay_lost() -> None:
+    delivery = 1 << AWAITED.bit_length()
+    graph = graph_of([delivery, 0], [(0, 1, delivery, 0, True)])
+    assert fair_part(graph, [0], graph.can) is not None

@@ -58,6 +58,7 @@ def test_a_test_with_an_index_keeps_its_released_hash():
         ("total += x", "if ask wanted(x): await sleep(1)"),
         ("if ask wanted(x): continue", "let y = x"),
         ("total += x", "if ask wanted(x): pass"),
+        ("if ask wanted(x): pass", "total += x"),
     ],
 )
 def test_an_ask_in_a_parallel_pass_is_refused(lines):
