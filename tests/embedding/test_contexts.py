@@ -135,6 +135,51 @@ def test_work_without_a_caller_sees_no_request(tmp_path):
     }
 
 
+RELAYS = """protocol Relays
+opaque Key
+request Pass(key: Key)
+message Passed(key: Key)
+ask allowed(key: Key): bool
+service Store:
+    operation add(key: Key): bool = true
+role Front:
+    durable last: option Key
+    on request Pass(key):
+        last := some key
+        send Passed(key) to self
+    async on Passed(key) by key:
+        if ask allowed(key): await Store.add(key)
+    async on recover:
+        if last is some key:
+            if ask allowed(key): await Store.add(key)
+"""
+
+
+def test_the_tasks_of_a_message_and_of_recovery_see_no_request(tmp_path):
+    spec = module_of(compile_text(RELAYS).protocol)
+    cluster = tmp_path / "cluster.toml"
+    cluster.write_text(
+        f'protocol = "Relays"\n[nodes.n]\nrole = "Front"\naddress = "127.0.0.1:{_free_port()}"\n'
+    )
+
+    async def seen_after(*requests):
+        TENANT.set("the request that starts the node and sends the message")
+        store = Async()
+        answers = {"allowed": lambda question: store.see("ask", question.key)}
+        async with start(
+            spec, "n", cluster, tmp_path / "n", services={"Store": store}, answers=answers
+        ) as node:
+            for request in requests:
+                await node.request(request)
+            await until(lambda: len(store.seen) >= 2)
+            node.host.kill()
+        return store.seen
+
+    expected = {("ask", "k", None), ("adapter", "k", None)}
+    assert asyncio.run(seen_after(spec.Pass("k"))) == expected
+    assert asyncio.run(seen_after()) == expected
+
+
 def test_an_application_gets_outputs_in_no_requests_context():
     store = Async()
 
@@ -174,6 +219,23 @@ def test_a_replicated_method_sees_no_request(tmp_path):
                 assert await asyncio.gather(method(), method()) == [None, None]
 
     asyncio.run(main())
+
+
+def test_on_loss_sees_the_context_that_has_acquired_the_lock(tmp_path):
+    seen = []
+
+    async def main():
+        TENANT.set("starts the node")
+        cluster = {"n": f"127.0.0.1:{_free_port()}"}
+        async with replicated.start(Observer, "n", cluster, tmp_path, timeout=PATIENCE) as observer:
+            lock = replicated.Lock(observer, "l", on_loss=lambda: seen.append(TENANT.get()))
+            TENANT.set("acquires")
+            await lock.acquire()
+            TENANT.set("stops the node")
+        await until(lambda: seen)
+
+    asyncio.run(main())
+    assert seen == ["acquires"]
 
 
 def failing(key, amount):
