@@ -354,3 +354,31 @@ def test_an_output_in_the_services_spelling_answers_only_its_own_request(tmp_pat
             return await asyncio.gather(*calls, return_exceptions=True)
 
     assert {type(one) for one in asyncio.run(main())} == {spec.Won, TaskEnded}
+
+
+SWAPS = """protocol Swaps
+opaque Price
+request Put(price: Price)
+output Done(price: Price, won: bool)
+service Store:
+    held: option Price
+    operation get(): option Price = held
+    operation swap(old: option Price, new: Price): bool:
+        if held != old: return false
+        held := some new
+        return true
+role Front:
+    async on request Put(price) by price:
+        let old = await Store.get()
+        let won = await Store.swap(old, price)
+        output Done(price, won)
+"""
+
+
+@pytest.mark.ci
+def test_a_module_of_an_earlier_release_swaps_what_it_has_read(tmp_path, monkeypatch):
+    spec = module_of(compile_text(SWAPS).protocol)
+    monkeypatch.delattr(spec, "COMPARED")
+    with caller(spec, f"sqlite:///{tmp_path}/store.db") as node:
+        for text in "1.0", "1.00", "1.00":
+            assert node.call(spec.Put(Decimal(text)), spec.Done, timeout=PATIENCE).won

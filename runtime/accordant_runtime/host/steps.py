@@ -53,6 +53,7 @@ from accordant_runtime.contract import (
 )
 from accordant_runtime.effects import Questions, carrier
 from accordant_runtime.host.application import Application
+from accordant_runtime.host.calls.held_events import HeldEvents
 from accordant_runtime.host.calls.idle_polling import Idling
 from accordant_runtime.host.calls.open_calls import OpenCalls
 from accordant_runtime.host.calls.running_tasks import RunningTasks
@@ -289,6 +290,7 @@ class Steps:
                 self.lateness = self._timers.violations
             self._sleep = Sleep(clock.asleep)
         node.spellings.begin(node.code, self._timers.left)
+        self._held = HeldEvents(node, self._put_back)
         self._states = States(loop, node)
         self._idling = Idling(node, clock, self._fire)
         self._outbox = outbox
@@ -376,6 +378,13 @@ class Steps:
             self._scheduled = True
             self._flush_soon()
 
+    def _put_back(self, events: list[Event]) -> None:
+        """Take held events again, ahead of the later ones that backpressure has delayed."""
+        batch = self._batch
+        delayed = [] if batch.links is None else batch.links.take_delayed()
+        batch.inbox[:0] = events + delayed
+        self.wake()
+
     def _flush_soon(self) -> None:
         """A batch serves many callers, so it must not inherit the context of the first."""
         self._loop.call_soon(self.flush, context=self._node.context.copy())
@@ -433,7 +442,7 @@ class Steps:
         self._idling.close()
         batch = self._batch
         delayed = [] if batch.links is None else batch.links.close()
-        for kind, _, future in (*delayed, *batch.inbox):
+        for kind, _, future in (*self._held.close(), *delayed, *batch.inbox):
             if kind == REQUEST:
                 abandon(future)
         for future, _ in batch.requests:
@@ -514,9 +523,12 @@ class Steps:
         callers = node.callers
         tasks = node.running_tasks if callers.tasks.exist else None
         respelled = node.spellings.detectors
+        passes = self._held.passes if respelled and batch.sites else None
         effects: Effects | None
         for kind, content, about in (
-            islice(inbox, most) if links is None else links.events(inbox, most)
+            filter(passes, islice(inbox, most))
+            if links is None
+            else links.events(inbox, most, passes)
         ):
             if content.__class__ in respelled:
                 content = node.spellings.admit(content)

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import suppress
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -60,6 +60,7 @@ from accordant_runtime.services.connection import (
 )
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.deployment import Deployment
+from accordant_runtime.services.spellings.compared import Spellings
 from accordant_runtime.services.spellings.of_service import Registers, ServiceSpellings
 from accordant_runtime.services.sql.database_urls import as_url
 
@@ -278,6 +279,33 @@ class ServiceCalls:
                 answer = answer._replace(arguments=arguments)
             return await cast(Watches, self._connections[label]).may_differ(answer)
 
+    def unread_spellings(self, event: Message) -> dict[str, Spellings]:
+        """Return, by label, the values to look up before the node may respell an event."""
+        own = self._host.spellings
+        if not self._declarations or not (conflicts := own.conflicts(event)):
+            return {}
+        unread = {}
+        for label in self._declarations:
+            compared = own.compared_by(service_of(label), event)
+            values = {digest: both for digest, both in conflicts.items() if digest in compared}
+            if values and self._must_read(label, values):
+                unread[label] = values
+        return unread
+
+    def _must_read(self, label: str, values: Spellings) -> bool:
+        if label not in self._connections:
+            return label in self._groups
+        spellings = self._spellings_of(label)
+        return spellings is not None and not spellings.has_read(values)
+
+    async def read_spellings(self, label: str, values: Spellings) -> None:
+        """Have the node learn which of some spellings a service keeps apart. Raises `Unknown`."""
+        async with self._attempt(label):
+            if label not in self._connections:
+                await self._open_group(label)
+            if (spellings := self._spellings_of(label)) is not None:
+                await spellings.read(values)
+
     def _spellings_of(self, label: str) -> ServiceSpellings | None:
         """An adapter has none: it gets the values themselves, and its system compares them."""
         host = self._host
@@ -310,11 +338,8 @@ class ServiceCalls:
         label = group_label(service, call.arguments[0])
         return label if label is not None and label in self._groups else service
 
-    async def _open_group(self, label: str, call: Call) -> None:
-        """Open the group that a call goes to. Raises `Unknown`."""
-        if label not in self._groups:
-            missing = group_label(label, call.arguments[0])
-            raise Unknown(f"this node has no URL for {missing}" if missing else NAME_RULE)
+    async def _open_group(self, label: str) -> None:
+        """Open a group that has a URL. Raises `Unknown`."""
         try:
             await self._groups.try_to_open(label)
         except ServiceError as error:
@@ -357,15 +382,13 @@ class ServiceCalls:
             if adapter_error is not None:
                 run.adapter_error = adapter_error
 
-    async def _answer(self, call: Call) -> Message:
-        """Return the request with the answer to a call; raises `Unknown`."""
-        site, host = call.site, self._host
-        label = self._label(call)
+    @asynccontextmanager
+    async def _attempt(self, label: str) -> AsyncIterator[None]:
+        """Limit the wait for a service, and raise `Unknown` for failures that a node survives."""
+        host = self._host
         try:
             async with asyncio.timeout(host.options.call_timeout):
-                if label not in self._connections:
-                    await self._open_group(label, call)
-                result = await self._call(label, site.operation, call.arguments)
+                yield
         except TimeoutError:
             raise Unknown(f"no answer within {host.options.call_timeout:g} s") from None
         except BrokenPlace as error:
@@ -376,6 +399,18 @@ class ServiceCalls:
             if self._halted:
                 raise
             raise Unknown("the call was cancelled") from None
+
+    async def _answer(self, call: Call) -> Message:
+        """Return the request with the answer to a call; raises `Unknown`."""
+        site, host = call.site, self._host
+        label = self._label(call)
+        async with self._attempt(label):
+            if label not in self._connections:
+                if label not in self._groups:
+                    missing = group_label(label, call.arguments[0])
+                    raise Unknown(f"this node has no URL for {missing}" if missing else NAME_RULE)
+                await self._open_group(label)
+            result = await self._call(label, site.operation, call.arguments)
         request = call.answered(site.returns(*(result,)[: len(site.returns.__match_args__)]))
         if self._checks:  # code that uses the cluster must not hear of a node before its host has
             try:

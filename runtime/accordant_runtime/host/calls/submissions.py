@@ -273,7 +273,9 @@ class Submissions:
     async def _attempt(self, claim: Claim) -> None:
         try:
             await self._run(claim)
-        except (Unavailable, HostError):  # the node is ending
+        except (Unavailable, HostError):  # the node is ending, or cannot look up equal keys
+            if not self._host.turns.closed:
+                await asyncio.sleep(POLL)  # or it would claim the row again at once
             self._released.append(Release(claim))
         except Exception as error:  # as in a step, whatever goes wrong is a crash
             self._host.fail(error)

@@ -77,6 +77,8 @@ class Turns:
 
     async def _wait_for_turn(self, request: Message) -> None:
         while not self.closed and (runs := self._tasks.in_the_way(request)):
+            if self._host.service_calls.unread_spellings(request):
+                break  # the run may have another key, which the step finds out (held_events.py)
             await self._sleep(runs[0])
         if self.closed:
             raise self._refusal(request, "the node is stopping, or has ended")
@@ -117,13 +119,20 @@ class Turns:
                 return False
             if not taken.done():
                 taken.set_result(False)
+            self._callers.withdrawn(taken)
         elif not (self.closed and self._tasks.may_start(request)):
             return False
-        elif not taken.done():
-            taken.set_exception(self._refusal(request, "the node is stopping"))
+        else:
+            self.refuse(request, taken, "the node is stopping")
+        return True
+
+    def refuse(self, request: Message, taken: asyncio.Future[bool], reason: str) -> None:
+        """Raise `Unavailable` in the caller of a request that will not be stepped."""
+        self._unstepped.discard(taken)
+        if not taken.done():
+            taken.set_exception(self._refusal(request, reason))
             taken.exception()  # an application need not await its requests
         self._callers.withdrawn(taken)
-        return True
 
     def close(self) -> None:
         """Start no more tasks, and fail the requests that wait."""

@@ -165,14 +165,17 @@ class Links:
 
     # --- steps ---------------------------------------------------------------------------------
 
-    def events(self, inbox: list[Event], most: int) -> Iterator[Event]:
+    def events(
+        self, inbox: list[Event], most: int, passes: Callable[[Event], bool] | None = None
+    ) -> Iterator[Event]:
         """Yield the events that may be stepped now, and take them and the delayed from `inbox`.
 
         A message is counted as consumed when the caller returns for the next event. Before that it
-        may commit earlier steps, and that commit must not include the message.
+        may commit earlier steps, and that commit must not include the message. An event for which
+        `passes` is false is neither yielded nor consumed.
         """
         loopback = self._loopback
-        for event in self._admitted(inbox, most):
+        for event in filter(passes, self._admitted(inbox, most)):
             if event[0] != LINKED:
                 yield event
                 continue
@@ -367,6 +370,11 @@ class Links:
             alarm.cancel()
         for channel in self.channels.values():
             channel.incoming.close()
+        return self.take_delayed()
+
+    def take_delayed(self) -> list[Event]:
+        """Remove and return the delayed events, those of each source in their order."""
+        self._queue = None
         delayed, self._delayed = self._delayed, {}
         return [event for queue in delayed.values() for event in queue]
 

@@ -37,11 +37,17 @@ class Found(NamedTuple):
 
 
 class Compared:
-    """The opaque types that some roles have as keys, or that the table `COMPARED` lists."""
+    """The opaque types that some roles have as keys, or that the table `COMPARED` lists.
+
+    Without that table, any role may compare the keys of another with `=`. So a type is then either
+    respelled in all roles or in none.
+    """
 
     def __init__(self, module: Module, roles: Iterable[str]) -> None:
         self._module = module
         self._types = Types(module)
+        if optional_table(module, "COMPARED") is None:
+            roles = module.ROLES
         self.names = frozenset(name for role in roles for name in self._of_role(role))
 
     def _of_role(self, role: str) -> Iterator[str]:

@@ -22,11 +22,13 @@ class NodeSpellings:
     """
 
     def __init__(self, module: Module, role: str, logger: Any) -> None:
+        self._module = module
         self._role = role
         self._logger = logger
         self._types = Types(module)
         self._own = Compared(module, [role])
         self._anywhere = Compared(module, module.ROLES)
+        self._of_services: dict[str, Compared] = {}
         self._answers = self._types.answers()
         self.detectors = self._detectors(self._own, module.REQUESTS, module.MESSAGES)
         self._matched = self._detectors(self._anywhere, module.REQUESTS, module.OUTPUTS)
@@ -45,13 +47,36 @@ class NodeSpellings:
         self._code = code
         self._timers = timers
 
-    def admit(self, event: Message) -> Message:
-        """Return a request, outcome or message as it must be stepped."""
+    def _given(self, event: Message) -> Spellings:
+        """Return the spellings within an event, of the types that the node compares."""
         detect = self.detectors.get(type(event))
         if detect is None or not detect(event):
+            return {}
+        return self._own.spellings([(self._types.of_class(type(event)), event)])
+
+    def conflicts(self, event: Message) -> Spellings:
+        """Return the values that `admit` would respell, with the node's and the new spellings."""
+        given = self._given(event)
+        if given and self._should_read(given):
+            self._read_state()
+        conflicts = {}
+        for digest, spellings in given.items():
+            known = self._known.get(digest, spellings[:1])
+            if (both := merged(known, spellings, are_stored=True)) != known:
+                conflicts[digest] = both
+        return conflicts
+
+    def compared_by(self, service: str, event: Message) -> Spellings:
+        """Return the spellings within an event, of the types that a service compares."""
+        if service not in self._of_services:
+            self._of_services[service] = Compared(self._module, [service])
+        return self._of_services[service].spellings([(self._types.of_class(type(event)), event)])
+
+    def admit(self, event: Message) -> Message:
+        """Return a request, outcome or message as it must be stepped."""
+        if not (given := self._given(event)):
             return event
         shape = self._types.of_class(type(event))
-        given = self._own.spellings([(shape, event)])
         if self._should_read(given):
             self._read_state()
         admitted: Message = self._admit(shape, event, given)

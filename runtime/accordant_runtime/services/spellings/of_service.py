@@ -77,6 +77,7 @@ class ServiceSpellings:
         self._waiting: dict[bool, Spellings] = {False: {}, True: {}}  # by `are_stored`
         self._has_warned = False
         self._is_stale = False
+        self._has_scanned = False
 
     async def arguments(self, operation: str, given: Values) -> Values:
         """Return equal arguments, as the service must get them. Raises like a call."""
@@ -98,6 +99,15 @@ class ServiceSpellings:
         if shape is not None and self._in_result[operation](result):
             await self._entries(self._compared.spellings([(shape, result)]), are_stored=True)
 
+    def has_read(self, values: Spellings) -> bool:
+        """Whether `learned` has got the entries of some values. A scan may still add to them."""
+        return self._has_scanned and not self._is_stale and values.keys() <= self._cache.keys()
+
+    async def read(self, values: Spellings) -> None:
+        """Pass the entries of some values to `learned`, and offer nothing. Raises like a call."""
+        if not await self._entries({digest: [] for digest in values}, are_stored=False):
+            self._learned(values)  # without a register, each spelling has its own row
+
     def went_back(self) -> None:
         """Learn that the place has an older state, and so an older register; from any thread."""
         self._is_stale = True
@@ -110,6 +120,7 @@ class ServiceSpellings:
     async def _entries(self, offers: Spellings, *, are_stored: bool) -> Spellings:
         if self._is_stale and (self._scanning is None or self._scanning.done()):
             self._is_stale = False
+            self._has_scanned = False
             self._scanning = None
             self._cache.clear()
         if (known := self._cached(offers)) is not None:
@@ -136,7 +147,9 @@ class ServiceSpellings:
 
     def _cached(self, offers: Spellings) -> Spellings | None:
         """A spelling that a cached entry lacks may have been added since."""
-        known = {digest: self._cache.get(digest, []) for digest in offers}
+        if offers and not self.has_read(offers):
+            return None
+        known = {digest: self._cache[digest] for digest in offers}
         is_complete = all(
             merged(known[digest], own, are_stored=True) == known[digest]
             for digest, own in offers.items()
@@ -161,6 +174,8 @@ class ServiceSpellings:
         def ended(task: asyncio.Task[None]) -> None:
             if task.cancelled() or task.exception() is not None:
                 self._scanning = None
+            elif task is self._scanning:
+                self._has_scanned = True
 
         if self._scanning is None:
             self._scanning = asyncio.create_task(self._scan())
