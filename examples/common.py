@@ -106,7 +106,7 @@ def finish(work: Coroutine[Any, Any, T]) -> T:
 @contextmanager
 def provided(data: Path | None) -> Iterator[Path]:
     """Give a directory for the data of one run: `data`, which is kept, or one that is removed."""
-    with tempfile.TemporaryDirectory(prefix="accordant-") as temporary:
+    with tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as temporary:
         directory = Path(temporary) if data is None else data.resolve()
         directory.mkdir(parents=True, exist_ok=True)
         yield directory

@@ -35,7 +35,7 @@ def main() -> None:
     """Verify the spec without and with its fix, and then build and simulate it."""
     argparse.ArgumentParser(description=__doc__.partition("\n")[0]).parse_args()
     correct = Path(__file__).with_suffix(".accord").read_text("utf-8")
-    with TemporaryDirectory() as directory, chdir(directory):
+    with TemporaryDirectory(ignore_cleanup_errors=True) as directory, chdir(directory):
         spec = Path("payment.accord")
 
         announce("The bug: a shop retries a payment that has timed out.", f"verify {spec}")

@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 import sys
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -72,6 +73,31 @@ def test_a_compiler_that_fails_hides_no_other(
     monkeypatch.setattr(build, "compiler", choose)
     with pytest.raises(build.NoCompiler, match="cc does not"):
         build.load(["int one(void) { return 1; }"])
+
+
+@pytest.mark.parametrize("phase", ["-c", "-shared"])
+def test_an_interrupted_compiler_ends_with_its_children(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, phase: str
+) -> None:
+    pipe = tmp_path / "pipe"
+    os.mkfifo(pipe)
+    script = f'case " $* " in *" {phase} "*) (echo begun; sleep 100; echo left) > "$0" & wait; esac'
+    communicate = subprocess.Popen.communicate
+    with ExitStack() as stack:
+        from_child = []
+
+        def interrupt(process: subprocess.Popen) -> tuple[str, str]:
+            if phase not in process.args:
+                return communicate(process)
+            from_child.append(stack.enter_context(pipe.open()))
+            assert from_child[0].readline() == "begun\n"
+            raise KeyboardInterrupt
+
+        monkeypatch.setattr(subprocess.Popen, "communicate", interrupt)
+        monkeypatch.setattr(build, "compiler", lambda: ("sh", "-c", script, str(pipe)))
+        with pytest.raises(KeyboardInterrupt):
+            build.load(["int one(void) { return 1; }"])
+        assert from_child[0].read() == ""
 
 
 WITHOUT_POSIX = """

@@ -99,7 +99,7 @@ def main(directory: str = "etcd-logs", faults: str = "8") -> None:
         raise SystemExit(f"{logs} exists; name a new directory")
     logs.mkdir(parents=True)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    with tempfile.TemporaryDirectory() as data:
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as data:
         cluster = Cluster(etcd, logs, Path(data))
         try:
             cluster.start(NAMES)

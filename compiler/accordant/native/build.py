@@ -8,17 +8,18 @@ from __future__ import annotations
 import ctypes
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 from functools import lru_cache
 from importlib.resources import files
 from importlib.util import find_spec
 from pathlib import Path
-from subprocess import PIPE
+from subprocess import DEVNULL, PIPE
 
 from accordant_common.cpus import usable_cpus
 
@@ -71,7 +72,7 @@ def compiler() -> tuple[str, ...] | None:
 
 def _works(command: Sequence[str]) -> bool:
     """Whether a compiler can build a library. macOS has a `cc` even without developer tools."""
-    with tempfile.TemporaryDirectory(prefix="accordant-") as own:
+    with tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as own:
         try:
             _compile((*command, *_FLAGS), [_PROBE], Path(own) / "probe.so")
         except NoCompiler:
@@ -90,7 +91,7 @@ def load(texts: Sequence[str], unoptimized: bool = False, level: str = "-O1") ->
         raise NoCompiler("there is no C compiler")
     command = (*command, "-O0" if unoptimized else level, *_FLAGS)
     key, store = "\0".join((platform_name(), *command, *texts)), Store()
-    with tempfile.TemporaryDirectory(prefix="accordant-") as own:
+    with tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as own:
         # A search keeps its states in the library's globals, so each needs a copy.
         library = Path(own) / "instance.so"
         if (content := store.read("native", key)) is not None:
@@ -117,34 +118,45 @@ def load_beside(package: str, *names: str) -> ctypes.CDLL | None:
 
 def _compile(command: Sequence[str], texts: Sequence[str], library: Path) -> None:
     """Compile texts to a library, at the same time if there are several cores."""
-    begun: list[tuple[Path, subprocess.Popen[str]]] = []
-    waiting: list[subprocess.Popen[str]] = []
-    try:
+    objects = []
+    with ExitStack() as running:
+        waiting: list[subprocess.Popen[str]] = []
         for number, text in enumerate(texts, 1):
             source = library.with_name(f"part{number}.c")
             source.write_text(text, encoding="utf-8")
-            made = source.with_suffix(".o")
-            line = [*command, "-c", "-o", str(made), str(source)]
-            try:
-                process = subprocess.Popen(line, stdout=PIPE, stderr=PIPE, errors="replace")
-            except OSError as error:
-                raise NoCompiler(f"{command[0]} does not start: {error.strerror}") from None
-            begun.append((made, process))
-            waiting.append(process)
+            objects.append(str(source.with_suffix(".o")))
+            line = [*command, "-c", "-o", objects[-1], str(source)]
+            waiting.append(running.enter_context(_started(line)))
             while len(waiting) >= (1 if number == len(texts) else cores()):
-                _, complaint = waiting[0].communicate()
-                _check(command, waiting.pop(0).returncode, complaint)
-    finally:  # after an error or at the time limit, some are still running
-        for _, process in begun:
-            with process:
-                process.terminate()
-    line = [*command, "-shared", "-o", str(library), *(str(made) for made, _ in begun)]
-    linked = subprocess.run(line, capture_output=True, errors="replace", check=False)
-    _check(command, linked.returncode, linked.stderr)
+                _wait_for(command, waiting.pop(0))
+    with _started([*command, "-shared", "-o", str(library), *objects]) as linker:
+        _wait_for(command, linker)
 
 
-def _check(command: Sequence[str], code: int, complaint: str) -> None:
-    if code != 0:
+@contextmanager
+def _started(line: Sequence[str]) -> Iterator[subprocess.Popen[str]]:
+    """Run a compiler, and end it after an error or at the time limit.
+
+    Its children write the files, so it gets a process group in which they end with it.
+    """
+    try:
+        process = subprocess.Popen(
+            line, stdin=DEVNULL, stdout=PIPE, stderr=PIPE, errors="replace", process_group=0
+        )
+    except OSError as error:
+        raise NoCompiler(f"{line[0]} does not start: {error.strerror}") from None
+    with process:
+        try:
+            yield process
+        finally:
+            if process.returncode is None:
+                with suppress(OSError):  # it has just ended
+                    os.killpg(process.pid, signal.SIGTERM)
+
+
+def _wait_for(command: Sequence[str], process: subprocess.Popen[str]) -> None:
+    _, complaint = process.communicate()
+    if process.returncode != 0:
         lines = complaint.splitlines()
         first = next((line for line in lines if "error" in line), lines[0] if lines else "")
         raise NoCompiler(f"{Path(command[0]).name} does not compile this: {first}")

@@ -77,7 +77,7 @@ def coverage(path: Path, settings: CoverageSettings, call: Call) -> Coverage:
 def _directory(settings: CoverageSettings) -> Iterator[Path]:
     """Yield the cache. Mutants reuse the spec's own proofs, even if nothing is to be kept."""
     if settings.cache is False:
-        with tempfile.TemporaryDirectory() as directory:
+        with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
             yield Path(directory)
     else:
         yield default_directory() if settings.cache is True else settings.cache

@@ -337,7 +337,7 @@ class _Setup:
         file = locate(self.plan.module)
         if file.is_file() and file.read_bytes() == self.text:
             return load(file)
-        with TemporaryDirectory(prefix="accordant-") as folder:
+        with TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as folder:
             copy = Path(folder, file.name)
             copy.write_bytes(self.text)
             return load(copy)

@@ -44,7 +44,7 @@ def emitted(protocol: checked.Protocol) -> Iterator[Path]:
     from accordant.emit import emit
 
     text = emit(protocol, spec_path=Path(protocol.source.path).name, proved=False)
-    with tempfile.TemporaryDirectory() as directory:
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
         path = Path(directory) / "module.py"
         path.write_text(text, "utf-8")
         yield path

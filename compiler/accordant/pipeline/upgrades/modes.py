@@ -85,7 +85,7 @@ def _with_cache(settings: VerifySettings) -> Iterator[VerifySettings]:
     if settings.cache is not False:
         yield settings
         return
-    with tempfile.TemporaryDirectory() as directory:
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
         yield replace(settings, cache=Path(directory))
 
 
