@@ -2,6 +2,7 @@
 
 `compiler` and `runtime` are former names of the two packages. They are common names, so no
 installed file has them: `accordant_old_names.pth` has Python ask `find` when nothing else does.
+That happens in other programs too, so `find` answers only for the modules that had those names.
 """
 
 import sys
@@ -9,7 +10,7 @@ from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
 
-from accordant_common.former_paths import MOVED
+from accordant_common.former_paths import IN_OLD_PACKAGES, MOVED
 from accordant_common.lazy import import_for
 
 PACKAGES = {"compiler": "accordant", "runtime": "accordant_runtime"}
@@ -34,6 +35,18 @@ class _FormerPackage(ModuleType):
         return getattr(present, name)(*arguments, **options)
 
 
+class _OldPackage(ModuleType):
+    """`compiler` or `runtime`. The present package itself would let `from` import any module."""
+
+    def __getattr__(self, name: str) -> object:
+        present = import_module(PACKAGES[self.__name__])
+        if name == "__all__" or name in present.__all__:
+            return getattr(present, name)
+        if name in IN_OLD_PACKAGES[self.__name__].split():
+            return import_module(f"{self.__name__}.{name}")
+        raise AttributeError(f"module {self.__name__!r} has no attribute {name!r}")
+
+
 class _Alias:
     """A loader that provides an existing module under another name."""
 
@@ -42,7 +55,11 @@ class _Alias:
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
         module = import_for(spec.name, self._present)
-        if spec.name in _DISSOLVED:
+        if spec.name in PACKAGES:
+            module = _OldPackage(spec.name)
+            module.__path__ = []
+            module.__spec__ = spec
+        elif spec.name in _DISSOLVED:
             former = _FormerPackage(spec.name)
             vars(former).update({k: v for k, v in vars(module).items() if k.isupper()}, __path__=[])
             former.__spec__ = spec
@@ -84,6 +101,10 @@ def find(name: str) -> ModuleSpec | None:
     package = sys.modules.get(top)
     if dot and getattr(package, "__file__", None) and getattr(package, "__name__", "") == top:
         return None  # the user's own package; a plain folder has no file
+    if dot and rest.partition(".")[0] not in IN_OLD_PACKAGES[top].split():
+        if isinstance(package, _OldPackage):
+            del sys.modules[top]  # the program means its own, and may extend its path to find that
+        return None
     install()
     return _existing(name, PACKAGES[top] + dot + rest)
 

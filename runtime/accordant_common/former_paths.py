@@ -1,5 +1,15 @@
 """The modules that have moved. `aliases` keeps their former import paths working."""
 
+# The modules and packages that remain from the time when these were the packages' names.
+IN_OLD_PACKAGES = {
+    "compiler": "check command diagnostics emit model prove syntax",
+    "runtime": (
+        "byzantine campaign checking cluster codec contract faults history host kv load membership "
+        "network node observer record replay schedule shrink simulator step storage testing types "
+        "wire workload"
+    ),
+}
+
 # From package to package, the modules that have moved: `name`, or `former=present`.
 _MOVES = {
     ("accordant.infer", "accordant.inference"): (
