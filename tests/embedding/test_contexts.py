@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import decimal
+import pickle
 import threading
 import traceback
 from concurrent.futures import ThreadPoolExecutor
@@ -209,6 +211,9 @@ class Observer:
     def peek(self):
         return self.look()
 
+    def round(self, amount):
+        return amount.quantize(1)
+
 
 def test_a_replicated_method_sees_no_request(tmp_path):
     async def main():
@@ -217,6 +222,17 @@ def test_a_replicated_method_sees_no_request(tmp_path):
         async with replicated.start(Observer, "n", cluster, tmp_path, timeout=PATIENCE) as observer:
             for method in observer.look, observer.peek:
                 assert await asyncio.gather(method(), method()) == [None, None]
+
+    asyncio.run(main())
+
+
+def test_a_replicated_method_rounds_as_the_program_has_chosen(tmp_path):
+    async def main():
+        decimal.setcontext(decimal.Context(rounding=decimal.ROUND_HALF_UP))
+        cluster = {"n": f"127.0.0.1:{_free_port()}"}
+        async with replicated.start(Observer, "n", cluster, tmp_path, timeout=PATIENCE) as observer:
+            decimal.getcontext().rounding = decimal.ROUND_DOWN  # as a later request may
+            assert await observer.round(decimal.Decimal("2.5")) == 3
 
     asyncio.run(main())
 
@@ -246,6 +262,14 @@ async def failing_later(key, amount):
     failing(key, amount)
 
 
+def assert_discreet(error):
+    """The adapter's exception is neither printed, nor sent on by a pool of processes."""
+    assert SECRET not in "".join(traceback.format_exception(error))
+    copy = pickle.loads(pickle.dumps(error))
+    assert isinstance(error, type(copy))
+    assert (copy.args, copy.adapter_error) == (error.args, None)
+
+
 @pytest.mark.parametrize("add", [failing, failing_later])
 def test_the_caller_and_the_hook_get_the_exception_and_logs_do_not(add, capsys):
     tracked = {}
@@ -260,7 +284,7 @@ def test_the_caller_and_the_hook_get_the_exception_and_logs_do_not(add, capsys):
             await node.call(tally().Add(name), tally().Added, queue=True)
         assert raised.value.adapter_error is tracked[name]
         assert tracked[name].args == (SECRET, name)
-        assert SECRET not in "".join(traceback.format_exception(raised.value))
+        assert_discreet(raised.value)
 
     async def main():
         async with front(
@@ -298,6 +322,7 @@ def test_a_caller_that_times_out_during_retries_gets_the_exception():
             with pytest.raises(TimeoutError) as raised:
                 await node.call(spec.Insist("k"), spec.Added, wait_if_ignored=True, timeout=0.01)
             assert raised.value.adapter_error in tracked
+            assert_discreet(raised.value)
 
     asyncio.run(main())
 
@@ -307,7 +332,7 @@ def test_the_exception_of_a_factory_is_reachable():
     with pytest.raises(ServiceError) as raised:
         front(lambda name: failing("k", 1), on_adapter_error=tracked.append).open()
     assert tracked == [raised.value.adapter_error]
-    assert SECRET not in "".join(traceback.format_exception(raised.value))
+    assert_discreet(raised.value)
 
 
 def test_an_async_hook_is_refused():

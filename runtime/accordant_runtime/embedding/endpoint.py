@@ -20,12 +20,19 @@ from accordant_runtime.host.calls.task_admission import NOT_STEPPED
 from accordant_runtime.host.config import ClusterConfig, read_config
 from accordant_runtime.integers import show
 from accordant_runtime.module_copies import counterpart, translated
-from accordant_runtime.wire.calls import Unavailable
+from accordant_runtime.wire.calls import Unavailable, without_adapter_error
 
 TIMEOUT: Final = 10.0
 """The default timeout of requests and calls, in seconds."""
 
 T = TypeVar("T")
+
+
+class _AdapterTimeoutError(TimeoutError):
+    """A timeout that has an `adapter_error`. Other processes get a plain one."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return without_adapter_error(TimeoutError, self)
 
 
 class Outputs(ABC):
@@ -165,7 +172,9 @@ class Endpoint(ABC):
                 "still take effect",
                 error,
             )
-            vars(late)["adapter_error"] = getattr(error.__context__, "adapter_error", None)
+            if (raised := getattr(error.__context__, "adapter_error", None)) is not None:
+                late = _AdapterTimeoutError(*late.args)
+            vars(late)["adapter_error"] = raised
             raise late from None
 
     def _late(self, text: str, error: TimeoutError) -> Exception:

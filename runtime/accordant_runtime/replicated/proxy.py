@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import decimal
 import math
 import os
 import threading
@@ -97,6 +98,8 @@ def start(
     if drop_attributes:
         logger.warning("stored attributes are dropped", attributes=sorted(drop_attributes))
     host = Host(code, node, config, Path(data), service, options=options, logger=logger)
+    # No method sees the program's context variables, but a stored log needs its rounding.
+    host.context.run(decimal.setcontext, decimal.getcontext().copy())
     return Runner(host, service)
 
 

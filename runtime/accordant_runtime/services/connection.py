@@ -13,6 +13,7 @@ from accordant_runtime.calls import Values
 from accordant_runtime.contract import Message, NodeId, Role
 from accordant_runtime.services.stored_identity import Identity
 from accordant_runtime.storage.directory import StorageError
+from accordant_runtime.wire.calls import without_adapter_error
 
 ADAPTED: Final = "adapter"
 """The instance of every adapter, which has no name of its own."""
@@ -33,6 +34,9 @@ class ServiceError(StorageError):
 
     adapter_error: BaseException | None = None
     """The exception that the factory of an adapter has raised, if that is the reason."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return without_adapter_error(type(self), self)
 
 
 class Unreachable(ServiceError):

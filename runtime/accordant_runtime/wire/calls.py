@@ -71,6 +71,14 @@ class RequestIgnored(ClientError):
     code = "ignored"
 
 
+def without_adapter_error(class_: type[Exception], error: Exception) -> tuple[Any, ...]:
+    """Return how to pickle an error, as a pool of processes or a task queue does.
+
+    An adapter's exception may have a secret, and one that cannot be unpickled would break the pool.
+    """
+    return class_, error.args, vars(error) | {"adapter_error": None}
+
+
 class TaskEnded(ClientError):
     """The task that a request has started has ended without the output that was awaited."""
 
@@ -81,6 +89,9 @@ class TaskEnded(ClientError):
 
     It is not the `__cause__`, since a logged traceback would show its text, and any secret in that.
     """
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return without_adapter_error(type(self), self)
 
 
 def encode(body: dict[str, Any]) -> bytes:
