@@ -196,6 +196,22 @@ def test_raft_begins_its_register_only_with_all_servers_and_keeps_it(
 
 
 @pytest.mark.ci
+def test_a_restarted_raft_server_does_not_deny_the_register(module, path, tmp_path, capsys):
+    with (
+        in_thread(RaftServers(path, "Store", tmp_path, nodes=2)) as servers,
+        caller(module, servers.url) as node,
+        caller(module, servers.url) as other,
+    ):
+        first_note(node, Decimal("1.0"), "first")
+        alone, missing = (status.id for status in servers.run(servers.status()))
+        servers.run(servers.kill(missing))
+        servers.run(servers.restart(alone))  # without a majority, it applies none of its log
+        with pytest.raises(TaskEnded):
+            first_note(other, Decimal("1.00"), "second")
+        assert not logged(capsys, "equal values may become different keys")
+
+
+@pytest.mark.ci
 def test_a_node_merges_no_keys_of_a_map_that_it_gets(capsys):
     text = """protocol Sums
 opaque Key

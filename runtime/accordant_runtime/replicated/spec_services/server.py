@@ -38,12 +38,16 @@ from accordant_runtime.replicated.spec_services.commands import (
     REGISTERS,
     REQUESTS,
     Adopt,
+    Describe,
     Outcomes,
     Register,
     Reply,
+    Request,
     Upgrade,
+    decode_reply,
     decode_request,
     encode_reply,
+    encode_request,
 )
 from accordant_runtime.replicated.spec_services.service_machine import Machine
 from accordant_runtime.replicated.spec_services.snapshots import Snapshots
@@ -126,30 +130,48 @@ class Server(Service[Machine]):
 
         `Unavailable` promises that the command will never be executed.
         """
-        command = [format.encode(), kind.encode(), os.urandom(16), data.encode()]
-        if (class_ := REQUESTS.get((command[0], command[1]))) is None:
+        if (class_ := REQUESTS.get((format.encode(), kind.encode()))) is None:
             raise ClientError(f"{self.node.id} runs another version of Accordant")
-        writes = class_.logged
-        if self._stopping or (writes and self.disk.full):
+        if self._stopping or (class_.logged and self.disk.full):
             raise Unavailable("it is stopping" if self._stopping else "a server's disk is full")
         json.loads(f"{'[' * _SPARE}{data}{']' * _SPARE}")
         if class_ in (Adopt, Upgrade):
             self._check_version(cast(Adopt | Upgrade, decode_request(class_, data)))
-        if class_ is Register and not await self._all_can_register():
+        if class_ is Register and not (
+            await self._all_can_register() or await self._has_register()
+        ):
             return self._leader(), encode_reply(Reply(Outcomes([]), None)).decode()
-        done = self.loop.create_future()
-        turn = Call(command, writes, lambda reply: None if done.done() else done.set_result(reply))
+        reply = await self._execute(class_, data)
+        last = max(len(reply) - 1, 0) // _PIECE * _PIECE
+        for start in range(0, last, _PIECE):
+            call.push(reply[start : start + _PIECE].decode())
+            await call.drain()
+        return self._leader(), reply[last:].decode()
+
+    async def _execute(self, class_: type[Request], data: str) -> bytes:
+        """Return the reply to a request. Raises `Unavailable` and `Disconnected`."""
+        done: asyncio.Future[bytes | Exception] = self.loop.create_future()
+        turn = Call(
+            [class_.format, class_.kind, os.urandom(16), data.encode()],
+            class_.logged,
+            lambda reply: None if done.done() else done.set_result(reply),
+        )
         turn.deadline = self.loop.time() + self.options.patience
         self._take([(turn, turn)])
         reply = await done
         if isinstance(reply, Exception):
             unsent = isinstance(reply, errors.Unavailable)
             raise (Unavailable if unsent else Disconnected)(str(reply))
-        last = max(len(reply) - 1, 0) // _PIECE * _PIECE
-        for start in range(0, last, _PIECE):
-            call.push(reply[start : start + _PIECE].decode())
-            await call.drain()
-        return self._leader(), reply[last:].decode()
+        return reply
+
+    async def _has_register(self) -> bool:
+        """Ask the leader how long the log is, since a server that lags may lack its `Register`."""
+        reply = await self._execute(Describe, encode_request(Describe()))
+        if self.machine.spellings:
+            return True
+        if self.machine.index < (decode_reply(Describe(), reply.decode()).index or 0):
+            raise Unavailable("it has not caught up with the log")
+        return False
 
     async def _all_can_register(self) -> bool:
         """Whether the log may have a `Register`, at which a server of 0.6.0 would stop."""
