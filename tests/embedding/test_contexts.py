@@ -298,6 +298,13 @@ def test_the_caller_and_the_hook_get_the_exception_and_logs_do_not(add, capsys):
     assert SECRET not in log
 
 
+def test_the_caller_gets_a_stop_iteration_as_it_is():
+    store = SimpleNamespace(add=lambda *given: next(iter([])))
+    with front(store) as node, pytest.raises(TaskEnded) as raised:
+        node.call(tally().Add("k"), tally().Added)
+    assert type(raised.value.adapter_error) is StopIteration
+
+
 def test_the_hook_gets_an_exception_that_comes_after_the_timeout():
     tracked = []
     timed_out = threading.Event()

@@ -68,7 +68,8 @@ def _why_not_made(error: Exception, place: object) -> str:
         return f"no module `{error.name}`; it must be in the current directory or on PYTHONPATH"
     return (
         f"making its adapter raised {_described(error, place)}; the exception's text is not "
-        "shown, since it may have a password: call the factory with a node's name to see it"
+        "shown, since it may have a password: see this error's `adapter_error`, or call the "
+        "factory with a node's name in a running event loop"
     )
 
 
@@ -196,7 +197,7 @@ class Adapter:
         adopt_locals()
         try:
             return work()
-        except (KeyboardInterrupt, GeneratorExit, StopIteration):
+        except (KeyboardInterrupt, GeneratorExit):
             raise
         except BaseException as error:
             raise _Raised(self._failed(name, work.func, error)) from None
