@@ -301,7 +301,7 @@ def test_the_caller_and_the_hook_get_the_exception_and_logs_do_not(add, capsys):
 def test_the_caller_gets_a_stop_iteration_as_it_is():
     store = SimpleNamespace(add=lambda *given: next(iter([])))
     with front(store) as node, pytest.raises(TaskEnded) as raised:
-        node.call(tally().Add("k"), tally().Added)
+        node.call(tally().Add("k"), tally().Added, queue=True)
     assert type(raised.value.adapter_error) is StopIteration
 
 
