@@ -436,7 +436,7 @@ class Context(ABC):
         found = []
         for argument, (field, type_) in zip(arguments, parameters, strict=True):
             if not keyword_arguments.is_left_out(argument):
-                found.append(self.check(argument, type_))
+                found.append(self.argument(argument, type_, field, name, declared))
                 continue
             fields = self.symbols.declarations.defaulted(name, [p for p, _ in parameters])
             default = self.symbols.default(fields[field])
@@ -445,6 +445,21 @@ class Context(ABC):
                 default = self.error(Code.WRONG_ARGUMENT_COUNT, message, span)
             found.append(default or failure(span))
         return tuple(found)
+
+    def argument(
+        self, node: tree.Expression, expected: Type, field: str, owner: str, declared: Span
+    ) -> checked.Expression:
+        """Like `check`, but a type error names the field or parameter, and what it belongs to."""
+        items = self.diagnostics.items
+        mark = len(items)
+        found = self.check(node, expected)
+        for index, error in enumerate(items[mark:], mark):
+            # One with a label is explained already, for example by an inner call.
+            if error.code is Code.TYPE_MISMATCH and not error.labels:
+                message = f"in `{field}` of `{owner}`, {error.message}"
+                label = Label(declared, f"`{owner}` is declared here")
+                items[index] = replace(error, message=message, labels=(label,))
+        return found
 
     def wrong_count(
         self,

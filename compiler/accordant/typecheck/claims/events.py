@@ -83,7 +83,7 @@ def _arguments(
         None
         if argument is None
         or (isinstance(argument, tree.NameExpression) and argument.name.text == "_")
-        else place.check(argument, field.type)
+        else place.argument(argument, field.type, field.name, subject.name, subject.span)
         for argument, field in zip(arguments, subject.fields, strict=True)
     )
 
