@@ -211,6 +211,15 @@ SETTINGS = {
 }
 """Ranges that the simulator can outwait. A run within them is also a run of the spec itself."""
 
+UNRELATED = {
+    "job_queue": [
+        r"(?s)safety leases_are_respected.*(?=definition accounted_for)",
+        r"(?s)invariant pages_count_up.*(?=invariant late_claims)",
+        r" +assert is_leased.*\n",
+    ]
+}
+"""Claims that the liveness proof does not need, and that would make it many times slower."""
+
 
 def stalls(one, name, sizes):
     """Whether some seed is stuck. Unlike `simulate`, this neither shrinks nor repeats the run."""
@@ -240,6 +249,9 @@ def stalls(one, name, sizes):
 def test_a_mutant_is_not_proved(spec, name, old, new, step):
     text = (SPECS / f"{spec}.accord").read_text()
     assert text.count(old) == 1
+    for claims in UNRELATED.get(spec, ()):
+        text, count = re.subn(claims, "", text)
+        assert count == 1
     text = re.sub(rf"(eventually {name}\b.*) on demand", r"\1", text.replace(old, new))
     mutant = compile_source(Source(str(SPECS / f"{spec}.accord"), text))
     narrowed = compile_source(Source(mutant.source.path, edited(text, *SETTINGS.get(spec, ()))))
