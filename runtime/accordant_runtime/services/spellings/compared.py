@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from hashlib import sha256
 from typing import Any, NamedTuple, TypeAlias
 
-from accordant_runtime.contract import Module, Role, optional_table
+from accordant_runtime.contract import Module, optional_table
 from accordant_runtime.payload_boundary import converter
 from accordant_runtime.services.spellings.splitting import joined, may_vary, split
 from accordant_runtime.shared import shared_constants
@@ -93,7 +93,7 @@ class Compared:
 
         return detect
 
-    def held_by(self, code: Role) -> list[Typed]:
+    def held_by(self, code: Any) -> list[Typed]:
         """Return the constants and variables of a node or service that can contain the types."""
         held = []
         for constant in shared_constants(self._module).values():
