@@ -151,7 +151,7 @@ async def cancelled(job):
     [
         pytest.param(leaking, f"raised ConnectionError at {__file__}:", id="leaking"),
         (cancelled, "raised CancelledError"),
-        (lambda job: next(iter(())), "raised RuntimeError"),
+        (lambda job: next(iter(())), "raised StopIteration"),
         (lambda job: sys.exit(SECRET), "raised SystemExit"),
         (lambda job: SECRET, "returned a `str`"),
         (lambda job: "Paid", "returned a `str`"),
