@@ -7,6 +7,7 @@ action cannot touch the property. `Unknown` is never a pass.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from enum import StrEnum
 from typing import Literal, TypeAlias, Union
 
 from msgspec import Struct, structs
@@ -72,8 +73,50 @@ class Refuted(Struct, frozen=True):
     counterexample: Counterexample
 
 
+class Cause(StrEnum):
+    """Why there is no answer. Programs decide by this, and never by the wording of a reason."""
+
+    TIME = "out_of_time"
+    """The time or the work ran out."""
+    MEMORY = "out_of_memory"
+    STATES = "too_many_states"
+    """An instance has more states than `--liveness-states` allows."""
+    STOPPED_EARLY = "stopped_early"
+    """The check was given less than the usual work."""
+    TOO_LARGE = "instance_too_large"
+    """An instance could not even be built."""
+    RANGE = "out_of_range"
+    """A step leaves the instance's range of integers, or exceeds the length of its lists."""
+    FEW_VALUES = "too_few_values"
+    """An execution may need a value that the instance lacks."""
+    FULL_LINK = "full_link"
+    """An execution needs another place on a link."""
+    MERGED_COPIES = "merged_copies"
+    """Zones cannot tell apart messages that differ only in clock readings."""
+    UNTESTED = "untested"
+    """The claim could not have failed in any instance that was checked completely."""
+    HANDLER_NOT_RUN = "handler_not_run"
+    """A handler has not run in any instance that decides the claim."""
+    NOT_PROBED = "not_probed"
+    """The search from deep states could not run."""
+    UNCONFIRMED = "unconfirmed_counterexample"
+    """A counterexample was found, but it was not confirmed."""
+    UNSUPPORTED = "unsupported"
+    NO_COMPILER = "no_c_compiler"
+    SOLVER_GAVE_UP = "solver_gave_up"
+    INCOMPLETE_THEORY = "incomplete_theory"
+    """The obligation does not follow from the prover's laws of lists and maps."""
+    MAY_FAIL = "may_fail"
+    """The solver has found a state in which the obligation fails, but none can be shown."""
+    POSTPONED = "postponed"
+    """The obligation has had only the solver's first attempts."""
+    NOT_TRIED = "not_tried"
+    UNSPECIFIED = "unspecified"
+    """The default for callers that give no cause. Accordant itself always gives one."""
+
+
 class Unknown(Struct, frozen=True):
-    """No answer. `reason` is for a person: out of time, the solver's own words.
+    """No answer. `reason` is for a person, and `cause` for a program.
 
     `options`: command-line arguments with which `verify` may get further. A check of instances
     says whether it ran `out_of_time`, and in which the claim `held` before it had to stop.
@@ -85,6 +128,18 @@ class Unknown(Struct, frozen=True):
     out_of_time: bool = False
     held: Possible | None = None
     smaller: tuple[str, ...] = ()
+    cause: Cause = Cause.UNSPECIFIED
+
+    @property
+    def is_at_limit(self) -> bool:
+        """Whether the check lacked time, work, states or memory, which says nothing of the spec."""
+        limits = Cause.TIME, Cause.MEMORY, Cause.STATES, Cause.STOPPED_EARLY
+        return self.out_of_time or self.cause in limits
+
+
+def has_cause(verdict: object, *causes: Cause) -> bool:
+    """Whether a verdict is unknown, for one of these causes."""
+    return isinstance(verdict, Unknown) and verdict.cause in causes
 
 
 Verdict: TypeAlias = Union[Proved, Refuted, Unknown]
@@ -309,11 +364,15 @@ class Explored(Struct, frozen=True):
 
 
 class Skipped(Struct, frozen=True):
-    """An instance that was not checked completely; its first `states` have no counterexample."""
+    """An instance that was not checked completely; its first `states` have no counterexample.
+
+    Liveness checking gives the `cause`, since such an instance can leave its claim unknown.
+    """
 
     sizes: str
     reason: str
     states: int = 0
+    cause: Cause = Cause.UNSPECIFIED
 
 
 class Possible(Struct, frozen=True):
@@ -323,7 +382,8 @@ class Possible(Struct, frozen=True):
     type. `bounded`: for each of them, the name in a scope of a size that enlarges it. `ran`: the
     handlers that ran in the deciding instances. `probed`: how far the search from deep states has
     looked; if it could not run, `unprobed` says why. `cautions`: why this pass says little.
-    `largest`: the option that selects the largest deciding instance.
+    `largest`: the option that selects the largest deciding instance. `is_probe_late`: the search
+    from deep states ran out of time.
     """
 
     instances: tuple[Explored, ...]
@@ -335,6 +395,7 @@ class Possible(Struct, frozen=True):
     unprobed: str = ""
     cautions: tuple[str, ...] = ()
     largest: tuple[str, ...] = ()
+    is_probe_late: bool = False
 
 
 class PossibilityResult(Struct, frozen=True):
@@ -523,7 +584,7 @@ class Inferred(Struct, frozen=True):
     `terms`: the names and formulas of the lemmas that were not compiled; see `model.term_json`.
     `lasting`: what each outline says of late calls and outputs, if a failed selection has that.
     `stalled`: inference was stopped, since nothing had improved for a while. `cut_short`: the time
-    limit ended the selection of derived lemmas.
+    limit ended the selection of derived lemmas. `out_of_time`: it ended inference.
     """
 
     names: tuple[str, ...] = ()
@@ -543,6 +604,12 @@ class Inferred(Struct, frozen=True):
     cut_short: bool = False
     terms: tuple[tuple[str, str], ...] = ()
     lasting: tuple[tuple[Term, ...], ...] = ()
+    out_of_time: bool = False
+
+    @property
+    def is_late(self) -> bool:
+        """Whether the time limit ended a search for lemmas, which might have found more."""
+        return self.cut_short or self.out_of_time
 
 
 class Profiled(Struct, frozen=True):
@@ -686,8 +753,7 @@ class Report(Struct, frozen=True):
             return "unreachable handler"
         if any(isinstance(verdict, Refuted) for verdict in results):
             # A search for lemmas that was cut short might have excluded the state.
-            is_late = self.inferred.cut_short or self.inferred.reason == TIME_RAN_OUT
-            return "unknown" if is_late else "not inductive"
+            return "unknown" if self.inferred.is_late else "not inductive"
         # A property that is still open comes first, since inference may yet prove it.
         is_decided = all(result.status == "proved" for result in self.properties)
         if is_decided and any(result.is_vacuous for result in self.properties):

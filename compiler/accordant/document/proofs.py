@@ -1,7 +1,7 @@
 """The documents of `verify`, `infer` and `check-proof`."""
 
 from collections.abc import Iterator
-from typing import Any, Literal
+from typing import Any, Literal, TypeAlias
 
 from accordant.document.common import (
     Action,
@@ -19,6 +19,34 @@ from accordant.document.common import (
     Witness,
 )
 from accordant.document.common import Finding as Finding
+
+Cause: TypeAlias = Literal[
+    "out_of_time",
+    "out_of_memory",
+    "too_many_states",
+    "stopped_early",
+    "instance_too_large",
+    "out_of_range",
+    "too_few_values",
+    "full_link",
+    "merged_copies",
+    "untested",
+    "handler_not_run",
+    "not_probed",
+    "unconfirmed_counterexample",
+    "unsupported",
+    "no_c_compiler",
+    "solver_gave_up",
+    "incomplete_theory",
+    "may_fail",
+    "postponed",
+    "not_tried",
+    "unspecified",
+]
+"""Why a result is unknown. Unlike the wording of a `reason`, these names are stable."""
+
+SOLVER_CAUSES: frozenset[Cause] = frozenset(("solver_gave_up", "may_fail", "postponed"))
+"""The causes with which an obligation was too hard for the solver."""
 
 
 class Assumption(Record, frozen=True):
@@ -54,6 +82,8 @@ class Fact(Record, frozen=True):
 
     If the fact is refuted, `quantities` has the numbers of nodes and the parameters in the
     counterexample. `regions` counts the nodes in each region of a Venn diagram of its sets.
+
+    If the status is `unknown`, `cause` says why to a program, and `reason` to a person.
     """
 
     kind: Literal["fact", "available", "monotone"]
@@ -66,6 +96,7 @@ class Fact(Record, frozen=True):
     explanation: str | None = None
     threshold: str | None = None
     reason: str | None = None
+    cause: Cause | None = None
 
 
 class Explored(Record, frozen=True):
@@ -209,6 +240,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     - `budget` gives the bounds within which the claim holds, such as `up to 2 crashes`.
     - `deep` describes the search that starts from states deep in a random run.
     - `cautions` lists reasons not to rely on the verdict `holds`.
+    - `cause` says to a program why model checking gave no verdict, and `reason` to a person.
     """
 
     name: str
@@ -233,6 +265,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     next_caveat: str | None = None
     deep: DeepSearch | None = None
     cautions: list[str] = []
+    cause: Cause | None = None
 
     @property
     def within(self) -> str:
@@ -287,6 +320,7 @@ class Scenario(Record, frozen=True):
     """The verdict on a scenario.
 
     `impossible` is the first line of the scenario that cannot happen after the lines before it.
+    If the status is `unknown`, `cause` says why to a program, and `reason` to a person.
     """
 
     name: str
@@ -298,6 +332,7 @@ class Scenario(Record, frozen=True):
     impossible: Place | None
     impossible_text: str | None
     reason: str | None
+    cause: Cause | None = None
 
 
 class Counterexample(Record, frozen=True):
@@ -335,7 +370,7 @@ class Obligation(Goal, frozen=True):
     """The verdict on one part of a proof, such as that `action` preserves the claim `name`.
 
     `by` says how it was proved. `untouched` means that the action changes nothing that the claim
-    reads.
+    reads. If the status is `unknown`, `cause` says why to a program, and `reason` to a person.
     """
 
     status: Literal["proved", "refuted", "unknown"]
@@ -343,6 +378,7 @@ class Obligation(Goal, frozen=True):
     counterexample: Counterexample | None = None
     reason: str | None = None
     title: str | None = None
+    cause: Cause | None = None
 
 
 class Node(Record, frozen=True):
@@ -405,6 +441,7 @@ class Undecided(Record, frozen=True):
     """An obligation with neither a proof nor a counterexample, so it may well hold.
 
     `claim` and `step` are in the words of the spec. `name` and `action` identify the obligation.
+    `cause` says to a program why it is undecided, and `reason` to a person.
     """
 
     claim: str
@@ -412,6 +449,7 @@ class Undecided(Record, frozen=True):
     reason: str
     name: str
     action: str | None
+    cause: Cause | None = None
 
 
 class Failure(Record, frozen=True):

@@ -51,7 +51,7 @@ def find(
     try:
         return limited(chosen.seconds, lambda: _find(model.without_instances, chosen, progress))
     except OutOfTime:
-        return Found((), False, TIME_RAN_OUT)
+        return Found((), False, TIME_RAN_OUT, out_of_time=True)
 
 
 def _find(model: Model, options: Options, progress: Callable[[str], None]) -> Found:
@@ -74,7 +74,9 @@ def _find(model: Model, options: Options, progress: Callable[[str], None]) -> Fo
     is_cut = deadline.remaining <= 0 and any(s.is_wanted and not s.is_exhausted for s in sources)
     if is_cut and not settled:
         reason = STALLED if watch.has_stalled else TIME_RAN_OUT
-        found = replace(found, reason=reason, stalled=watch.has_stalled)
+        found = replace(
+            found, reason=reason, stalled=watch.has_stalled, out_of_time=not watch.has_stalled
+        )
     violated = settled or any(problem.samples.broken for problem in problems)
     return replace(found, exhausted=exhausted, violated=violated, work=meter().done - start)
 
@@ -90,4 +92,5 @@ def _failure(sources: Sequence[Source]) -> Found:
     lemmas = dict.fromkeys(lemma for source in sources for lemma in source.likely())
     simplest = sorted(lemmas, key=lambda lemma: lemma.price)[:_LIKELY]
     found = Found((), False, best.reason) if best.inductive() is None else best.failure()
-    return replace(found, likely=tuple(lemma.formula for lemma in simplest))
+    likely = tuple(lemma.formula for lemma in simplest)
+    return replace(found, likely=likely, out_of_time=best.out_of_time)

@@ -78,6 +78,7 @@ class Found:
     `stalled`: the search was stopped early, since nothing had improved for a while.
     `violated`: a sampled state violates a claim.
     `likely`: candidates that no sampled state refutes, the simplest first.
+    `out_of_time`: the time limit ended the search that `reason` is about.
     """
 
     invariants: tuple[Declaration, ...]
@@ -93,6 +94,7 @@ class Found:
     stalled: bool = False
     violated: bool = False
     likely: tuple[Term, ...] = field(default=(), compare=False, repr=False)
+    out_of_time: bool = False
 
 
 def last(seconds: float = LAST_SECONDS) -> Deadline:
@@ -161,6 +163,7 @@ class Source(ABC):
         self.model = problem.plain
         self.schema: Schema | None = None
         self.reason, self.work = TIME_RAN_OUT, 0.0
+        self.out_of_time = True  # until the search ends for another reason
         self.has_begun = self.has_ended = self.is_exhausted = False
         self.is_allowed: Callable[[], bool] = lambda: True
         problem.sources.append(self)
@@ -182,9 +185,11 @@ class Source(ABC):
         self.has_begun, self.model = True, self.problem.model
         try:
             self.reason, self.is_exhausted = self._search(), True
+            self.out_of_time = False
         except OutOfTime:
             if self.deadline.remaining > 0:
                 self.reason = "the states are too large"
+                self.out_of_time = False
         self.has_ended = True
 
     @abstractmethod

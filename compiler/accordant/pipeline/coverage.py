@@ -33,7 +33,7 @@ from accordant.pipeline.proof.mutants import Proof, begin
 from accordant.pipeline.verify import report_on
 from accordant.prove.observer import Observer
 from accordant.syntax import parse
-from accordant.verdict import TIME_RAN_OUT, EditResult, Report
+from accordant.verdict import EditResult, Report
 
 _FEW = 6
 """So many edits are not worth starting processes for."""
@@ -91,9 +91,7 @@ def _passed(one: Compiled, settings: CoverageSettings, cache: Path, call: Call) 
     path = one.source.path
     if report.status == "nothing claimed":
         raise UsageError(f"{path} has no claims, so any edit would pass; add a `safety` property")
-    is_late = (
-        time_left() <= 0 or report.inferred.cut_short or report.inferred.reason == TIME_RAN_OUT
-    )
+    is_late = time_left() <= 0 or report.inferred.is_late
     is_late = is_late or any(finding.kind == "out_of_time" for finding in report.findings)
     if is_late and report.status == "unknown":
         raise OutOfTime(f"time ran out before {path} was proved; raise --timeout")

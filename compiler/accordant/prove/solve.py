@@ -25,7 +25,7 @@ from collections.abc import Callable, Container, Generator, Iterator, Mapping, S
 from contextlib import closing
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, Union
+from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, TypeAlias, Union
 
 from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Job, Lost, Piece, WorkerPool
@@ -38,7 +38,7 @@ from accordant.prove.goals import Goal
 from accordant.prove.obligations import Obligations, total_digest
 from accordant.prove.theory import Effort, Failures, Finding, Theory
 from accordant.stopwatch import note_proof
-from accordant.verdict import Key, Obligation, Proved, Unknown
+from accordant.verdict import Cause, Key, Obligation, Proved, Unknown
 
 if TYPE_CHECKING:
     from accordant.prove.solvers.prover import Prover
@@ -60,17 +60,22 @@ class Failed:
     """
 
     reason: str
+    cause: ClassVar[Cause] = Cause.MAY_FAIL
 
 
 Outcome: TypeAlias = Union[Proved, Failed, Unknown]
 
-NOT_ASKED: Final = Unknown("skipped, because another obligation is not proved")
+NOT_ASKED: Final = Unknown(
+    "skipped, because another obligation is not proved", cause=Cause.NOT_TRIED
+)
 """What is known of the other goals after the first failure, where one is enough."""
 
-POSTPONED: Final = Unknown("the solver's first attempts did not decide it")
+POSTPONED: Final = Unknown("the solver's first attempts did not decide it", cause=Cause.POSTPONED)
 """What is known of a goal that has got only those, since others have used up the patience."""
 
-LEFT_FOR_LATER: Final = Unknown("it had only the briefest attempt; the next run continues here")
+LEFT_FOR_LATER: Final = Unknown(
+    "it had only the briefest attempt; the next run continues here", cause=Cause.STOPPED_EARLY
+)
 """What is known of a goal that a quick round has not given to the prover."""
 
 _BRIEF_WORK: Final = 0.15
@@ -295,7 +300,7 @@ class _Run:
     def _without_solver(self, goal: Goal) -> Answer | None:
         """Return the answer if the task is trivial, or the prover's proof of it is stored."""
         if self._end.seconds_left <= 0:  # encoding all goals would overrun the limit
-            return Answer(goal, Unknown(_LATE.reason), (), 0.0)
+            return Answer(goal, Unknown(_LATE.reason, cause=Cause.TIME), (), 0.0)
         task = goal.task
         if task.is_unchanged:
             return Answer(goal, Proved("untouched"), (), 0.0)
@@ -348,7 +353,7 @@ class _Run:
             yield Answer(goal, LEFT_FOR_LATER, (), 0.0), 0.0
 
     def _answer(self, goal: Goal, finding: Finding, seconds: float) -> Answer:
-        outcome: Outcome = Unknown(finding.reason)
+        outcome: Outcome = Unknown(finding.reason, cause=finding.cause)
         if finding.status == "unsat":
             outcome = Proved("solver")
             self._cache.store(goal.task.digest, finding.core, self._seals.of(goal.task))

@@ -10,6 +10,7 @@ from accordant.model.sorts import DeclaredSort
 from accordant.model.term import Element, Sort, Symbol
 from accordant.prove.goals import Hypothesis
 from accordant.prove.obligations import Obligations
+from accordant.verdict import Cause
 
 Effort = Literal[
     "minimal",
@@ -76,3 +77,14 @@ class Finding:
     seconds: float
     work: float = 0.0
     failed: Failures = field(default_factory=dict)
+    is_incomplete: bool = False
+    """Whether it is `unknown` since the laws of lists and maps do not suffice."""
+
+    @property
+    def cause(self) -> Cause:
+        """Why there is no proof."""
+        if self.status == "late":
+            return Cause.TIME
+        if self.status == "sat":
+            return Cause.MAY_FAIL
+        return Cause.INCOMPLETE_THEORY if self.is_incomplete else Cause.SOLVER_GAVE_UP

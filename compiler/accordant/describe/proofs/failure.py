@@ -18,7 +18,14 @@ from accordant.model.system import Action, Model
 from accordant.prove.obligations import uses_sums
 from accordant.report.text.instances import deep_text
 from accordant.report.text.outlines import is_of_late_call
-from accordant.verdict import TIME_RAN_OUT, NotReached, ObligationResult, Refuted, Report, Unknown
+from accordant.verdict import (
+    Cause,
+    NotReached,
+    ObligationResult,
+    Refuted,
+    Report,
+    has_cause,
+)
 
 _LONGER, _LEAST_SECONDS = 4, 300
 """After a timeout, the next run gets so many times the time, and at least the default."""
@@ -63,7 +70,7 @@ class Failure:
     @property
     def provisional(self) -> bool:
         """Whether time ran out in the search for lemmas, which might exclude the failing steps."""
-        return self.report.inferred.cut_short or self.report.inferred.reason == TIME_RAN_OUT
+        return self.report.inferred.is_late
 
     @property
     def lemmas(self) -> list[Node]:
@@ -101,10 +108,10 @@ def _is_late(report: Report, chosen: ObligationResult | None) -> bool:
     """Whether the time limit has ended the work on a proof that lacks more than a quorum fact."""
     if report.inferred.facts or (chosen is not None and lacks_fact(chosen)):
         return False
-    if report.inferred.cut_short or report.inferred.reason == TIME_RAN_OUT:
+    if report.inferred.is_late:
         return True
     is_stopped = any(finding.kind == "out_of_time" for finding in report.findings)
-    return is_stopped or chosen is None or chosen.verdict == Unknown("out of time")
+    return is_stopped or chosen is None or has_cause(chosen.verdict, Cause.TIME)
 
 
 def _may_be_wrong(report: Report, search: NotReached | None) -> str:
@@ -228,7 +235,7 @@ def _next(
             "may be false. Add those that you believe, to see the step in which each one fails:"
         )
         return advice, "verify"
-    if chosen is None or chosen.verdict == Unknown("out of time"):
+    if chosen is None or has_cause(chosen.verdict, Cause.TIME):
         return _more_time(report, "Time ran out, and no claim is known to fail.")
     # A service's instances are rarely exhausted, so its author would never get beyond this advice.
     is_unsearched = search is not None and search.shallow and not report.model.tasks
@@ -272,7 +279,7 @@ def _for_obligation(
         return advice, *alone
     if chosen.obligation.kind == "initial":
         return "Correct the claim or the initial values, then run:", *alone
-    if gave_up == TIME_RAN_OUT and not report.model.tasks:
+    if report.inferred.out_of_time and not report.model.tasks:
         return _more_time(report, "Inference may still find the missing invariant.")
     advice = "If the state before the step is unreachable, "
     if not (gave_up or is_quick or report.model.tasks):

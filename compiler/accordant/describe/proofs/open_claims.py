@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from accordant.describe.counterexamples.calls import title
+from accordant.describe.proofs.causes import cause_of
 from accordant.describe.proofs.graph import Node
 from accordant.document.proofs import Undecided
 from accordant.model.system import Model
@@ -45,4 +46,5 @@ def undecided(model: Model, nodes: Mapping[str, Node]) -> Iterator[Undecided]:
                     reason=result.verdict.reason,
                     name=node.name,
                     action=name,
+                    cause=cause_of(result.verdict),
                 )

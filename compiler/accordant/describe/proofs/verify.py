@@ -13,6 +13,7 @@ from accordant.describe import common
 from accordant.describe.common import place, range_of
 from accordant.describe.counterexamples.calls import title
 from accordant.describe.counterexamples.variables import written_instance
+from accordant.describe.proofs.causes import cause_of
 from accordant.describe.proofs.failure import Failure, failure_of, is_bookkeeping
 from accordant.describe.proofs.graph import Node, claim_text, proof_graph
 from accordant.describe.proofs.liveness_proof import liveness_proof
@@ -67,7 +68,7 @@ def verification(
     hard = {
         result.obligation.key
         for result in report.obligations
-        if isinstance(result.verdict, Unknown) and "solver" in result.verdict.reason
+        if cause_of(result.verdict) in doc.SOLVER_CAUSES
     }
     assumed = of_model(model)
     profile = None
@@ -362,7 +363,7 @@ def _fact(model: Model, result: FactResult) -> doc.Fact:
                 None if quorum is None else show_condition(quorum.threshold),
             )
         case Unknown(reason=reason):
-            return doc.Fact(*about, "unknown", reason=reason)
+            return doc.Fact(*about, "unknown", reason=reason, cause=cause_of(result.verdict))
 
 
 def _property(model: Model, result: PropertyResult) -> doc.Property:
@@ -497,6 +498,7 @@ def _checked(
         endless=lasso,
         searched=verdict.bound if isinstance(verdict, Reachable) else None,
         reason=reason,
+        cause=cause_of(verdict),
         next=command,
         next_caveat=caveat,
         assumes=list(_assumes(model, result)),
@@ -599,6 +601,7 @@ def _scenario(model: Model, result: ScenarioResult) -> doc.Scenario:
         impossible=place(impossible),
         impossible_text=None if impossible is None else impossible.text,
         reason=None if isinstance(verdict, Reachable) else verdict.reason,
+        cause=cause_of(verdict),
     )
 
 
@@ -626,4 +629,6 @@ def _obligation(model: Model, result: ObligationResult, named: str | None) -> do
             shown = convert(counterexample_data(model, found), doc.Counterexample)
             return doc.Obligation(*goal, "refuted", counterexample=shown, title=named)
         case Unknown(reason=reason):
-            return doc.Obligation(*goal, "unknown", reason=reason, title=named)
+            return doc.Obligation(
+                *goal, "unknown", reason=reason, title=named, cause=cause_of(result.verdict)
+            )

@@ -51,6 +51,7 @@ from accordant.modelcheck.untimed import claims, retimed, untimed
 from accordant.native.build import NoCompiler, TooLarge, compiler
 from accordant.native.engine import Limits, Stop
 from accordant.verdict import (
+    Cause,
     Explored,
     Possible,
     Reachable,
@@ -93,9 +94,11 @@ def decide(
     try:
         verdict = limited(None, survey.verdict)
     except OutOfTime:
-        return Unknown(f"{LATE} with {survey.stage}{RAISE_LIMITS}", MORE_TIME)
+        return Unknown(f"{LATE} with {survey.stage}{RAISE_LIMITS}", MORE_TIME, cause=Cause.TIME)
     except MemoryError:
-        return Unknown(f"out of memory with {survey.stage}; lower --liveness-states")
+        return Unknown(
+            f"out of memory with {survey.stage}; lower --liveness-states", cause=Cause.MEMORY
+        )
     if cache is not None and isinstance(verdict, Possible):
         cache.put(key, verdict)
     return _of(model, verdict) if isinstance(verdict, Reachable) else verdict
@@ -108,7 +111,10 @@ def decide_scenario(
     requests = {a.name for a in model.actions if begins_operation(claim, a)}
     given = sum(isinstance(s, GivenStep) and bool(requests & {*s.actions}) for s in scenario.steps)
     if given > MOST_OPERATIONS:
-        return ScenarioResult(scenario, Unknown(f"it has more than {MOST_OPERATIONS} operations"))
+        return ScenarioResult(
+            scenario,
+            Unknown(f"it has more than {MOST_OPERATIONS} operations", cause=Cause.UNSUPPORTED),
+        )
     derived = with_slots(_alone(model), claim, max(given, OPERATIONS))
     result = scenarios.decide(derived, scenario, work)
     if isinstance(result.verdict, Reachable):
@@ -206,11 +212,13 @@ class _Survey:
         planned, reason = list(operation_scopes(self._model, self._claim, self._sizes)), ""
         answered, unanswered = list[Scope](), set(self._claim.requests)
         ran: set[str] = set()
+        cause = Cause.UNTESTED
         for number, (scope, count) in enumerate(planned, 1):
             timed = with_slots(self._model, self._claim, count)
             derived = untimed(timed, claims(timed))
             if derived is None:
                 reason = "it depends on clocks, so only linearization points can show it"
+                cause = Cause.UNSUPPORTED
                 break
             self.stage = ", ".join(filter(None, (scope.describe(derived), f"{count} operations")))
             larger = any(count >= n and _includes(scope, other) for other, n in large)
@@ -234,21 +242,25 @@ class _Survey:
                 lacks = (f"integer{lists}",) if outcome.limited else ()
                 explored.append(Explored(self.stage, outcome.states, lacks, decides))
         more = ("--liveness-states", str(10 * self._states)) if large else ()
+        if large:
+            cause = Cause.STATES
         if answered and unanswered:
             never = f"no `{min(unanswered)}` is answered in a completely checked instance"
-            return Unknown(f"{never}: {reason}" if reason else never, more)
+            return Unknown(f"{never}: {reason}" if reason else never, more, cause=cause)
         if answered:
             if (single := _unvaried(self._model, [s for s, _ in planned], answered)) is None:
                 return Possible(tuple(explored), tuple(skipped), ran=tuple(sorted(ran)))
             only = f"operations are answered in complete instances for only one {single}"
-            return Unknown(f"{only}: {reason}" if reason else only, more)
+            return Unknown(f"{only}: {reason}" if reason else only, more, cause=cause)
         if reason:  # solvers and random executions may still get further
             derived = with_slots(self._model, self._claim, OPERATIONS)
             with suppress(OutOfTime):
                 found = Search(derived).find_violation(None, self._deadline.work_left / 2)
                 if isinstance(found, Reachable):
                     return confirmed(derived, found)
-        return Unknown(reason or "no operation is answered in a completely checked instance", more)
+        return Unknown(
+            reason or "no operation is answered in a completely checked instance", more, cause=cause
+        )
 
     def _instance(
         self, model: Model, scope: Scope, count: int, large: bool, last: bool

@@ -50,6 +50,7 @@ from accordant.modelcheck.liveness.fairness import FULL, REPEATED, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict, with_sets
 from accordant.modelcheck.liveness.labelled import STAGE, Instance, Path
 from accordant.modelcheck.liveness.lasso import refutation
+from accordant.modelcheck.liveness.left_out import lack_cause
 from accordant.modelcheck.liveness.links import collapsed
 from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, shiftable
 from accordant.modelcheck.liveness.observed import observed_terms
@@ -62,6 +63,7 @@ from accordant.modelcheck.untimed import retimed, untimed
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.native.zones import Unsupported
 from accordant.verdict import (
+    Cause,
     Endless,
     EventualityResult,
     Explored,
@@ -69,10 +71,12 @@ from accordant.verdict import (
     Reachable,
     Skipped,
     Unknown,
+    has_cause,
 )
 
 _ALL_RECOVER = Omission(
-    "it holds in instances if all nodes recover; `without recover` needs a proof"
+    "it holds in instances if all nodes recover; `without recover` needs a proof",
+    cause=Cause.UNSUPPORTED,
 )
 
 UNFAIR = "a lasso avoids the goal, but it is not fair once types are unbounded"
@@ -139,8 +143,7 @@ def _decide(
         if isinstance(found := check(with_draws(compacted(source)), states), Reachable):
             return timed.restored(model, found) if plain is None else retimed(model, found)
         fixed = any(name in BUDGETS or Sort(name) == source.positions for name in sizes)
-        why = found.reason if isinstance(found, Unknown) else ""
-        tight = _has_budget(found) or FULL.name in why or timed.ONCE in why
+        tight = _has_budget(found) or has_cause(found, Cause.FULL_LINK, Cause.MERGED_COPIES)
         if fixed or not tight or (few := collapsed(with_draws(source), eventuality)) is None:
             return found
         wider = check(few, states // _COLLAPSED)
@@ -158,11 +161,15 @@ def _decide(
             plain = None
             verdict = with_collapsing(model)
     except Unsupported as error:
-        verdict = Unknown(f"{timed.UNSUPPORTED}: {error}")
+        verdict = Unknown(f"{timed.UNSUPPORTED}: {error}", cause=Cause.UNSUPPORTED)
     except NoCompiler as error:
-        verdict = Unknown(f"it depends on clocks, and zones need a C compiler: {error}")
+        verdict = Unknown(
+            f"it depends on clocks, and zones need a C compiler: {error}", cause=Cause.NO_COMPILER
+        )
     if isinstance(verdict, Reachable) and (flaw := unfairness(model, eventuality, verdict)):
-        verdict = Unknown(f"{UNFAIR}: {flaw}. It was found in {verdict.bound}")
+        verdict = Unknown(
+            f"{UNFAIR}: {flaw}. It was found in {verdict.bound}", cause=Cause.UNCONFIRMED
+        )
     if model.lacks_recovery(eventuality) and isinstance(verdict, Possible):
         verdict = concluded(verdict, [_ALL_RECOVER])
     if isinstance(verdict, Unknown) and verdict.held is not None:
@@ -272,6 +279,7 @@ class _LeadsTo(Survey):
     def _with_more_values(self, scope: Scope) -> Reachable | Unknown | None:
         """Try to decide an open instance with more ordered values; None if it may pass."""
         lacks, sorts = " or ".join(self.explored[scope].lacks), raised_sorts(self.asked)
+        cause = lack_cause(self.explored[scope].lacks)
         first = scope
         optional = self.deciding and self.nodes(scope) not in map(self.nodes, self.required)
         for further in _FURTHER:
@@ -299,6 +307,7 @@ class _LeadsTo(Survey):
             f"with {scope.describe(self.model)}, an execution needs another {lacks} before it "
             "reaches the goal, so it may be a livelock",
             size_option(self.model, larger, self.sizes),
+            cause=cause,
         )
         return self.unless_bounded(first, unknown)
 

@@ -63,7 +63,16 @@ from accordant.modelcheck.liveness.state_graph import VISIT
 from accordant.modelcheck.untimed import retimed
 from accordant.native.build import TooLarge, compiler
 from accordant.native.renewal import Renewal
-from accordant.verdict import DeepBound, Endless, Explored, Possible, Reachable, Skipped, Unknown
+from accordant.verdict import (
+    Cause,
+    DeepBound,
+    Endless,
+    Explored,
+    Possible,
+    Reachable,
+    Skipped,
+    Unknown,
+)
 
 _EVALUATED = 100
 """Without a C compiler, the limit of an optional instance is divided by this."""
@@ -96,7 +105,7 @@ _CUT_LISTS = f"{_CUT} or exceeds the length of lists"
 Verdict: TypeAlias = Possible | Reachable | Unknown
 _Found: TypeAlias = Explored | Skipped | Reachable | Unknown
 
-TIMED = Unknown(UNSUPPORTED)
+TIMED = Unknown(UNSUPPORTED, cause=Cause.UNSUPPORTED)
 
 
 def with_ticks(model: Model, verdict: Verdict) -> Verdict:
@@ -214,7 +223,9 @@ class Survey:
         largest = max(reversed(self.explored), key=lambda scope: scope.total)
         reason += f" with {self.explored[largest].sizes}, or in smaller instances"
         if any(one.states for one in self.skipped.values()):
-            return Unknown(f"{reason}; larger ones were skipped", self._more_states())
+            return Unknown(
+                f"{reason}; larger ones were skipped", self._more_states(), cause=Cause.STATES
+            )
         larger, fixed = largest, {*self.model.singles, self.model.positions, self.model.call_sort}
         for declaration in self.model.sorts:
             sort = declaration.sort
@@ -224,7 +235,7 @@ class Survey:
         for name, size in largest.sizes:
             larger = larger.resized(name, size + 1) if name in BUDGETS else larger
         option = self._size_option(Scope(larger.sizes))
-        return Unknown(reason, option * (larger != largest))
+        return Unknown(reason, option * (larger != largest), cause=Cause.UNTESTED)
 
     def _more_states(self) -> tuple[str, ...]:
         return *self._given(), "--liveness-states", str(10 * self.states)
@@ -268,7 +279,7 @@ class Survey:
             return self._late()
         except MemoryError:
             reason = f"out of memory {self._stage}; lower --liveness-states"
-            return Unknown(reason, held=self.held())
+            return Unknown(reason, held=self.held(), cause=Cause.MEMORY)
 
     def _verdict(self) -> Verdict:
         """Return the verdict of the small instances, unless the probe finds a counterexample."""
@@ -279,10 +290,14 @@ class Survey:
             if (found := self._probed()) is not None:
                 return found
             obstacle = self.probe.obstacle
+            is_late = False
         except OutOfTime:
             obstacle = LATE
+            is_late = True
         if isinstance(verdict, Possible):
-            return replace(verdict, probed=self.probe.bound, unprobed=obstacle)
+            return replace(
+                verdict, probed=self.probe.bound, unprobed=obstacle, is_probe_late=is_late
+            )
         return verdict
 
     def _probed(self) -> Reachable | None:
@@ -303,8 +318,9 @@ class Survey:
         if self._cut is not None:
             return self._cut
         if not self.explored:
-            first = next((one.reason for one in self.skipped.values()), None)
-            return Unknown(first or self.none)
+            if (first := next(iter(self.skipped.values()), None)) is None:
+                return Unknown(self.none, cause=Cause.UNTESTED)
+            return Unknown(first.reason, cause=first.cause)
         self._begin("in the search for a livelock", None)
         if (overriding := self.conclude()) is not None:
             return overriding
@@ -347,20 +363,24 @@ class Survey:
         if planned in self.explored:
             return None
         if not needed and any(_includes(planned, other) for other in self.skipped):
-            self.skipped[planned] = Skipped(sizes, "larger than another that was skipped")
+            self.skipped[planned] = Skipped(
+                sizes, "larger than another that was skipped", cause=Cause.NOT_TRIED
+            )
             return None
         scope, found = self._fitting(planned, needed)
         match found:
             case Skipped(reason=why) if needed and _is_cut(found):  # others may refute it
                 futile = _UNBOUNDED * (INT.name in self.sizes)
-                unknown = Unknown(f"{why} with {sizes}{futile}", self._more_range(scope))
+                unknown = Unknown(
+                    f"{why} with {sizes}{futile}", self._more_range(scope), cause=Cause.RANGE
+                )
                 self._cut = self._cut or unknown
             case Explored() as explored if explored.states:
                 self.explored[scope] = explored
                 self.required |= {scope} if needed else set()
             case Skipped(reason=reason, states=states) if needed:
                 more = self._more_states() if states else ()
-                return Unknown(f"{reason} with {sizes}", more, held=self.held())
+                return Unknown(f"{reason} with {sizes}", more, held=self.held(), cause=found.cause)
             case Skipped() as reason:
                 self.skipped[scope] = reason
             case Reachable() | Unknown() as verdict:
@@ -408,7 +428,9 @@ class Survey:
         reason = f"{LATE} {self._stage}" if ended else f"{LATE} {self._stage}{RAISE_LIMITS}"
         options = (*self._given(), *MORE_TIME)
         smaller = ended or self._with_least_budget()
-        return Unknown(reason, options, out_of_time=True, held=self.held(), smaller=smaller)
+        return Unknown(
+            reason, options, out_of_time=True, held=self.held(), smaller=smaller, cause=Cause.TIME
+        )
 
     def held(self) -> Possible | None:
         """Return the verdict on the instances that decide the property so far, if it is "holds".
@@ -686,9 +708,15 @@ class Survey:
         working_on(f"with {sizes}")
         known = with_sets(model, scope)
         if known is None:
-            return Skipped(sizes, f"there are more than {SETS} sets that a message can carry")
+            return Skipped(
+                sizes,
+                f"there are more than {SETS} sets that a message can carry",
+                cause=Cause.TOO_LARGE,
+            )
         if not are_all(model, known, dict(scope.parameters), deadline=self.deadline):
-            return Skipped(sizes, "the constants have too many possible values")
+            return Skipped(
+                sizes, "the constants have too many possible values", cause=Cause.TOO_LARGE
+            )
         count, lacks, left, cut = 0, set[str](), self.states, False
         parameters = dict(scope.parameters)
         ran: set[str] = set()
@@ -696,7 +724,7 @@ class Survey:
             try:
                 instance = self.instance(scope, start)
             except TooLarge as error:
-                return Skipped(sizes, str(error))
+                return Skipped(sizes, str(error), cause=Cause.TOO_LARGE)
             limit = self.states if needed else max(1, left)
             for _ in instance.stages(
                 limit, 1 if needed else _EVALUATED, self.deadline, self.factor
@@ -706,24 +734,28 @@ class Survey:
                     return found
                 lacks |= found
                 if until_open and scope in self.open:
-                    return Skipped(sizes, "it is left open")
+                    return Skipped(sizes, "it is left open", cause=Cause.FEW_VALUES)
                 if until_cut and instance.cut_states():
                     break
             self._large, first = instance.large, instance.space.marks[0]
             if first.before & ~first.after:  # that needs no time
                 self.finest = None
             if instance.may_lose_copies():
-                return Skipped(sizes, f"{UNSUPPORTED}: {ONCE},")
+                return Skipped(sizes, f"{UNSUPPORTED}: {ONCE},", cause=Cause.MERGED_COPIES)
             count += len(instance.space.marks)
             ran |= instance.handlers_run()
             cut = cut or bool(instance.cut_states())
             if not instance.space.complete and not cut:
                 slow = " (without a C compiler)" if instance.large and not instance.compiled else ""
-                return Skipped(sizes, f"more than {count:,} states{slow}", count)
+                return Skipped(
+                    sizes, f"more than {count:,} states{slow}", count, cause=Cause.STATES
+                )
             left -= len(instance.space.marks) + _COMPILATION * instance.compiled
         sets = {d.sort.name for d in model.sorts_of(SetSort) if INT in leaves(d.element)}
         if cut or lacks & sets:  # nothing is known of the executions that continue from there
-            return Skipped(sizes, _CUT_LISTS if model.sorts_of(ListSort) else _CUT, count)
+            return Skipped(
+                sizes, _CUT_LISTS if model.sorts_of(ListSort) else _CUT, count, cause=Cause.RANGE
+            )
         if model.positions is not None:
             lacks = {FULL_LINK if name == model.positions.name else name for name in lacks}
         self.ran[scope] = ran
@@ -731,7 +763,7 @@ class Survey:
 
 
 def _is_cut(found: _Found) -> bool:
-    return isinstance(found, Skipped) and found.reason in (_CUT, _CUT_LISTS)
+    return isinstance(found, Skipped) and found.cause is Cause.RANGE
 
 
 def _ladders(model: Model, scope: Scope) -> dict[str, list[int]]:

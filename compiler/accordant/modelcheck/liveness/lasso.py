@@ -15,7 +15,7 @@ from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.liveness.draws import used_symbols
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import DEAFENING
-from accordant.verdict import Endless, Reachable, Step, Unknown
+from accordant.verdict import Cause, Endless, Reachable, Step, Unknown
 
 
 def refutation(
@@ -47,7 +47,10 @@ def refutation(
         if (any(fails[again:]) if claim.always else all(fails[number:]))
     )
     if (first := next(due, None)) is None:
-        return Unknown(f"the result depends on values outside the instance, with {sizes}")
+        return Unknown(
+            f"the result depends on values outside the instance, with {sizes}",
+            cause=Cause.UNCONFIRMED,
+        )
     naming = Naming.of(model, states[first], named=True)
     columns = map(naming, (variable.sort for variable in claim.variables), row)
     values = tuple((name, _written([*islice(columns, count)])) for name, count in claim.names)

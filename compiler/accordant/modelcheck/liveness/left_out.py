@@ -18,7 +18,7 @@ from accordant.modelcheck.liveness.budget import timers_wait
 from accordant.modelcheck.liveness.calls import call_step, is_late
 from accordant.modelcheck.liveness.fairness import Labelled
 from accordant.modelcheck.liveness.reductions import Bound, Omission, Reduction
-from accordant.verdict import Possible
+from accordant.verdict import Cause, Possible
 
 FULL_LINK: Final = "place on a full link"
 CROWDED_LINK: Final = "copy of a message in flight"
@@ -40,7 +40,8 @@ def lacking(model: Model, lacks: Mapping[str, Scope]) -> Iterator[Reduction]:
         if name == CROWDED_LINK:
             yield Omission(
                 f"with {scope.describe(model)}, a stable execution has more equal messages in "
-                "flight than are searched; send fewer copies, or leave out `when stable`"
+                "flight than are searched; send fewer copies, or leave out `when stable`",
+                cause=Cause.UNSUPPORTED,
             )
         elif name == FULL_LINK:
             assert model.positions is not None
@@ -49,7 +50,15 @@ def lacking(model: Model, lacks: Mapping[str, Scope]) -> Iterator[Reduction]:
         elif name in dict(scope.sizes):
             yield values_bound(name, scope.size(name))
         else:
-            yield Omission(f"with {scope.describe(model)}, an execution needs another {name}")
+            yield Omission(
+                f"with {scope.describe(model)}, an execution needs another {name}",
+                cause=Cause.FEW_VALUES,
+            )
+
+
+def lack_cause(lacks: Collection[str]) -> Cause:
+    """Return why an instance that `lacks` these values leaves a claim open."""
+    return Cause.FULL_LINK if FULL_LINK in lacks else Cause.FEW_VALUES
 
 
 def values_bound(name: str, count: int, at_a_time: bool = False) -> Bound:

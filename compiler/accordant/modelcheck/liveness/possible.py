@@ -74,6 +74,7 @@ from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
 from accordant.modelcheck.liveness.state_graph import EXPANSION
 from accordant.modelcheck.untimed import untimed
 from accordant.verdict import (
+    Cause,
     PossibilityResult,
     Possible,
     Reachable,
@@ -129,7 +130,7 @@ def _decide(
     picked = {symbol.arguments[0] for symbol in orders(model)}
     if not picked.isdisjoint(collection_sorts(model)):
         reason = "it is not known which of several lists or maps generated code picks"
-        return PossibilityResult(possibility, Unknown(reason))
+        return PossibilityResult(possibility, Unknown(reason, cause=Cause.UNSUPPORTED))
     plain = untimed(model, (possibility.formula,))
     if plain is None:
         return PossibilityResult(possibility, TIMED)
@@ -212,7 +213,8 @@ class _Reachability(Survey):
             f"the result depends on values outside the instance, {searched}: {where} the goal is "
             f"unreachable there, and it is not known whether another {' or '.join(sorted(lacks))} "
             "would help. Follow these steps with `accordant step`, or state the claim with "
-            "`eventually`, which also finds livelocks"
+            "`eventually`, which also finds livelocks",
+            cause=Cause.UNCONFIRMED,
         )
 
     def conclude(self) -> Unknown | None:
@@ -220,7 +222,9 @@ class _Reachability(Survey):
             return None
         if self.tested.isdisjoint(self.explored):
             return self.untested("the formula holds in every state")
-        return Unknown("every instance in which the formula is ever false is left open")
+        return Unknown(
+            "every instance in which the formula is ever false is left open", cause=Cause.FEW_VALUES
+        )
 
     def _steps(self, instance: Instance, state: int) -> list[Step]:
         """Return a shortest path. It needs no loss: a message that is not lost need not arrive."""

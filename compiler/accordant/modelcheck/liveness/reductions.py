@@ -21,7 +21,7 @@ from typing import Final, TypeAlias, TypeVar
 
 from msgspec.structs import replace
 
-from accordant.verdict import Possible, Unknown
+from accordant.verdict import Cause, Possible, Unknown
 
 _Function = TypeVar("_Function", bound=Callable[..., object])
 
@@ -39,10 +39,11 @@ class Bound:
 
 @dataclass(frozen=True, slots=True)
 class Omission:
-    """Executions that no size brings into the graph. `reason` and `options` are as in `Unknown`."""
+    """Executions that no size brings into the graph. The fields are as in `Unknown`."""
 
     reason: str
     options: tuple[str, ...] = ()
+    cause: Cause = Cause.UNSPECIFIED
 
 
 Reduction: TypeAlias = Bound | Omission
@@ -52,7 +53,7 @@ def concluded(found: Possible, reductions: Iterable[Reduction]) -> Possible | Un
     """Return the verdict on graphs that have no fair cycle, given what they leave out."""
     for reduction in dict.fromkeys(reductions):
         if isinstance(reduction, Omission):
-            return Unknown(reduction.reason, reduction.options)
+            return Unknown(reduction.reason, reduction.options, cause=reduction.cause)
         words = f"{found.budget}, and {reduction.words}" if found.budget else reduction.words
         found = replace(found, budget=words, bounded=(*found.bounded, reduction.size))
     return found

@@ -56,7 +56,16 @@ from accordant.modelcheck.scenarios.stages import ScenarioVisit
 from accordant.modelcheck.untimed import retimed, untimed
 from accordant.native.build import NoCompiler, compiler
 from accordant.native.engine import Stop
-from accordant.verdict import Impossible, Reachable, ScenarioResult, Step, Trace, Unknown
+from accordant.verdict import (
+    Cause,
+    Impossible,
+    Reachable,
+    ScenarioResult,
+    Step,
+    Trace,
+    Unknown,
+    has_cause,
+)
 
 _FURTHER = ((0, 0), (2, 0), (2, 2), (6, 6), (16, 16))
 """How many more values there are of each ordered sort than are likely to be needed, in turn.
@@ -106,7 +115,7 @@ def decide(
     actions = tuple(with_earlier_answers(searched.actions, action) for action in searched.actions)
     answering = structs.replace(searched, actions=actions)
     verdict = _Search(answering, scenario, allowance(work)).run(like)
-    is_open = isinstance(verdict, Unknown) and not verdict.reason.startswith(_LATE)
+    is_open = isinstance(verdict, Unknown) and verdict.cause is not Cause.TIME
     if is_open and _can_add_kinds(answering, scenario):
         second = _Search(answering, scenario, allowance(KINDS_WORK), all_kinds=True).run(like)
         verdict = verdict if isinstance(second, Unknown) else second
@@ -137,7 +146,7 @@ def _own_steps(model: Model, trace: Trace) -> Trace:
 
 def is_late(result: ScenarioResult) -> bool:
     """Whether more time may decide a scenario."""
-    return isinstance(result.verdict, Unknown) and result.verdict.reason.startswith(_LATE)
+    return has_cause(result.verdict, Cause.TIME)
 
 
 def _expected(model: Model, scenario: Scenario) -> Term:
@@ -227,7 +236,7 @@ class _Search:
         if compiler() is None and not has_ticks(self.model):
             faster += ", or with a C compiler: `pip install ziglang`"
         tried = f"none with up to {self.open_steps} open steps, {self.described}{reached}"
-        return Unknown(f"{_LATE}; {tried}; {faster}")
+        return Unknown(f"{_LATE}; {tried}; {faster}", cause=Cause.TIME)
 
     def _within(self, carriers: Mapping[Sort, Sequence[Value]]) -> Reachable | Impossible | Unknown:
         """Search one instance. Raises `OutOfTime`."""
@@ -251,7 +260,8 @@ class _Search:
                 return Reachable(self._name, trace, f"{described}, {self._minimality(trace)}")
         if self.furthest is None:
             return Unknown(
-                f"no constants were found that satisfy the spec's assumptions, {described}"
+                f"no constants were found that satisfy the spec's assumptions, {described}",
+                cause=Cause.FEW_VALUES,
             )
         span, reason = self._obstacle(self.furthest)
         doubts = list(self._doubts(carriers))
@@ -264,7 +274,10 @@ class _Search:
         if not doubts:
             return Impossible(span, reason, f"no such execution {described}")
         obstacle = "" if span is None else f"`{span.text}`: {reason}; "
-        return Unknown(f"{obstacle}none {described}, but {' or '.join(doubts)} may help")
+        return Unknown(
+            f"{obstacle}none {described}, but {' or '.join(doubts)} may help",
+            cause=Cause.FEW_VALUES,
+        )
 
     def _minimality(self, trace: Trace) -> str:
         """Say whether a shorter execution matches.

@@ -17,7 +17,7 @@ from accordant.model.system import Model
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
 from accordant.modelcheck.instances.handler_sizes import HandlerSizes, covering
 from accordant.modelcheck.instances.scope import Scope, size_option
-from accordant.verdict import Possible, PropertyResult, Reachable, Unknown
+from accordant.verdict import Cause, Possible, PropertyResult, Reachable, Unknown
 
 _Verdict: TypeAlias = Possible | Reachable | Unknown
 
@@ -69,14 +69,29 @@ def exercised(
     if isinstance(again, Unknown):
         reason = f"{reason}; there it is unknown: {again.reason}"
         # If neither time nor states were lacking, a still larger instance will hardly be finished.
-        is_limited = again.out_of_time or "--liveness-states" in again.options
+        is_limited = again.out_of_time or again.cause is Cause.STATES
+        cause = again.cause if again.is_at_limit or not missing else Cause.HANDLER_NOT_RUN
         smaller = () if is_limited else verdict.largest
-        return Unknown(reason, again.options or options, again.out_of_time, verdict, smaller)
-    if verdict.unprobed == LATE or sizes.was_stopped:
-        return Unknown(f"{reason}{RAISE_LIMITS}", MORE_TIME, out_of_time=True, held=verdict)
+        return Unknown(
+            reason, again.options or options, again.out_of_time, verdict, smaller, cause=cause
+        )
+    if verdict.is_probe_late or sizes.was_stopped:
+        return Unknown(
+            f"{reason}{RAISE_LIMITS}", MORE_TIME, out_of_time=True, held=verdict, cause=Cause.TIME
+        )
     if not missing:
-        return Unknown(f"{reason}; with `--size` it passes without that search", held=verdict)
-    return Unknown(reason, options, held=verdict, smaller=options if is_bounded else ())
+        return Unknown(
+            f"{reason}; with `--size` it passes without that search",
+            held=verdict,
+            cause=Cause.NOT_PROBED,
+        )
+    return Unknown(
+        reason,
+        options,
+        held=verdict,
+        smaller=options if is_bounded else (),
+        cause=Cause.HANDLER_NOT_RUN,
+    )
 
 
 def unexercised(verdict: _Verdict) -> _Verdict:

@@ -50,6 +50,7 @@ from accordant.prove.solve import (
 from accordant.prove.theory import Effort
 from accordant.stopwatch import timed
 from accordant.verdict import (
+    Cause,
     Counterexample,
     Key,
     Obligation,
@@ -58,6 +59,7 @@ from accordant.verdict import (
     Refuted,
     Unknown,
     Verdict,
+    has_cause,
 )
 
 if TYPE_CHECKING:
@@ -68,9 +70,13 @@ _Found = dict[int, Verdict]
 
 _PROVING: Final = "proving the obligations"
 
-UNSETTLED: Final = Unknown("a derived lemma may prove it, but their selection did not end")
+UNSETTLED: Final = Unknown(
+    "a derived lemma may prove it, but their selection did not end", cause=Cause.STOPPED_EARLY
+)
 
-_POSTPONED_LEMMA: Final = Unknown("it was not tried, since all claims that need it are blocked")
+_POSTPONED_LEMMA: Final = Unknown(
+    "it was not tried, since all claims that need it are blocked", cause=Cause.NOT_TRIED
+)
 
 FIRST_LOOK: Final = 2.0
 """The work for a counterexample to what the first attempts leave open, before the solver gets more.
@@ -300,7 +306,7 @@ class Induction:
             if not goals:
                 return answers, results
             for goal in goals:
-                self._note(goal, Unknown("out of time"), 0.0)
+                self._note(goal, Unknown("out of time", cause=Cause.TIME), 0.0)
             postponed = self.lemmas.postponed
             found = self._first_attempts([g for g in goals if g.obligation.name not in postponed])
             results += self._results(found)
@@ -431,7 +437,7 @@ class Induction:
             goals = tuple(answers[i].goal for i in hard)
             again = self.solve(replace(self.work, goals=goals), effort, noted=True)
             for i, answer in zip(hard, again, strict=True):
-                is_cut = answer.outcome == Unknown("out of time") and self._limit.seconds_left > 0
+                is_cut = has_cause(answer.outcome, Cause.TIME) and self._limit.seconds_left > 0
                 if not is_cut:  # it was the work that ran out
                     answers[i] = answer
 
@@ -442,8 +448,13 @@ class Induction:
         if self._pending(answer.obligation):
             return UNSETTLED
         if answer.obligation.key not in self._searched:
-            return Unknown(f"{answer.outcome.reason}; no counterexample was looked for")
-        return Unknown(f"{answer.outcome.reason}, but no counterexample small enough to show")
+            return Unknown(
+                f"{answer.outcome.reason}; no counterexample was looked for", cause=Cause.MAY_FAIL
+            )
+        return Unknown(
+            f"{answer.outcome.reason}, but no counterexample small enough to show",
+            cause=Cause.MAY_FAIL,
+        )
 
     # --- counterexamples to induction ---------------------------------------------------------
 

@@ -23,6 +23,7 @@ from accordant.modelcheck.replay import ReplayError
 from accordant.prove.observer import Observer, Progress
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import (
+    Cause,
     LinearizabilityResult,
     PropertyResult,
     Reachable,
@@ -72,7 +73,7 @@ def with_objects(
             )
         if result is not None:
             result = replace(result, verdict=options.policy.stopped(result.verdict, scenario.name))
-        shown.append(result or ScenarioResult(scenario, Unknown("out of time")))
+        shown.append(result or ScenarioResult(scenario, Unknown("out of time", cause=Cause.TIME)))
 
     def result_of(claim: Linearizability) -> LinearizabilityResult:
         with budget(deadline.remaining):

@@ -28,6 +28,7 @@ from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer
 from accordant.prove.theory import Effort
 from accordant.verdict import (
+    Cause,
     EventualityResult,
     FactProved,
     LivenessProof,
@@ -149,11 +150,11 @@ class Liveness:
             result = EventualityResult(eventuality, Possible(()), proof)
             if proof is not None and postponed:
                 reason = "not model checked while safety is unproved, unless `--only` names it"
-                waiting = Unknown(reason, ("--only", eventuality.name))
+                waiting = Unknown(reason, ("--only", eventuality.name), cause=Cause.NOT_TRIED)
                 result = structs.replace(result, verdict=waiting)
             elif result.status != "proved" or self._options.sizes:
                 if proof is not None and proof.fails:
-                    unfinished = Unknown("its model check has not ended")
+                    unfinished = Unknown("its model check has not ended", cause=Cause.TIME)
                     self._observer.early(EventualityResult(eventuality, unfinished, proof))
                 self._progress(0, 1, f"checking liveness of {eventuality.name}")
                 check = partial(
@@ -207,13 +208,15 @@ class Liveness:
                 elif min(work, seconds) < _HURRIED:
                     late = with_usual_limits(late, name_of(result))
                 return structs.replace(result, verdict=late)
-            case Unknown(reason=reason, options=("--size", larger), out_of_time=False):
+            case Unknown(reason=reason, options=("--size", larger), out_of_time=False, cause=cause):
                 with suppress(UsageError):  # they are beyond what the option allows
                     sizes = instance_sizes(larger, self._model, liveness=True)
                     trial = check(later, min(_TRIAL, end.work_left), sizes).verdict
                     if not isinstance(trial, Unknown) or trial.out_of_time:
                         return result
-                futile = Unknown(f"{reason}; `--size {larger}` does not decide it either")
+                futile = Unknown(
+                    f"{reason}; `--size {larger}` does not decide it either", cause=cause
+                )
                 return structs.replace(result, verdict=futile)
         return result
 

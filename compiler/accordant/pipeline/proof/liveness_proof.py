@@ -159,7 +159,7 @@ class _Check:
                 if not isinstance(answer.outcome, Proved):
                     if found is None and time_left() < 1:
                         return LivenessProof(reason="the time limit was reached")
-                    verdict = found or Unknown(answer.outcome.reason)
+                    verdict = found or Unknown(answer.outcome.reason, cause=answer.outcome.cause)
                     failed = ObligationResult(answer.obligation, verdict, 0.0)
                     return LivenessProof(failed=failed, additions=self._added)
             result = ObligationResult(answer.obligation, answer.outcome, answer.seconds)

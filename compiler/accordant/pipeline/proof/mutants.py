@@ -36,7 +36,7 @@ from accordant.model.liveness.additions import extended
 from accordant.model.liveness_rule import reduced
 from accordant.model.system import Action, Axiom, Eventuality, Model, Requested
 from accordant.model.term import symbols_of
-from accordant.modelcheck import LATE, LIVENESS_STATES
+from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.replay import is_same_in
@@ -406,16 +406,10 @@ class _Mutant:
             if one.name not in self._proof.proved
         )
         for result in chain(results, objects):
-            if isinstance(result.verdict, Unknown) and _is_at_limit(result.verdict):
+            if isinstance(result.verdict, Unknown) and result.verdict.is_at_limit:
                 yield EditResult("undecided", name_of(result))
             elif result.status != "holds":  # also if it could no longer have failed
                 yield EditResult("caught", name_of(result))
-
-
-def _is_at_limit(verdict: Unknown) -> bool:
-    """Whether a model check lacked work, states or memory, which says nothing about the edit."""
-    advice = " ".join((verdict.reason, *verdict.options))
-    return verdict.out_of_time or LATE in verdict.reason or "--liveness-states" in advice
 
 
 def _claims(model: Model, lemmas: Sequence[Declaration]) -> list[str]:

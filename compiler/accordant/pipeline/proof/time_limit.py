@@ -12,6 +12,7 @@ from accordant.deadline import time_left
 from accordant.model.system import Model, Property
 from accordant.prove.observer import Observer
 from accordant.verdict import (
+    Cause,
     EventualityResult,
     FactResult,
     Finding,
@@ -27,7 +28,7 @@ from accordant.verdict import (
     report_so_far,
 )
 
-_LATE = Unknown("out of time")
+_LATE = Unknown("out of time", cause=Cause.TIME)
 
 
 class TimeLimit:

@@ -36,6 +36,7 @@ from accordant.prove.lemmas.houdini import Houdini
 from accordant.prove.observer import Observer, Progress
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import (
+    Cause,
     Counterexample,
     Inferred,
     NotReached,
@@ -251,6 +252,7 @@ def unfinished(
         reason=found.reason or "the prover gave up",
         likely=tuple(likely),
         stalled=found.stalled,
+        out_of_time=found.out_of_time,
         derived=tuple(lemma.name for lemma in found.invariants if lemma.derived),
         attempt=attempt,
         lemmas=named(found.invariants),
@@ -290,7 +292,7 @@ def with_some_proved(
         if _satisfies_lemmas(attempt.model, old.verdict.counterexample.before):
             return old
         return structs.replace(
-            old, verdict=undecided.get(old.obligation.key, Unknown("out of time"))
+            old, verdict=undecided.get(old.obligation.key, Unknown("out of time", cause=Cause.TIME))
         )
 
     undecided = {

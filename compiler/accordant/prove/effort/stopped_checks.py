@@ -8,25 +8,26 @@ from msgspec.structs import replace
 
 from accordant.deadline import time_left
 from accordant.searches import LATE, MORE_TIME, RAISE_LIMITS
-from accordant.verdict import Unknown
+from accordant.verdict import Cause, Unknown
 
 AFTER_FIRST_LOOK: Final = "stopped after a first look"
 
 _Verdict = TypeVar("_Verdict")
 
 
-def cut_short(verdict: _Verdict, name: str, cause: str) -> _Verdict | Unknown:
-    """Return the verdict on a claim that was given less than the usual work, for some `cause`.
+def cut_short(verdict: _Verdict, name: str, why: str) -> _Verdict | Unknown:
+    """Return the verdict on a claim that was given less than the usual work, and `why`.
 
     If that work did not suffice, the next run is the usual one. A smaller instance is not advised:
     it has held already, and the usual run may find a bug in a larger one.
     """
-    if not (isinstance(verdict, Unknown) and verdict.reason.startswith(LATE)):
+    if not (isinstance(verdict, Unknown) and verdict.cause is Cause.TIME):
         return verdict
-    reason = verdict.reason
-    if time_left() > 0:
-        reason = cause + reason.removeprefix(LATE).removesuffix(RAISE_LIMITS)
-    return replace(with_usual_limits(verdict, name), reason=reason, smaller=())
+    stopped = replace(with_usual_limits(verdict, name), smaller=())
+    if time_left() <= 0:
+        return stopped
+    reason = verdict.reason.replace(LATE, why, 1).removesuffix(RAISE_LIMITS)
+    return replace(stopped, reason=reason, cause=Cause.STOPPED_EARLY)
 
 
 def with_usual_limits(late: Unknown, name: str) -> Unknown:

@@ -89,7 +89,7 @@ from accordant.prove.quorums.counting_refutations import (
     node_count,
 )
 from accordant.prove.quorums.counting_sets import PlainSets, any_set
-from accordant.verdict import FactProved, FactRefuted, Unknown
+from accordant.verdict import Cause, FactProved, FactRefuted, Unknown
 
 _SETS = 6
 """The most quorums in one fact, whose Venn diagram then has 64 regions."""
@@ -298,7 +298,9 @@ class Counting:
             return sizes
         if self.infinite:
             without = listed([sort.name for sort in self.infinite])
-            return Unknown(f"it does not hold if there are infinitely many {without}")
+            return Unknown(
+                f"it does not hold if there are infinitely many {without}", cause=Cause.UNSUPPORTED
+            )
         if not self.recheck(sets, body, sizes):
             return _SPURIOUS
         names = [s.variable.name for s in sets]
@@ -557,7 +559,9 @@ class Counting:
         if answer == z3.unsat:
             return FactProved()
         if answer != z3.sat:
-            return Unknown(f"the solver gave up ({solver.reason_unknown()})")
+            return Unknown(
+                f"the solver gave up ({solver.reason_unknown()})", cause=Cause.SOLVER_GAVE_UP
+            )
         numbers = [*self.totals.values(), *self.parameters.values(), *extra]
         numbers += self.regions.values()
         nodes = z3.Sum(list(self.totals.values()))
@@ -574,7 +578,9 @@ class Counting:
                     break
             solver.add(quantity == best)
             if _check(solver) != z3.sat:
-                return Unknown("the solver gave up while looking for small sizes")
+                return Unknown(
+                    "the solver gave up while looking for small sizes", cause=Cause.SOLVER_GAVE_UP
+                )
         model = solver.model()
 
         def value(number: Any) -> int:
@@ -648,7 +654,9 @@ class Counting:
         return FactRefuted({**quantities, **sizes.parameters}, regions, explanation)
 
 
-_SPURIOUS = Unknown("the solver's sizes do not refute it when they are evaluated")
+_SPURIOUS = Unknown(
+    "the solver's sizes do not refute it when they are evaluated", cause=Cause.UNCONFIRMED
+)
 
 
 def _sum(parts: Sequence[Any]) -> Any:

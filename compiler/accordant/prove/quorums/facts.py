@@ -25,7 +25,7 @@ from accordant.model.formulas.membership import at_shared_sets
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Axiom, Fact, Model, QuorumLayout
 from accordant.model.term import Sort, conjunction
-from accordant.verdict import FactProved, FactResult, Unknown
+from accordant.verdict import Cause, FactProved, FactResult, Unknown
 
 _FEW = 4
 """The bound on numbers of nodes and on parameters that are tried without a solver."""
@@ -126,7 +126,7 @@ def _decide(
             assert quorum is not None
             verdict = counting.monotone(quorum)
     except Unsupported as unsupported:
-        verdict = Unknown(str(unsupported))
+        verdict = Unknown(str(unsupported), cause=Cause.UNSUPPORTED)
     if cache is not None and isinstance(verdict, FactProved):
         cache.store(key, ())
     return FactResult(kind, name, verdict, span)

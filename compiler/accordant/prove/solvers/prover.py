@@ -168,6 +168,7 @@ class Prover:
         too_few = 0  # the depth of lemmas about sums with which the solver has found a state
         made = set[object]()
         stuck_on_product = False
+        is_incomplete = False
         is_cut = False  # whether an attempt had only a part of its budget, for lack of work
         for attempt, hypotheses in self._attempts(task, rows, usable, cores):
             left = min(deadline.remaining, LONGEST)
@@ -225,9 +226,11 @@ class Prover:
             # impossible: a sum in it need not equal the total of its summands.
             if outcome.status == "sat" and engines.collections:
                 reason = "it does not follow from the invariants and the laws of lists and maps"
+                is_incomplete = True
             elif outcome.status == "sat" and sums and not model_based and attempt.sums < max(Depth):
                 too_few = max(too_few, attempt.sums * whole)
                 reason = "it does not follow from what the solver knows of sums"
+                is_incomplete = False
             elif outcome.status == "sat" and whole:
                 status, reason = "sat", "the solver found a state in which it fails"
                 total = model_based
@@ -235,13 +238,15 @@ class Prover:
                     break
             elif status != "sat" and outcome.status == "unknown":
                 reason = f"the solver gave up ({_WHY.get(outcome.why, outcome.why)})"
+                is_incomplete = False
                 if "theory arithmetic" in outcome.why and _has_product(task, hypotheses):
                     stuck_on_product = True
         if is_cut and status != "sat":
             return Finding("late", frozenset(), "out of time", 0.0)
         if stuck_on_product and status != "sat":
             reason = _PRODUCTS
-        return Finding(status, frozenset(), reason, 0.0)
+            is_incomplete = False
+        return Finding(status, frozenset(), reason, 0.0, is_incomplete=is_incomplete)
 
     def _has_sums(self, task: Task, usable: Hypotheses) -> bool:
         return self._engines.has_sums(task.formulas) or self._engines.summing(usable)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 
-from accordant.document.proofs import Obligation, Profile, Verification
+from accordant.document.proofs import SOLVER_CAUSES, Obligation, Profile, Verification
 from accordant.report.text.layout import WIDTH, wrapped
 from accordant.report.text.plurals import plural
 
@@ -45,7 +45,7 @@ def undecided(
             yield from (f"  {question(goal)}" for goal in goals)
         else:
             yield from _counted(document, goals)
-    if any("solver" in reason for reason in reasons):
+    if any(goal.cause in SOLVER_CAUSES for goals in reasons.values() for goal in goals):
         yield (
             "These obligations may still hold. Split properties that make several claims, and state"
         )

@@ -76,10 +76,13 @@ from accordant.modelcheck.liveness.reductions import Bound, keeps_all_executions
 from accordant.modelcheck.untimed import formals, retimed
 from accordant.native.liveness_zones import liveness_zones
 from accordant.native.zones import TIME, Unsupported, Zones, any_value
-from accordant.verdict import Reachable, Step, Unknown
+from accordant.verdict import Cause, Reachable, Step, Unknown
 
 UNSUPPORTED: Final = "it depends on a clock in a way that liveness checking does not support"
-SPURIOUS: Final = Unknown("a cycle avoids the goal, but no times were found with which it repeats")
+SPURIOUS: Final = Unknown(
+    "a cycle avoids the goal, but no times were found with which it repeats",
+    cause=Cause.UNCONFIRMED,
+)
 ONCE: Final = "messages that arrive at most once differ only in readings"
 _INEXACT: Final = "a formula reads a deadline, or a reading in a message"
 

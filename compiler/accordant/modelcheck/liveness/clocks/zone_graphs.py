@@ -37,23 +37,26 @@ from accordant.modelcheck.liveness.reductions import (
     concluded,
 )
 from accordant.native.zones import Unsupported
-from accordant.verdict import Possible, Reachable, Unknown
+from accordant.verdict import Cause, Possible, Reachable, Unknown
 
 Surveying: TypeAlias = Callable[[Model, Eventuality, Model], Survey]
 """Makes the check of a claim in a model, given the exact one in which lassos need times."""
 
 _FORCED = Omission(
     "it holds, but perhaps only since a delay, `timers late` or `messages within` restricts a step "
-    "that `without` excuses"
+    "that `without` excuses",
+    cause=Cause.UNSUPPORTED,
 )
 
 _FAIR_INPUT = Unknown(
     f"{SPURIOUS.reason}; a `fair` request counts as made with any one duration, so if the claim "
-    "needs certain ones, require them in the guard of the request's only handler"
+    "needs certain ones, require them in the guard of the request's only handler",
+    cause=Cause.UNCONFIRMED,
 )
 _NEEDS_LIMIT = Unknown(
     f"{SPURIOUS.reason}; if the claim needs a limit on a duration from outside, check the limit "
-    "in the step that adds the duration to `now`, and store the sum in an `int` variable"
+    "in the step that adds the duration to `now`, and store the sum in an `int` variable",
+    cause=Cause.UNCONFIRMED,
 )
 
 
@@ -71,7 +74,7 @@ def with_zones(
         verdict = _Graphs(marked, claim, survey).verdict(cache)
     except Unsupported as error:
         marked = None
-        verdict = Unknown(f"{timed.UNSUPPORTED}: {error}")
+        verdict = Unknown(f"{timed.UNSUPPORTED}: {error}", cause=Cause.UNSUPPORTED)
     if not isinstance(verdict, Unknown):
         return verdict
     if marked is not None and _has_unread_stamps(marked, claim):
@@ -88,7 +91,10 @@ def with_zones(
                 return lasso
     if marked is not None and verdict is SPURIOUS and (names := sorted(free_parameters(marked))):
         values = ",".join(f"{name}=N" for name in names)
-        return Unknown(f"{SPURIOUS.reason}; `--size {values}` checks one value of a parameter")
+        return Unknown(
+            f"{SPURIOUS.reason}; `--size {values}` checks one value of a parameter",
+            cause=Cause.UNCONFIRMED,
+        )
     if marked is not None and marked != model and verdict is SPURIOUS:
         return _FAIR_INPUT if _has_fair_input(marked, claim) else _NEEDS_LIMIT
     return verdict

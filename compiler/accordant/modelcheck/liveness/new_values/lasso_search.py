@@ -72,7 +72,7 @@ from accordant.modelcheck.liveness.reductions import (
 from accordant.modelcheck.liveness.state_graph import NODE
 from accordant.native.build import TooLarge
 from accordant.native.renewal import Renewal, Renewals
-from accordant.verdict import Explored, Reachable, Skipped, Unknown
+from accordant.verdict import Cause, Explored, Reachable, Skipped, Unknown
 
 _SHARE: Final = 5
 """The limit on states is divided by this for an instance with renewals."""
@@ -612,8 +612,12 @@ class _Pass:
         )
         requests = (a.trigger for a in model.actions if isinstance(a.trigger, Requested))
         if REQUESTS in network.sizes or all(one.request in self._claim.fair for one in requests):
-            return Omission(reason)
-        return Omission(reason, size_option(model, Scope(()), {**network.sizes, REQUESTS: 3}))
+            return Omission(reason, cause=Cause.UNCONFIRMED)
+        return Omission(
+            reason,
+            size_option(model, Scope(()), {**network.sizes, REQUESTS: 3}),
+            cause=Cause.UNCONFIRMED,
+        )
 
 
 def _blamed(instance: Instance, replay: Replay, cycle: Cycle) -> set[Symbol]:

@@ -33,7 +33,7 @@ from accordant.modelcheck.liveness.fairness import FULL, Labelled, labelled
 from accordant.modelcheck.liveness.instances import Survey, Verdict
 from accordant.modelcheck.liveness.labelled import Instance, Path
 from accordant.modelcheck.liveness.lasso import refutation
-from accordant.modelcheck.liveness.left_out import CROWDED_LINK
+from accordant.modelcheck.liveness.left_out import CROWDED_LINK, lack_cause
 from accordant.modelcheck.liveness.livelock import (
     can_shift_all,
     grown,
@@ -66,7 +66,17 @@ from accordant.modelcheck.liveness.stable.zones import Delay
 from accordant.modelcheck.replay import ReplayError, take
 from accordant.native.build import TooLarge
 from accordant.native.renewal import Renewal
-from accordant.verdict import Endless, Explored, Faster, Possible, Reachable, Skipped, Step, Unknown
+from accordant.verdict import (
+    Cause,
+    Endless,
+    Explored,
+    Faster,
+    Possible,
+    Reachable,
+    Skipped,
+    Step,
+    Unknown,
+)
 
 _FURTHER = (3, 7)
 """Periods of further values beside a window: at first, and if they were not enough."""
@@ -83,7 +93,8 @@ _REPETITIONS = 3
 
 _LOST = Unknown(
     "it reads the pending copies of a message that can be lost, and a lost copy stays pending; "
-    "declare the message `reliable`, or state the goal without `pending`"
+    "declare the message `reliable`, or state the goal without `pending`",
+    cause=Cause.UNSUPPORTED,
 )
 
 
@@ -174,13 +185,19 @@ class StableNetwork(Survey):
             and all(own.size(r) == scope.size(r) for r in roles)
         )
         if not needed and (most := max(fewer, default=0)) * _GROWTH > self.states:
-            return Skipped(scope.describe(self.model), f"fewer values already give {most:,} states")
+            return Skipped(
+                scope.describe(self.model),
+                f"fewer values already give {most:,} states",
+                cause=Cause.STATES,
+            )
         for self._further in _FURTHER:
             self.open.discard(scope)
             try:
                 found = super().scope(scope, needed, until_cut=until_cut)
             except TooLarge as error:
-                return Skipped(scope.describe(self.model), str(error), self.states)
+                return Skipped(
+                    scope.describe(self.model), str(error), self.states, cause=Cause.STATES
+                )
             lacks = found.lacks if isinstance(found, Explored) and scope in self.open else ()
             if not any(sort.name in lacks for sort in self._raised):
                 break
@@ -209,7 +226,8 @@ class StableNetwork(Survey):
                 return Unknown(
                     "a cycle ends only if a timer wins a race against a random delay, and whether "
                     f"it can may depend on the setting in the delay of `{search.tuned.name}`; "
-                    "write that delay out, or make the timer win every time"
+                    "write that delay out, or make the timer win every time",
+                    cause=Cause.UNCONFIRMED,
                 )
             self._blocked |= search.is_blocked()
             goals = {mark.after >> number & 1 for mark in kinds if mark.before >> number & 1}
@@ -267,7 +285,8 @@ class StableNetwork(Survey):
         if self._blocked:
             return Unknown(
                 "an `assume` can keep a message in flight for ever, and then no timer fires on a "
-                "stable network; use `require` in its handler, or leave out `when stable`"
+                "stable network; use `require` in its handler, or leave out `when stable`",
+                cause=Cause.UNSUPPORTED,
             )
         decided = {self.nodes(scope) for scope in self.deciding}
         required = {self.nodes(scope) for scope in self.required}
@@ -277,7 +296,8 @@ class StableNetwork(Survey):
                 livelock = Unknown(
                     f"with {explored.sizes}, a stable execution needs another "
                     f"{' or '.join(explored.lacks)} before it reaches the goal, "
-                    "so it may be a livelock"
+                    "so it may be a livelock",
+                    cause=lack_cause(explored.lacks),
                 )
                 unknown = self._too_few(scope) if scope in self._down else livelock
                 if found := self.unless_bounded(scope, unknown):
@@ -356,6 +376,7 @@ class StableNetwork(Survey):
             f"with {explored.sizes}, a node needs another {' or '.join(explored.lacks)} "
             "to start or recover",
             size_option(self.model, larger, self.sizes),
+            cause=lack_cause(explored.lacks),
         )
 
     def _refuted(

@@ -82,7 +82,7 @@ def inference(state: SpecState) -> None:
         state.budget = state.budget.with_time_for_liveness()
     end = Deadline(seconds := state.budget.inference_seconds())
     if seconds < LEAST_SECONDS:
-        _note(state, Inferred(facts=report.inferred.facts, reason=TIME_RAN_OUT))
+        _note(state, Inferred(facts=report.inferred.facts, reason=TIME_RAN_OUT, out_of_time=True))
         return
     hints = counterexample_sizes(state.one.model, report.obligations)
     work = state.budget.long_search
@@ -205,7 +205,9 @@ def _finish_search(
     search.wait(until.remaining, max(0.0, more))
     if found.exhausted and not search.has_ended and until.remaining > 0:
         known = _report(state).inferred
-        known = structs.replace(known, reason=f"{known.reason}; {STALLED}", stalled=True)
+        known = structs.replace(
+            known, reason=f"{known.reason}; {STALLED}", stalled=True, out_of_time=False
+        )
         state.report = structs.replace(_report(state), inferred=known)
 
 
@@ -216,7 +218,15 @@ def compiling(one: Compiled, found: Found) -> Found:
             extended(one, found.invariants)
     except (SpecError, ValueError):
         reason = "the spec cannot state the lemmas that were found"
-        return replace(found, invariants=(), complete=False, reason=reason, proved=(), nearly=())
+        return replace(
+            found,
+            invariants=(),
+            complete=False,
+            reason=reason,
+            out_of_time=False,
+            proved=(),
+            nearly=(),
+        )
     return found
 
 

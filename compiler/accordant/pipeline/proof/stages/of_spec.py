@@ -91,7 +91,7 @@ def report_so_far(state: SpecState) -> Report | None:
         return None
     if state.uses_inferred and state.options.policy.has_slow_stages and not state.is_decided:
         # A lemma that there was no time for may exclude the failing steps.
-        inferred = structs.replace(report.inferred, reason=TIME_RAN_OUT)
+        inferred = structs.replace(report.inferred, reason=TIME_RAN_OUT, out_of_time=True)
         state.report = structs.replace(report, inferred=inferred)
     return final_report(state)
 
