@@ -150,7 +150,7 @@ def test_the_advice_after_a_timeout_is_one_step(drift: Drift, cut_short: bool) -
     assert "preserve" not in render.text(document)
 
 
-@pytest.mark.parametrize("cause", [{"reason": TIME_RAN_OUT}, {"cut_short": True}])
+@pytest.mark.parametrize("cause", [{"reason": TIME_RAN_OUT, "out_of_time": True}, {"cut_short": True}])
 def test_the_steps_of_a_run_that_was_cut_short_are_provisional(drift: Drift, cause) -> None:
     inferred = replace(drift.report.inferred, **cause)
     document = verification(replace(drift.report, inferred=inferred), "drift.accord")
