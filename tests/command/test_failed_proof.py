@@ -15,7 +15,7 @@ from accordant.pipeline.proof import unfinished as inferred
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.declarations import extended
 from accordant.prove.lemmas.declaration import Declaration
-from accordant.verdict import Explored, NotReached, Refuted, Skipped, Unknown
+from accordant.verdict import Cause, Explored, NotReached, Refuted, Skipped, Unknown
 from msgspec.structs import replace
 
 from tests.command.running import LOCKSTEP, ONCE, run, text_report
@@ -85,7 +85,14 @@ def give_up(monkeypatch, reason, lemmas=(LEMMA,)):
         report = decide_claims(model, VerifyOptions(search=False))
         result = next(r for r in report.obligations if isinstance(r.verdict, Refuted))
         step = replace(result.verdict.counterexample, after=None)
-        return Found(lemmas, False, reason, result.obligation.name, step)
+        return Found(
+            lemmas,
+            False,
+            reason,
+            result.obligation.name,
+            step,
+            out_of_time=reason == "time ran out",
+        )
 
     monkeypatch.setattr("accordant.pipeline.proof.stages.of_infer.find_in_parallel", find)
     monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", find)
@@ -159,7 +166,7 @@ def test_inference_that_gives_up(monkeypatch, reason, seconds):
 
 @pytest.mark.ci
 def test_a_step_that_violates_a_proved_lemma_is_not_shown_for_lack_of_time(monkeypatch):
-    found = Found((LEMMA,), False, "time ran out")
+    found = Found((LEMMA,), False, "time ran out", out_of_time=True)
     monkeypatch.setattr("accordant.inference.portfolio.find_in_parallel", lambda *_: found)
     monkeypatch.setattr("accordant.pipeline.proof.unfinished._ATTEMPT_SECONDS", 0.0)
     result = accordant.verify(spec(REGISTRATION), **HURRIED)
@@ -213,9 +220,10 @@ def test_the_largest_of_the_checked_instances_are_named():
     ("reason", "option"), [("the solver gave up", "--profile"), ("out of time", "--timeout")]
 )
 def test_an_undecided_obligation(reason, option):
+    cause = {"--profile": Cause.SOLVER_GAVE_UP, "--timeout": Cause.TIME}[option]
     report = failed(REGISTRATION)
     results = tuple(
-        replace(r, verdict=Unknown(reason)) if isinstance(r.verdict, Refuted) else r
+        replace(r, verdict=Unknown(reason, cause=cause)) if isinstance(r.verdict, Refuted) else r
         for r in report.obligations
     )
     text = text_report(replace(report, obligations=results), "spec.accord")

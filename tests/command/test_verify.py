@@ -12,6 +12,7 @@ from accordant.diagnostics import Source, Span
 from accordant.frontend import compile_file
 from accordant.report import render
 from accordant.verdict import (
+    Cause,
     FactProved,
     FactResult,
     Obligation,
@@ -270,20 +271,20 @@ def test_the_short_report_has_only_the_facts_that_are_written_or_fail() -> None:
     assert "superset" not in failed
 
 
-def undecided(text: str, reason: str) -> list[str]:
+def undecided(text: str, reason: str, cause: Cause) -> list[str]:
     """Return the end of a report in which one obligation of a spec is open."""
     Path("open.accord").write_text(text)
     model = compile_file(Path("open.accord")).model
     action = next(action for action in model.actions if action.name == "Store.on_request_put")
     obligation = Obligation("preserved", "one_value", action)
-    results = (ObligationResult(obligation, Unknown(reason), 0.0),)
+    results = (ObligationResult(obligation, Unknown(reason, cause=cause), 0.0),)
     report = text_report(Report(model, (), (), results, (), (), (), 0.0), "open.accord")
     return report.splitlines()[2:-2]
 
 
 def test_what_the_solver_gives_up_comes_with_what_makes_it_hard(work: Path) -> None:
     hard = ONCE + "\ninvariant others: forall s: Store: exists t: Store: s.kept = t.kept\n"
-    assert undecided(hard, "the solver gave up") == [
+    assert undecided(hard, "the solver gave up", Cause.SOLVER_GAVE_UP) == [
         "not decided: the solver gave up",
         "  does Store.on_request_put preserve one_value?",
         "These obligations may still hold. Split properties that make several claims, and state",
@@ -296,7 +297,7 @@ def test_what_the_solver_gives_up_comes_with_what_makes_it_hard(work: Path) -> N
 
 def test_there_is_no_advice_about_an_exists_that_the_spec_lacks(work: Path) -> None:
     hard = ONCE + "\ninvariant few: sum(1 for s: Store where s.kept is some) >= 0\n"
-    report = "\n".join(undecided(hard, "the solver gave up"))
+    report = "\n".join(undecided(hard, "the solver gave up", Cause.SOLVER_GAVE_UP))
     assert "few has a sum" in report
     assert "exists" not in report
 
@@ -320,7 +321,7 @@ def test_a_verdict_is_printed_once_although_its_column_widens(work: Path) -> Non
 
 
 def test_where_time_ran_out_there_is_nothing_to_say_of_the_spec(work: Path) -> None:
-    assert undecided(ONCE, "out of time") == [
+    assert undecided(ONCE, "out of time", Cause.TIME) == [
         "not decided: out of time",
         "  does Store.on_request_put preserve one_value?",
     ]

@@ -21,7 +21,7 @@ def wandering(
     deadline = Deadline(options.seconds)
     while deadline.remaining > 0:
         progress("wandering")
-    return Found((), False, "time ran out")
+    return Found((), False, "time ran out", out_of_time=True)
 
 
 def giving_up(

@@ -14,7 +14,7 @@ from accordant.modelcheck.scenarios.check import decide
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.stages import inference
 from accordant.pipeline.verify import run_stages
-from accordant.verdict import Impossible, NotReached, Reachable, ScenarioResult, Unknown
+from accordant.verdict import Cause, Impossible, NotReached, Reachable, ScenarioResult, Unknown
 
 from tests.compiling import compile_text, model_of
 from tests.modelcheck.test_beside import Scripted
@@ -98,7 +98,7 @@ def test_an_undecided_scenario_continues_beside_the_search(monkeypatch: pytest.M
     def slow(model: Model, scenario: Scenario, seconds: float) -> ScenarioResult:
         events.append(round(seconds, -1))
         if len(events) == 1:
-            return ScenarioResult(scenario, Unknown("out of time"))
+            return ScenarioResult(scenario, Unknown("out of time", cause=Cause.TIME))
         return decide(model, scenario, seconds)
 
     def beside(*question: Any) -> Scripted:

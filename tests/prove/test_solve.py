@@ -16,7 +16,7 @@ from accordant.prove.encoding.relational import relationalise
 from accordant.prove.obligations import Obligations, obligations
 from accordant.prove.solve import NOT_ASKED, Answer, Failed
 from accordant.prove.solve import solve as solve_with_light
-from accordant.verdict import Proved, Unknown
+from accordant.verdict import Cause, Proved, Unknown
 
 from tests.compiling import ROOT, model_of
 from tests.processes import children
@@ -141,7 +141,7 @@ invariant neighbours_are_higher:
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_out_of_time(jobs: int) -> None:
     answers = solve(work_of_file("two_phase_commit.accord"), timeout=0.0, jobs=jobs)
-    assert {answer.outcome for answer in answers} == {Unknown("out of time")}
+    assert {answer.outcome for answer in answers} == {Unknown("out of time", cause=Cause.TIME)}
 
 
 def test_a_second_run_is_answered_from_the_cache(tmp_path: Path) -> None:
@@ -199,7 +199,9 @@ def test_an_interrupt_leaves_no_process() -> None:
 def test_a_worker_that_dies_proves_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "executable", "/bin/false")
     answers = solve(work_of_file("two_phase_commit.accord"), jobs=2)
-    assert {answer.outcome for answer in answers} == {Unknown("the solver's process ended")}
+    assert {answer.outcome for answer in answers} == {
+        Unknown("the solver's process ended", cause=Cause.SOLVER_GAVE_UP)
+    }
 
 
 @pytest.mark.slow

@@ -19,7 +19,7 @@ from accordant.model.system import Model
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.quorums.facts import prove_facts
-from accordant.verdict import FactProved, FactRefuted, FactResult, Obligation, Unknown
+from accordant.verdict import Cause, FactProved, FactRefuted, FactResult, Obligation, Unknown
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 
@@ -84,7 +84,9 @@ def test_facts_that_depend_on_how_many_there_are(formula: str, explanation: str)
 def test_what_holds_of_any_number_need_not_hold_without_end() -> None:
     """All of any number of orders are a set; where there is no end of them no set has them all."""
     (result,) = facts("exists p: Some: forall o: Order: o in p")
-    assert result.verdict == Unknown("it does not hold if there are infinitely many Order")
+    assert result.verdict == Unknown(
+        "it does not hold if there are infinitely many Order", cause=Cause.UNSUPPORTED
+    )
 
 
 def test_what_is_claimed_of_each_quorum() -> None:

@@ -169,6 +169,6 @@ def test_a_lemma_is_not_suggested_without_time_to_search(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(unfinished, "time_left", lambda: 1.0)
-    found = Found((), False, "time ran out", nearly=(SECOND,))
+    found = Found((), False, "time ran out", out_of_time=True, nearly=(SECOND,))
     one = compile_file(written(tmp_path, RELAY))
     assert unfinished.worth_stating(one, found, 0, lambda *_: None).nearly == ()

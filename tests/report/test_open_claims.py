@@ -23,7 +23,7 @@ from accordant.report.text.failure import Block
 from accordant.report.text.layout import folded
 from accordant.report.text.obligations import undecided
 from accordant.report.text.undecided import undecided_lines
-from accordant.verdict import TIME_RAN_OUT, Refuted, Report, Unknown
+from accordant.verdict import TIME_RAN_OUT, Cause, Refuted, Report, Unknown
 from msgspec.structs import replace
 
 from tests.command.running import ROOT, run
@@ -87,10 +87,10 @@ class Drift:
         if event.so_far is not None:
             self.news.append(event.so_far())
 
-    def undecided(self, names: set[str], reason: str) -> Report:
+    def undecided(self, names: set[str], reason: str, cause: Cause) -> Report:
         """Return the report as if the failing steps of some claims had not been found."""
         results = (
-            replace(one, verdict=Unknown(reason))
+            replace(one, verdict=Unknown(reason, cause=cause))
             if one.obligation.name in names and isinstance(one.verdict, Refuted)
             else one
             for one in self.report.obligations
@@ -125,7 +125,9 @@ def test_the_failing_steps_are_offered_before_the_end(drift: Drift) -> None:
 
 
 def test_an_undecided_claim_does_not_look_as_if_it_failed(drift: Drift) -> None:
-    document = verification(drift.undecided({"unseen"}, "too hard"), "drift.accord")
+    document = verification(
+        drift.undecided({"unseen"}, "too hard", Cause.INCOMPLETE_THEORY), "drift.accord"
+    )
     expected = Undecided(
         "unseen", "Node.on_request_put", "too hard", "unseen", "Node.on_request_put"
     )
@@ -142,7 +144,7 @@ def test_an_undecided_claim_does_not_look_as_if_it_failed(drift: Drift) -> None:
 
 @pytest.mark.parametrize("cut_short", [False, True])
 def test_the_advice_after_a_timeout_is_one_step(drift: Drift, cut_short: bool) -> None:
-    report = drift.undecided(CLAIMS, "out of time")
+    report = drift.undecided(CLAIMS, "out of time", Cause.TIME)
     report = replace(report, inferred=replace(report.inferred, cut_short=cut_short))
     document = verification(report, "drift.accord")
     assert document.failure.advice.endswith(" with more time:")
@@ -150,7 +152,9 @@ def test_the_advice_after_a_timeout_is_one_step(drift: Drift, cut_short: bool) -
     assert "preserve" not in render.text(document)
 
 
-@pytest.mark.parametrize("cause", [{"reason": TIME_RAN_OUT, "out_of_time": True}, {"cut_short": True}])
+@pytest.mark.parametrize(
+    "cause", [{"reason": TIME_RAN_OUT, "out_of_time": True}, {"cut_short": True}]
+)
 def test_the_steps_of_a_run_that_was_cut_short_are_provisional(drift: Drift, cause) -> None:
     inferred = replace(drift.report.inferred, **cause)
     document = verification(replace(drift.report, inferred=inferred), "drift.accord")

@@ -614,12 +614,13 @@ class Unconfirmed(Record, frozen=True):
 
     `part` says which proof it belongs to. That is `spec` for the spec's safety, `eventually NAME`
     for a liveness claim, and `stop`, `rolling` or `rollback` for an upgrade. A chain of upgrades
-    has a name such as `stop, then rolling`.
+    has a name such as `stop, then rolling`. If it is undecided, `cause` says why to a program.
     """
 
     part: str
     name: str
     reason: str
+    cause: Cause | None = None
 
 
 class Checker(Record, frozen=True):

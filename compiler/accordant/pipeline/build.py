@@ -267,9 +267,7 @@ def _has_late_checker(check: Checks | None) -> bool:
     """Whether the time limit has kept the proof checker from confirming an obligation."""
     if check is None:
         return False
-    from accordant.proofcheck.check import OUT_OF_TIME
-
-    return any(one.reason == OUT_OF_TIME for one in check.checker.undecided)
+    return any(one.cause == "out_of_time" for one in check.checker.undecided)
 
 
 def _unvalidated(

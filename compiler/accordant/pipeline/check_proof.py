@@ -26,7 +26,7 @@ from accordant.pipeline.calls import Call, Extras, Warnings, processes
 from accordant.pipeline.checks.certificates import read_certificate, safety_claims
 from accordant.pipeline.files.overwriting import SCRIPT, may_write
 from accordant.pipeline.upgrades.plan import plan_of
-from accordant.proofcheck.certificate import Refused
+from accordant.proofcheck.certificate import OtherVersions, Refused
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import SPEC, Checked, check_certificate, label
 
@@ -60,7 +60,8 @@ def check_proof(file: Path, settings: CheckProofSettings, call: Call) -> ProofCh
         except Refused as error:
             arguments = plan.arguments if plan else one.source.path
             new = f"\n`accordant verify {arguments} --certificate FILE` writes a new certificate"
-            advice = "" if "--from" in str(error) else new  # that one would lack the upgrade
+            # A new certificate would lack the upgrade that this one covers.
+            advice = "" if isinstance(error, OtherVersions) else new
             raise UsageError(f"{file} is refused: {error}{advice}") from None
     verdicts = [
         (part, v.name, v.status, v.reason) for part, of in checked.parts.items() for v in of

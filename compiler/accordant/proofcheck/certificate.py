@@ -51,6 +51,10 @@ class Refused(Exception):
     """A certificate is damaged, or belongs to another spec. The message says why."""
 
 
+class OtherVersions(Refused):
+    """A certificate covers the upgrade from other versions than those that were given."""
+
+
 class _Part(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
     pass
 

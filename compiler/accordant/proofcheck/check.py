@@ -30,6 +30,7 @@ from accordant.proofcheck.obligations import Obligation, Obligations, Subject
 from accordant.proofcheck.solvers import Solver, installed
 
 Status: TypeAlias = Literal["confirmed", "undecided", "rejected"]
+Cause: TypeAlias = Literal["out_of_time", "unsupported", "solver_gave_up", "not_tried"]
 
 OUT_OF_TIME: Final = "the time limit was reached"
 
@@ -49,6 +50,14 @@ class Verdict:
     reason: str = ""
     evidence: Evidence | None = None
     script: str | None = None
+    cause: Cause | None = None  # if it is undecided
+
+
+def _undecided(name: str, until: float, reason: str) -> Verdict:
+    """Return the verdict where no proof was found, for lack of time or else for the `reason`."""
+    if time.monotonic() >= until:
+        return Verdict(name, "undecided", OUT_OF_TIME, cause="out_of_time")
+    return Verdict(name, "undecided", reason, cause="solver_gave_up")
 
 
 class NoEvidence(Exception):
@@ -117,8 +126,8 @@ def check(
             for _, answer in answers:
                 found |= {} if isinstance(answer, Lost) else answer
                 progress(len(found), len(names))
-    reason = OUT_OF_TIME if time.monotonic() >= options.until else "the solver's process failed"
-    return [found.get(i) or Verdict(name, "undecided", reason) for i, name in enumerate(names)]
+    reason = "the solver's process failed"
+    return [found.get(i) or _undecided(name, options.until, reason) for i, name in enumerate(names)]
 
 
 class _Checker:
@@ -137,7 +146,7 @@ class _Checker:
     def _verdict(self, number: int) -> Verdict:
         options, facts = self._task.options, len(self._facts)
         if time.monotonic() >= options.until:
-            return Verdict(self.names[number], "undecided", OUT_OF_TIME)
+            return Verdict(self.names[number], "undecided", OUT_OF_TIME, cause="out_of_time")
         if number < facts:
             verdict = self._fact(*self._facts[number])
         else:
@@ -149,15 +158,15 @@ class _Checker:
                     if verdict.status == "confirmed":
                         break
             except NoEvidence:
-                reason = OUT_OF_TIME if time.monotonic() >= options.until else "no proof was found"
-                verdict = replace(verdict, status="undecided", reason=reason)
+                open_ = _undecided(obligation.name, options.until, "no proof was found")
+                verdict = replace(open_, evidence=verdict.evidence, script=verdict.script)
         return verdict if options.scripts else replace(verdict, script=None)
 
     def _fact(self, name: str, claim: Term) -> Verdict:
         try:
             script = counting.script(self._task.subject.model, claim)
         except counting.Unsupported as error:
-            return Verdict(name, "undecided", str(error))
+            return Verdict(name, "undecided", str(error), cause="unsupported")
         return self._ask(name, script, "it is false for some numbers of nodes", decidable=True)
 
     def _step(self, obligation: Obligation, evidence: Evidence) -> Verdict:
@@ -201,5 +210,4 @@ class _Checker:
             return Verdict(name, "confirmed", script=script)
         if answer == "sat" and wrong:
             return Verdict(name, "rejected", wrong, script=script)
-        reason = OUT_OF_TIME if time.monotonic() >= until else f"{self.solver.name} found no proof"
-        return Verdict(name, "undecided", reason, script=script)
+        return replace(_undecided(name, until, f"{self.solver.name} found no proof"), script=script)

@@ -19,6 +19,7 @@ from accordant.proofcheck.certificate import (
     Added,
     Certificate,
     Mode,
+    OtherVersions,
     Proof,
     Refused,
     Upgrade,
@@ -84,11 +85,11 @@ def check_certificate(
     new = subjects.extended(spec, certificate.spec)
     if len(previous) != len(certificate.previous):
         files = ", ".join(version.file for version in certificate.previous)
-        raise Refused(
-            f"it covers the upgrade from {files}; name these versions with --from"
-            if files
-            else "it does not cover the upgrade"
-        )
+        if files:
+            raise OtherVersions(
+                f"it covers the upgrade from {files}; name these versions with --from"
+            )
+        raise Refused("it does not cover the upgrade")
     old = list(map(subjects.extended, previous, certificate.previous))
     modes = {upgrade.mode for upgrade in certificate.upgrades if _covers(upgrade, declared)}
     if certificate.upgrades and not old:
@@ -125,7 +126,9 @@ def check_certificate(
         task = Task(subject, proof.omitted, proof.corollaries, source, options)
         parts[name] = (*_omissions(subject, proof, claims), *check(task, partial(progress, name)))
     if old and modes.isdisjoint(_MODES[_MODES.index(mode or "stop") :]):
-        missing = Verdict("the upgrade", "undecided", "the certificate does not prove it")
+        missing = Verdict(
+            "the upgrade", "undecided", "the certificate does not prove it", cause="not_tried"
+        )
         parts[mode or "upgrade"] = (missing,)
     live = (claim for claim in own.eventualities if claim.name in certificate.eventualities)
     composed = (work[label(upgrade)][0].model for upgrade in certificate.upgrades)
@@ -148,4 +151,7 @@ def _omissions(subject: Subject, proof: Proof, claims: Iterable[str]) -> list[Ve
     assertions = (one.name for action in subject.model.actions for one in action.assertions)
     quorums = (name for name, _ in counting.claims(subject.model, ()))
     names = sorted({*claims, *assertions, *quorums}.intersection(proof.omitted))
-    return [Verdict(name, "undecided", "the certificate does not prove it") for name in names]
+    return [
+        Verdict(name, "undecided", "the certificate does not prove it", cause="not_tried")
+        for name in names
+    ]

@@ -65,13 +65,13 @@ def test_a_step_that_only_prepares_a_violation_names_the_code_that_commits_it(fa
 
 def test_only_lemmas_without_answers_and_late_calls_are_offered():
     plain = Declaration("even", "invariant even: Db.turns % 2 = 0\n")
-    found = Found((), False, "time ran out", nearly=(*BOOKKEEPING, plain))
+    found = Found((), False, "time ran out", out_of_time=True, nearly=(*BOOKKEEPING, plain))
     assert unfinished._for_users(compile_text(INTERFERENCE), found) == (plain,)
 
 
 @pytest.mark.ci
 def test_a_failed_inference_points_to_outlines(failure, monkeypatch):
-    found = Found((), False, "time ran out", nearly=BOOKKEEPING)
+    found = Found((), False, "time ran out", out_of_time=True, nearly=BOOKKEEPING)
     monkeypatch.setattr(inference, "_find", lambda *arguments: found)
     failed = failure(INTERFERENCE, infer_time=5)
     assert "additions" not in failed

@@ -69,7 +69,7 @@ def test_the_advice_is_reported_only_when_inference_has_failed():
     report = decide_claims(one.model, options)
     assert "counts messages" not in failure_of(report, "a.accord").advice
     inferred = unfinished(
-        one, Found((), False, "time ran out"), report, options, lambda *told: None
+        one, Found((), False, "time ran out", out_of_time=True), report, options, lambda *told: None
     )
     assert "counts messages" in failure_of(replace(report, inferred=inferred), "a.accord").advice
 

@@ -14,6 +14,8 @@ def checker(checked: Checked) -> Checker:
         solver_version=checked.release,
         obligations=sum(map(len, checked.parts.values())),
         confirmed=len(checked.having("confirmed")),
-        undecided=[Unconfirmed(part, v.name, v.reason) for part, v in checked.having("undecided")],
+        undecided=[
+            Unconfirmed(part, v.name, v.reason, v.cause) for part, v in checked.having("undecided")
+        ],
         rejected=[Unconfirmed(part, v.name, v.reason) for part, v in checked.having("rejected")],
     )

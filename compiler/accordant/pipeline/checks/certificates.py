@@ -76,6 +76,6 @@ def missing(certificate: Certificate, checked: Checked, spec: Compiled, upgrades
         return "not every safety claim is proved"
     if not upgrades:
         return "the upgrade is not proved"
-    if any(verdict.reason == OUT_OF_TIME for _, verdict in checked.having("undecided")):
+    if any(verdict.cause == "out_of_time" for _, verdict in checked.having("undecided")):
         return f"{OUT_OF_TIME}; raise it with --timeout"
     return ""
