@@ -64,6 +64,7 @@ def diagnostics(found: Iterable[Diagnostic]) -> list[doc.Diagnostic]:
             range_of(one.span),
             one.help,
             [doc.Located(label.text, place(label.span)) for label in one.labels],
+            one.details,
         )
         for one in found
     ]

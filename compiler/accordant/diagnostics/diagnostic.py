@@ -63,6 +63,8 @@ class Diagnostic:
 
     `edit` is a change to the spec's text that follows this advice, if one is known. It is set if
     `help` is a `Fix`, which is a string that also carries the replacement text.
+
+    `details` is further text of several lines, such as a counterexample.
     """
 
     code: Code
@@ -72,6 +74,7 @@ class Diagnostic:
     labels: tuple[Label, ...] = ()
     severity: Severity = Severity.ERROR
     edit: Edit | None = field(default=None, compare=False)
+    details: str | None = None
 
     def __post_init__(self) -> None:
         if isinstance(fix := self.help, Fix):

@@ -63,6 +63,9 @@ def _one(diagnostic: Diagnostic, color: bool) -> str:
         lines.append(f"{arrow} {span}")
         lines.append(_paint(f"{' ' * gutter} |", _BLUE, color))
         lines.extend(_snippets(diagnostic, gutter, tone, color))
+    if diagnostic.details is not None:
+        details = (f"  {_printable(line)}".rstrip() for line in diagnostic.details.splitlines())
+        lines.extend(("", *details, ""))
     if diagnostic.help is not None:
         lines.append(f"{_paint('help', _CYAN, color)}: {_printable(diagnostic.help)}")
     return "\n".join(lines) + "\n"

@@ -33,7 +33,7 @@ class Located(Record, frozen=True):
 
 
 class Diagnostic(Record, frozen=True):
-    """An error in a spec, or a warning."""
+    """An error in a spec, or a warning. `details` is further text, such as a counterexample."""
 
     code: str
     severity: Literal["error", "warning"]
@@ -41,6 +41,7 @@ class Diagnostic(Record, frozen=True):
     place: Place
     help: str | None
     labels: list[Located]
+    details: str | None = None
 
 
 class Document(Record, frozen=True, kw_only=True, tag_field="document"):

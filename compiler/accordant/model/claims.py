@@ -56,3 +56,11 @@ def assertions_of(model: Model) -> Iterator[Property]:
     for action in model.actions:
         for assertion in action.assertions:
             yield Property("assertion", assertion.name, assertion.formula, assertion.span)
+
+
+def supporting_claims(model: Model) -> set[str]:
+    """Return the names of the written invariants, and of the assertions that outlines make."""
+    outlines = {outline.span for outline in model.outlines}
+    asserted = (one for action in model.actions for one in action.assertions)
+    names = {one.name for one in asserted if one.span in outlines}
+    return names | {p.name for p in model.properties if p.kind == "invariant"}

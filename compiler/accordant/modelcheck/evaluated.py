@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from weakref import finalize
 
 from accordant.deadline import Deadline, allowance, meter, spend
+from accordant.model.claims import supporting_claims
 from accordant.model.formulas.membership import mentioned
 from accordant.model.system import Model
 from accordant.model.term import size_of
@@ -70,7 +71,7 @@ class EvaluatedSearch:
         self._needs = claim_needs(model)
         ranked = search_scopes(model, (*self._needs.values(), *self._hints))
         self._scopes = tuple(dict.fromkeys(scope for _, scope in ranked))
-        self.invariants = _invariants(model)
+        self.invariants = supporting_claims(model)
         self._widths: dict[bool, WidthSearch] = {}
         self.walks = Walks(model, self._scopes, seed)
 
@@ -180,11 +181,3 @@ class EvaluatedSearch:
             raise ReplayError("an execution to a violating state does not replay")
         trace = retimed(self.model, Reachable(violation.claim, trace)).trace
         return self.walks.shortened(scope, trace.states[0], trace.steps, violation.claim)
-
-
-def _invariants(model: Model) -> set[str]:
-    """Return the names of the written invariants, and of the assertions that outlines make."""
-    outlines = {outline.span for outline in model.outlines}
-    asserted = (one for action in model.actions for one in action.assertions)
-    names = {one.name for one in asserted if one.span in outlines}
-    return names | {p.name for p in model.properties if p.kind == "invariant"}

@@ -48,5 +48,8 @@ class Stage(StrEnum):
     INFERENCE = "inference"
     """Infer invariants, beside the long search for a counterexample."""
 
+    PAST_INVARIANTS = "past-invariants"
+    """Search for violations of the claims that a refuted invariant has left open."""
+
     LIVENESS = "liveness"
     """Give the time that is left to the liveness claims that had to wait for inference."""

@@ -16,7 +16,7 @@ from accordant.describe.proofs.verify import verification
 from accordant.describe.validation import validation as described
 from accordant.diagnostics import Code, Diagnostic, SpecError
 from accordant.document.modules import Build, Growth, Renamed
-from accordant.document.proofs import Checks
+from accordant.document.proofs import Checks, ModelChecked, Property, Verification
 from accordant.emit import emit, module_name
 from accordant.emit.indexing.scans import scans
 from accordant.emit.interface.open_roles import anonymous_roles
@@ -362,7 +362,7 @@ def _proof(
     )
     document = verification(report, one.source.path, one.warnings)
     call.report(document, Extras(one.source, Warnings.of(one.warnings)))
-    return _Proof(report, (), None if _may_build(report) else _refusal(one, report))
+    return _Proof(report, (), None if _may_build(report) else _refusal(one, report, document))
 
 
 def _may_build(report: Report) -> bool:
@@ -379,30 +379,43 @@ def _upgrade(plan: Plan, settings: VerifySettings, pool: WorkerPool | None, call
     first = partial(report_on, plan.new, observer=observer, search=False, is_upgrade=True)
     checked = check_upgrade(plan, settings, pool, call, first, run_stages)
     call.warn(Warnings.of(tuple(checked.warnings)))
-    call.report(
-        upgrade_document(checked), Extras(plan.new.source, Warnings.of(checked.all_warnings))
-    )
+    document = upgrade_document(checked)
+    call.report(document, Extras(plan.new.source, Warnings.of(checked.all_warnings)))
     if not _may_build(checked.new):
-        return _Proof(checked.new, (), _refusal(plan.new, checked.new))
+        return _Proof(checked.new, (), _refusal(plan.new, checked.new, document))
     if not checked.safe:
         message = (
             f"the upgrade from {plan.old[-1].source.path} is not proved, "
             f"so `{plan.new.protocol.name}` is not built: {checked.verdict(plan.mode or 'stop')[1]}"
         )
         advice = f"run `accordant verify {plan.arguments}` for details, or build it with --unproved"
-        return _Proof(
-            checked.new, (), Diagnostic(Code.UNPROVED, message, plan.new.protocol.span, advice)
+        assert document.upgrade is not None
+        found = document.upgrade.modes[plan.mode or "stop"].execution
+        details = None if found is None else found.text
+        refusal = Diagnostic(
+            Code.UNPROVED, message, plan.new.protocol.span, advice, details=details
         )
+        return _Proof(checked.new, (), refusal)
     rolling = checked.proves("rolling")
     entries = recorded(plan, "rolling" if rolling else "stop", rollback=checked.proves("rollback"))
     notes = (n for one in checked.attempts.values() if one.proved for n in limits(one.composed))
     return _Proof(checked.new, entries, limits=tuple(dict.fromkeys(notes)), upgrade=checked)
 
 
-def _refusal(one: Compiled, report: Report) -> Diagnostic:
-    """Say that a spec is not proved. Unless time ran out, `verify` has to search for the cause."""
+def _refusal(one: Compiled, report: Report, document: Verification) -> Diagnostic:
+    """Say that a spec is not proved, with a counterexample if one was found."""
     message = f"`{one.protocol.name}` is not proved, so it is not built"
     advice = f"run `accordant verify {one.source.path}` for details, or build it with --unproved"
+    claims: tuple[Property | ModelChecked, ...] = (
+        *document.properties,
+        *document.linearizabilities,
+        *document.liveness,
+    )
+    for claim in claims:
+        if claim.status == "refuted" and claim.execution is not None:
+            message += f": `{claim.name}` is refuted"
+            details = claim.execution.text
+            return Diagnostic(Code.UNPROVED, message, one.protocol.span, advice, details=details)
     late = [finding.message for finding in report.findings if finding.kind == "out_of_time"]
     if report.status == "unknown" and late:
         message += f": {late[0]}"

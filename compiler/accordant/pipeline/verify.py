@@ -166,7 +166,7 @@ def report_on(
     search: bool = True,
     is_upgrade: bool = False,
 ) -> Report:
-    """Verify one spec. Without `search`, no counterexamples are looked for.
+    """Verify one spec. Without `search`, a bug is looked for only before a search for lemmas.
 
     `is_upgrade`: its lemmas go into the proof of an upgrade afterwards.
     """
@@ -174,7 +174,10 @@ def report_on(
     options = continuing(
         one,
         dataclasses.replace(
-            options, sizes=checked_sizes(one.model, settings), needs_texts=is_upgrade
+            options,
+            sizes=checked_sizes(one.model, settings),
+            needs_texts=is_upgrade,
+            searches_before_lemmas=not search,
         ),
     )
     liveness = EarlyLiveness(observer)

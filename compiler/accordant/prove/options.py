@@ -39,6 +39,8 @@ class VerifyOptions:
 
     search: bool = True
     """Whether to search for counterexamples to failed claims."""
+    searches_before_lemmas: bool = False
+    """Whether the short searches before derivation and inference run even without `search`."""
     stops_at_bugs: bool = True
     """Whether a shallow bug is looked for first, and ends the work on the other claims."""
     search_seconds: float = 60.0

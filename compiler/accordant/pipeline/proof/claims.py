@@ -19,7 +19,7 @@ from functools import cached_property
 from msgspec import structs
 
 from accordant.deadline import OutOfTime, budget, limited, meter, time_left
-from accordant.model.claims import assertions_of, has_claims
+from accordant.model.claims import assertions_of, has_claims, supporting_claims
 from accordant.model.claims import names_of as names_of
 from accordant.model.system import Model, Property
 from accordant.modelcheck.confirm import confirmed
@@ -363,6 +363,9 @@ class _Verification:
         if not self.known.executions:
             self._look(asked)
         violated = {execution.name for execution in self.known.executions}
+        if self.options.searches_before_lemmas:  # nothing is `asked`, but a scenario may have run
+            violated |= self._led_to.keys()
+        supporting = supporting_claims(self.model)
         is_unsafe = any(claim.kind == "safety" and claim.name in violated for claim in claims)
         stated = (claim.name for claim in claims if claim.kind != "assertion")
         proved = frozenset(name for name in stated if failing.isdisjoint(reached[name]))
@@ -382,8 +385,10 @@ class _Verification:
             else:
                 execution = None
                 if name in asked or name in violated:
-                    refuted = any(result.status == "refuted" for result in found)
-                    refuted = refuted or is_unsafe
+                    earlier = {one.property.name for one in found if one.status == "refuted"}
+                    if name not in supporting:  # a false invariant is no bug in the code
+                        earlier -= supporting
+                    refuted = bool(earlier) or is_unsafe
                     execution = self._execution(property_, name in suspects, refuted)
                     confirmed(self.model, execution)
                 result = PropertyResult(
@@ -411,9 +416,10 @@ class _Verification:
     @cached_property
     def _led_to(self) -> dict[str, Reachable]:
         """The known executions, by the claim that they break. Those of scenarios come first."""
+        scenarios = self.scenarios if self.options.search else self.known.scenarios
         return {execution.name: execution for execution in self.known.executions} | {
             result.scenario.expectation: result.verdict
-            for result in reversed(self.scenarios)
+            for result in reversed(scenarios)
             if isinstance(result.scenario.expectation, str)
             and isinstance(result.verdict, Reachable)
         }

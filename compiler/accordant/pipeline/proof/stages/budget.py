@@ -24,6 +24,7 @@ _SHARES: Final = {
     Stage.SECOND_SEARCH: 1 / 3,
     Stage.DEEP_SEARCH: 1 / 3,
     Stage.SMALL_INSTANCES: 1 / 3,
+    Stage.PAST_INVARIANTS: 0.7,
 }
 """Of the time that is left, a stage may take so much. The others may take all of it."""
 
@@ -100,6 +101,10 @@ class Budget:
         both = usual_work(model)
         before, after = self.options.policy.first_searches(min(both, _FIRST_SEARCH), both)
         return before if stage is Stage.FIRST_SEARCH else after
+
+    def shallow_search(self, model: Model) -> float:
+        """Return the work of the first and the second search together."""
+        return min(usual_work(model), self.options.search_seconds)
 
     def deep_search(self, model: Model) -> float:
         """Return the work of a turn of novelty search before inference."""

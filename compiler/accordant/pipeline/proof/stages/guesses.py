@@ -90,7 +90,7 @@ def try_inferred(state: SpecState, lemmas: Sequence[Declaration]) -> None:
 
 def _with_last_lemmas(state: SpecState) -> Guess | None:
     last = state.last
-    # `build` does not search. Its modules name the assumptions used, whatever ran before.
+    # `build` has no `search`. Its modules name the assumptions used, whatever ran before.
     is_wanted = last.sufficed and (last.inferred or state.options.search)
     if not is_wanted or last.lemmas in state.tried:
         return None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Sequence, Set
 from dataclasses import replace
 from functools import partial
 from itertools import count
@@ -17,7 +17,6 @@ from accordant.describe.proofs.infer import exhausted_note
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
 from accordant.modelcheck.background import Beside, Question
-from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.instances.needs import counterexample_sizes
 from accordant.modelcheck.portfolio import Search
 from accordant.pipeline.proof.claims import FIRST_CHECK, decide_claims
@@ -30,11 +29,12 @@ from accordant.pipeline.proof.extended_proof import (
 )
 from accordant.pipeline.proof.stages.budget import LEAST_SECONDS
 from accordant.pipeline.proof.stages.last_run import earlier_formulas, record
+from accordant.pipeline.proof.stages.searches import with_answers
 from accordant.pipeline.proof.stages.state import SpecState
 from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
-from accordant.verdict import TIME_RAN_OUT, Inferred, NotReached, Reachable, Report, Unknown
+from accordant.verdict import TIME_RAN_OUT, Inferred, Reachable, Report, Unknown
 
 if TYPE_CHECKING:
     from accordant.inference.find import Found
@@ -75,7 +75,7 @@ def inference(state: SpecState) -> None:
     names = tuple(result.property.name for result in unproved if result.execution is not None)
     if state.findings.search is not None and names and not state.first_options.claim_search_seconds:
         begun = Search(state.one.model, begun=state.findings.search)  # the verdicts had none
-        state.report = report = _with_answers(report, {n: begun.not_reached(n) for n in names})
+        state.report = report = with_answers(report, {n: begun.not_reached(n) for n in names})
     if not (is_open and state.uses_inferred and options.policy.has_slow_stages):
         return
     if _waiting_liveness(report):
@@ -105,7 +105,7 @@ def inference(state: SpecState) -> None:
             if not state.is_decided:
                 _finish_search(state, search, found, until, open_)
         if not state.is_decided:
-            state.report = _with_answers(_report(state), search.answers)
+            state.report = with_answers(_report(state), search.answers)
 
 
 def liveness(state: SpecState) -> None:
@@ -248,25 +248,9 @@ def _with_scenarios_again(
             search.unless_found(partial(decide, report.model, scenario, share)) or results[i]
         )
         if isinstance(verdict := results[i].verdict, Reachable):
-            report = _with_answers(report, {verdict.name: verdict})
+            report = with_answers(report, {verdict.name: verdict})
             break
     return structs.replace(report, scenarios=tuple(results))
-
-
-def _with_answers(report: Report, answers: Mapping[str, Reachable | NotReached]) -> Report:
-    """Return a report with what a longer search for executions has found of what is not proved."""
-    properties = tuple(
-        structs.replace(
-            result,
-            status="refuted" if isinstance(answer, Reachable) else result.status,
-            execution=confirmed(report.model, answer),
-        )
-        if result.status == "unknown" and answer is not None
-        else result
-        for result in report.properties
-        for answer in (answers.get(result.property.name),)
-    )
-    return structs.replace(report, properties=properties)
 
 
 def _attempts(

@@ -20,7 +20,14 @@ from accordant.model.claims import selects_all
 from accordant.model.system import Model
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.linearizable import with_objects
-from accordant.pipeline.proof.stages import guesses, inference, last_run, searches, written
+from accordant.pipeline.proof.stages import (
+    guesses,
+    inference,
+    last_run,
+    past_invariants,
+    searches,
+    written,
+)
 from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.state import SpecState, Verdicts, run
 from accordant.prove.findings import Findings
@@ -41,6 +48,7 @@ STAGES: Final[Mapping[Stage, Callable[[SpecState], None]]] = {
     Stage.VERDICTS: written.verdicts,
     Stage.QUORUM_FACTS: inference.quorum_facts,
     Stage.INFERENCE: inference.inference,
+    Stage.PAST_INVARIANTS: past_invariants.search_open_claims,
     Stage.LIVENESS: inference.liveness,
 }
 

@@ -5,13 +5,20 @@ delays the proof of every right spec that needs a derived lemma. The second cont
 these lemmas do not suffice. A quick run has only the second, after its answer. If inference is
 next, novelty search and the exhaustive search of small instances come before it, and the search
 beside inference continues from there.
+
+`build` has only these searches, and only if the written proof and the cached lemmas have failed.
+
+A violated invariant ends them too, since no lemma can complete that proof. The claims that the
+verdicts then leave open are left to `past_invariants`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
+
+from msgspec import structs
 
 from accordant.deadline import budget, meter
 from accordant.model.claims import assertions_of, selects_all
@@ -21,7 +28,7 @@ from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import FIRST_CHECK
 from accordant.pipeline.proof.stages.state import SpecState
 from accordant.stopwatch import timed
-from accordant.verdict import Reachable, ScenarioResult
+from accordant.verdict import NotReached, Reachable, Report, ScenarioResult
 
 if TYPE_CHECKING:
     from accordant.modelcheck.portfolio import Search
@@ -44,7 +51,8 @@ def second_search(state: SpecState) -> None:
 
 def early_deep_search(state: SpecState) -> None:
     """Give novelty search a turn in a large spec, whose first derived lemmas have just failed."""
-    is_wanted = Stage.DEEP_SEARCH not in state.options.skipped
+    # Most specs that are built are right, and the remaining lemmas may well prove this one.
+    is_wanted = state.options.search and Stage.DEEP_SEARCH not in state.options.skipped
     if is_wanted and state.budget.interrupts_derivation(state.one.model):
         with timed(Stage.DEEP_SEARCH):
             deep_search(state)
@@ -64,6 +72,22 @@ def small_instances(state: SpecState) -> None:
     _compiled(
         state, Stage.SMALL_INSTANCES, activity, lambda s, names: s.small_violations(names, work)
     )
+
+
+def with_answers(report: Report, answers: Mapping[str, Reachable | NotReached]) -> Report:
+    """Return a report with what a longer search for executions has found of what is not proved."""
+    properties = tuple(
+        structs.replace(
+            result,
+            status="refuted" if isinstance(answer, Reachable) else result.status,
+            execution=confirmed(report.model, answer),
+        )
+        if result.status == "unknown" and answer is not None
+        else result
+        for result in report.properties
+        for answer in (answers.get(result.property.name),)
+    )
+    return structs.replace(report, properties=properties)
 
 
 def _compiled(
@@ -101,7 +125,8 @@ def _hints(state: SpecState) -> tuple[Needs, ...]:
 def _searched_claims(state: SpecState) -> list[str]:
     """Return the names of the claims to search for; none if no search is wanted."""
     model, options = state.one.model, state.options
-    if not (state.needs_lemmas and options.search and options.stops_at_bugs):
+    is_wanted = options.search or options.searches_before_lemmas
+    if not (state.needs_lemmas and is_wanted and options.stops_at_bugs):
         return []
     names = [*dict.fromkeys(claim.name for claim in (*model.properties, *assertions_of(model)))]
     return names if selects_all(model, options.only) else [n for n in names if n in options.only]

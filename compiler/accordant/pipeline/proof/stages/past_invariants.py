@@ -1,0 +1,88 @@
+"""The search for violations of the claims that a refuted invariant has left open.
+
+A false invariant can hide a false claim: each step preserves the claim if the invariant holds, so
+no failing step shows in which instances to search. Without the unproved invariants, one does.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import closing
+from dataclasses import replace
+
+from msgspec import structs
+
+from accordant.deadline import budget
+from accordant.model.claims import supporting_claims
+from accordant.modelcheck.instances.needs import Needs, counterexample_sizes
+from accordant.options.stages import Stage
+from accordant.pipeline.proof.claims import try_claims
+from accordant.pipeline.proof.induction import Obstacle
+from accordant.pipeline.proof.stages.searches import with_answers
+from accordant.pipeline.proof.stages.state import SpecState
+from accordant.prove.effort.policy import Until
+from accordant.prove.observer import Observer
+from accordant.verdict import NotReached, Reachable, Report
+
+
+def search_open_claims(state: SpecState) -> None:
+    """Search for violations of the open claims, if only invariants have been refuted."""
+    report, options = state.report, state.options
+    is_wanted = options.search and options.stops_at_bugs and options.policy.has_slow_stages
+    if report is None or not is_wanted or not (names := _hidden_claims(report)):
+        return
+    with budget(state.budget.seconds(Stage.PAST_INVARIANTS)):
+        found = _without_unproved_invariants(state, report, names)
+        if isinstance(found, Report) and found.status == "proved":
+            return  # they need none of those invariants, so there is no violation to find
+        steps = [found.step] if isinstance(found, Obstacle) and found.step is not None else []
+        hints = counterexample_sizes(state.one.model, steps)
+        state.report = with_answers(report, _answers(state, names, hints))
+
+
+def _hidden_claims(report: Report) -> list[str]:
+    """Return the open claims other than invariants, if only invariants are refuted."""
+    supporting = supporting_claims(report.model)
+    refuted = {one.property.name for one in report.properties if one.status == "refuted"}
+    if not refuted or not refuted <= supporting:
+        return []
+    open_ = (one.property.name for one in report.properties if one.status == "unknown")
+    return [name for name in open_ if name not in supporting]
+
+
+def _without_unproved_invariants(
+    state: SpecState, report: Report, names: Sequence[str]
+) -> Report | Obstacle:
+    """Try to prove some claims without the invariants that the report has not proved."""
+    model = state.one.model
+    proved = {one.property.name for one in report.properties if one.status == "proved"}
+    kept = tuple(one for one in model.properties if one.kind != "invariant" or one.name in proved)
+    options = replace(
+        state.options, only=tuple(names), search=False, instances=False, vacuity=False
+    )
+    reduced = structs.replace(model, properties=kept)
+    return try_claims(reduced, options, Observer(state.progress), None, Until.HARD)
+
+
+def _answers(
+    state: SpecState, names: Sequence[str], hints: tuple[Needs, ...]
+) -> dict[str, Reachable | NotReached]:
+    """Run the searches that precede inference.
+
+    No proof can end the long search here, so it follows only if the user has set its work.
+    """
+    from accordant.modelcheck.portfolio import Search, SearchOptions
+    from accordant.modelcheck.shallow import SHORTER
+
+    model, options, limits = state.one.model, state.options, state.budget
+    state.progress(0, 1, "searching for a counterexample to the claims that are still open")
+    search = Search(model, SearchOptions(shorter=SHORTER, seed=options.seed), hints)
+    found = [*search.shallow_violations(names, limits.shallow_search(model))]
+    found = found or [*search.deep_violations(names, limits.deep_search(model))]
+    found = found or [*search.small_violations(names, limits.small_instances)]
+    if not (found or options.endless) and state.uses_inferred:  # otherwise the verdicts had it
+        with closing(search.turns(names, options.search_seconds)) as turns:
+            found = [*filter(None, turns)]
+    answers: dict[str, Reachable | NotReached] = {name: search.not_reached(name) for name in names}
+    answers.update((execution.name, execution) for execution in found)
+    return answers

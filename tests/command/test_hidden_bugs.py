@@ -1,0 +1,107 @@
+"""A bug is shown although `build` was run instead of `verify`, or an invariant is false too."""
+
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.modelcheck.evaluated import EvaluatedSearch
+from accordant.pipeline.proof.stages import past_invariants, searches, selection
+
+from tests.command.running import run
+
+pytestmark = pytest.mark.usefixtures("in_folder")
+
+PINGS = """protocol Pings
+request Go
+message Ping(loud: bool)
+role Node:
+    bad: bool
+    on request Go: broadcast Ping(true) to Node
+    on Ping(loud):
+        if not loud: bad := true
+safety good: forall n: Node: not n.bad
+"""
+WRONG = PINGS.replace("Ping(true)", "Ping(false)")
+
+SEATS = """protocol Seats
+opaque Guest
+request Book(guest: Guest)
+service Db:
+    guests: set Guest
+    operation taken(): int = size(guests)
+    operation add(guest: Guest): guests += guest
+role Desk:
+    async on request Book(guest):
+        let taken = await Db.taken()
+        if taken < 3: await Db.add(guest)
+safety never_oversold: size(Db.guests) <= 3
+invariant helper: size(Db.guests) <= 1
+"""
+
+
+@pytest.fixture
+def in_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def spec(text: str) -> Path:
+    Path("spec.accord").write_text(text)
+    return Path("spec.accord")
+
+
+def forbidden(*arguments: object, **keywords: object) -> None:
+    pytest.fail("this work is not needed")
+
+
+@pytest.mark.parametrize(
+    "scenario",
+    ["", "scenario shown:\n    with n: Node\n    expect violation of good\n"],
+    ids=["search", "led"],
+)
+def test_build_shows_a_counterexample_before_it_looks_for_lemmas(
+    monkeypatch: pytest.MonkeyPatch, scenario: str
+) -> None:
+    monkeypatch.setattr(selection, "select", forbidden)
+    result = run("build", str(spec(WRONG + scenario)), "--jobs", "1", "--no-cache")
+    assert result.code == 2
+    assert "`Pings` is not proved, so it is not built: `good` is refuted" in result.err
+    assert "on Ping(false)" in result.err
+    assert not Path("generated").exists()
+
+
+def test_the_error_of_build_has_the_counterexample_as_data() -> None:
+    with pytest.raises(accordant.SpecError) as raised:
+        accordant.build(spec(WRONG), jobs=1, cache=False)
+    (error,) = raised.value.diagnostics
+    assert "on Ping(false)" in (error.details or "")
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("proof", ["written", "cached"])
+def test_build_does_not_search_if_it_has_a_proof(
+    monkeypatch: pytest.MonkeyPatch, proof: str
+) -> None:
+    path = spec(PINGS + "invariant loud: not sent Ping(false)\n" if proof == "written" else PINGS)
+    if proof == "cached":
+        accordant.build(path, jobs=1, cache="cache")
+    monkeypatch.setattr(searches, "_search", forbidden)
+    monkeypatch.setattr(searches, "_scenarios", forbidden)
+    monkeypatch.setattr(EvaluatedSearch, "violations", forbidden)
+    assert accordant.build(path, jobs=1, cache="cache").ok
+
+
+@pytest.mark.ci
+def test_a_false_invariant_does_not_hide_a_false_claim() -> None:
+    result = accordant.verify(spec(SEATS), jobs=1, cache=False, search=1)
+    assert result.claim("helper").status == "refuted"
+    assert result.claim("never_oversold").status == "refuted"
+
+
+def test_a_claim_that_needs_no_false_invariant_gets_no_search(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(past_invariants, "_answers", forbidden)
+    claims = "invariant loud: not sent Ping(false)\ninvariant silent: not sent Ping(_)\n"
+    result = accordant.verify(spec(PINGS + claims), jobs=1, cache=False, search=0.2)
+    assert result.claim("silent").status == "refuted"
+    assert result.claim("good").status != "refuted"
