@@ -7,7 +7,8 @@ call its `infer` for subexpressions; `expressions.py` implements that dispatch.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import reduce
 from typing import Self, assert_never
@@ -450,16 +451,23 @@ class Context(ABC):
         self, node: tree.Expression, expected: Type, field: str, owner: str, declared: Span
     ) -> checked.Expression:
         """Like `check`, but a type error names the field or parameter, and what it belongs to."""
+        with self.in_field(field, owner, declared):
+            return self.check(node, expected)
+
+    @contextmanager
+    def in_field(
+        self, field: str, owner: str, declared: Span, also: Code | None = None
+    ) -> Iterator[None]:
+        """Name a field or parameter in the type errors of a block, and `also` in some others."""
         items = self.diagnostics.items
         mark = len(items)
-        found = self.check(node, expected)
+        yield
         for index, error in enumerate(items[mark:], mark):
             # One with a label is explained already, for example by an inner call.
-            if error.code is Code.TYPE_MISMATCH and not error.labels:
+            if error.code in (Code.TYPE_MISMATCH, also) and not error.labels:
                 message = f"in `{field}` of `{owner}`, {error.message}"
                 label = Label(declared, f"`{owner}` is declared here")
                 items[index] = replace(error, message=message, labels=(label,))
-        return found
 
     def wrong_count(
         self,

@@ -9,6 +9,7 @@ thus alternatives, of which an execution takes one.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Literal, cast
 
@@ -387,7 +388,9 @@ class _ScenarioCheck:
                 self._value(argument, ERROR)
             return (None,) * len(event.fields)
         return tuple(
-            None if _is_any(argument) else self._value(argument, declared.type)
+            None
+            if _is_any(argument)
+            else self._field(argument, declared.name, declared.type, event.name, event.span)
             for argument, declared in zip(arguments, event.fields, strict=True)
         )
 
@@ -438,19 +441,14 @@ class _ScenarioCheck:
             ):
                 if isinstance(node, tree.CallExpression):
                     self.symbols.declarations.note(node.function)
-                types = (field_type for _, field_type in type_.fields)
-                inner = tuple(self._value(p, t) for p, t in zip(parts, types, strict=True))
-                return checked.RecordValue(type_, inner, node.span)
+                return checked.RecordValue(type_, self._fields(parts, type_), node.span)
             case tree.CallExpression(function=name, arguments=parts, node=None) if (
                 isinstance(type_, UnionType)
                 and (case := case_named(type_, name.text)) is not None
                 and len(parts) == len(case.fields)
             ):
                 self.symbols.declarations.note_part(name, type_.name)
-                inner = tuple(
-                    self._value(p, t) for p, (_, t) in zip(parts, case.fields, strict=True)
-                )
-                return checked.UnionValue(type_, case, inner, node.span)
+                return checked.UnionValue(type_, case, self._fields(parts, case), node.span)
             case (
                 tree.NameExpression()
                 | tree.NoneLiteral()
@@ -468,6 +466,22 @@ class _ScenarioCheck:
                     node.span,
                     "write a name, which stands for some value, or `_` for any",
                 )
+
+    def _fields(
+        self, nodes: Sequence[tree.Expression], record: RecordType
+    ) -> tuple[checked.Expression, ...]:
+        """Return what is written for the fields of a record, or of a union's case."""
+        return tuple(
+            self._field(node, name, type_, record.name, record.span)
+            for node, (name, type_) in zip(nodes, record.fields, strict=True)
+        )
+
+    def _field(
+        self, node: tree.Expression, name: str, type_: Type, owner: str, declared: Span
+    ) -> checked.Expression:
+        """Like `_value`, but an error names the field, and what it belongs to."""
+        with self.place.in_field(name, owner, declared, also=Code.BAD_SCENARIO):
+            return self._value(node, type_)
 
     def _fixed(self, node: tree.Expression, type_: Type) -> checked.Expression:
         """Return a literal, a constant or a known name, if the model has a term for it."""
