@@ -17,7 +17,8 @@ underscore if the spec declares that name.
   text; the defaults of fields.
 - `CLUSTER_FIELDS`, `SHARED_CONSTANTS`: The field of `Cluster` for each role, parameter and shared
   constant.
-- `VARIABLES`, in each role class: The attribute for each variable.
+- `VARIABLES`, in each role class: The attribute for each variable. The attribute `state` always
+  holds the role's declared state; a variable called `state` has another attribute.
 - `SINGLE`, `NEVER_CRASHES`, `STOPS`, `PAUSES`, `GIVEN_UP`: The roles with one node; without
   crashes; crash-stop; wholly durable; and those whose failure others act on.
 - `FIXED_ROLES`: For each role that is not open, the line that fixes it.

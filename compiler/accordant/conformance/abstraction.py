@@ -87,7 +87,7 @@ _LISTED = 5_000
 
 def is_phase(variable: VariableLayout) -> bool:
     """Whether a variable is the node's phase, which only the model has."""
-    return variable.kind == "control" and variable.name != "state"
+    return variable.is_phase
 
 
 class CheckingError(AccordantError):

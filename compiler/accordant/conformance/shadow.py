@@ -204,15 +204,15 @@ class Shadow:
     def _write(self, data: Json) -> Any:
         """Return a recorded write."""
         name, keys, value = data
-        stored = next((v.stored for v in self._layout.variables if v.name == name), None)
-        if stored is None:
+        variable = next((v for v in self._layout.variables if v.name == name), None)
+        if variable is None:
             raise CodecError(f"{self.node.role} has no variable {name!r}")
         code = self.node.code
-        if name == "state":
+        if variable.is_state:
             states: Any = type(getattr(code, code.VARIABLES[name]))
             return self._module.Write(name, (), states(value))
         stated = self._codec.types.variables(type(code))
-        shape = stated.get(code.VARIABLES.get(name, "")) or self._shape(stored)
+        shape = stated.get(code.VARIABLES.get(name, "")) or self._shape(variable.stored)
         known: list[object] = []
         for key in keys:
             last = len(known) == len(keys) - 1

@@ -401,8 +401,11 @@ def _is_type(key: object) -> bool:
 
 def _name_node(role: checked.Role, module: Scope, made: dict[tuple[str, ...], str]) -> Scope:
     """Name the attributes and methods of a role; constants are parameters as well."""
-    scope = Scope(names.NODE, {"state"} if role.states else ())
-    parameters = Scope(names.NODE, names.FRAME, _globals(module))
+    # Drivers take the attribute `state` for the declared state, so no variable may have it.
+    is_taken = bool(role.states) or any(variable.name == "state" for variable in role.variables)
+    state = {"state"} if is_taken else set[str]()
+    scope = Scope(names.NODE, state)
+    parameters = Scope(names.NODE, names.FRAME, state, _globals(module))
     for variable in role.variables:
         if variable.kind == "const":
             name = parameters.give(variable.name, variable.name)

@@ -23,7 +23,7 @@ Holder: TypeAlias = int | str | Group
 SHARED: Final = ""
 
 # Beside its variables a node has these, and a map from arguments to deadlines for each timer.
-STATE: Final = "state"
+STATE: Final = "node state"
 PHASE: Final = "node phase"  # new, up or down
 CLOCK: Final = "exact clock"  # in milliseconds
 TASKS: Final = "running tasks"  # by name and keys, each a `Task`

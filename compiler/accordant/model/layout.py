@@ -145,7 +145,10 @@ Stored: TypeAlias = Union[
 
 
 class VariableLayout(Placed, frozen=True):
-    """One variable of a role; `state` and `phase` are variables too, of kind `control`."""
+    """One variable of a role; its declared state and its phase are variables of kind `control`.
+
+    The name does not identify these, since a spec can have a variable called `state` or `phase`.
+    """
 
     name: str
     kind: Literal["durable", "volatile", "const", "ghost", "control"]
@@ -153,6 +156,16 @@ class VariableLayout(Placed, frozen=True):
     span: Span | None = None
     arity: int = 0  # of a shared constant that is called as a function
     grouped: bool = False  # a map whose entry for the group `g` is written `Service[g].name`
+
+    @property
+    def is_phase(self) -> bool:
+        """Whether it says if the node is new, up or down, which only the model has."""
+        return isinstance(self.stored, StoredLeaf) and self.stored.symbol.kind == "phase"
+
+    @property
+    def is_state(self) -> bool:
+        """Whether it says in which of its declared states the node is."""
+        return self.kind == "control" and not self.is_phase
 
 
 class RoleLayout(Struct, frozen=True):

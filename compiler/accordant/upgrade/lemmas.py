@@ -159,11 +159,11 @@ class Structure:
             extension = pairing.extension
             is_old = extension.has_old_parts if role in services else extension.is_old
             node, entry = self._local("n", before.role, before.span), terms.entries(before.type)[1]
-            if name == "state" and pair.shared and before.type != pair.old.type:
+            if before.is_state and pair.shared and before.type != pair.old.type:
                 assert isinstance(before.type, types.EnumType)
                 states = (checked.InState(node, state, node.span) for state in before.type.members)
                 body = terms.any_of(states, node.span)
-            elif name != "state" and pairing.extension.changes(entry):
+            elif not before.is_state and pairing.extension.changes(entry):
                 try:
                     keys, value = self._entry(node, pair.old)
                     body = terms.for_all(keys, is_old(value, entry))

@@ -78,7 +78,7 @@ def state_variable(role: checked.Role) -> checked.Variable | None:
     enum = types.EnumType(f"{role.type}.state", tuple(state.name for state in role.states), span)
     kind: Literal["durable", "volatile"] = "durable" if role.state_durable else "volatile"
     initial = checked.EnumValue(enum, role.initial_state, span)
-    return checked.Variable(role.type, "state", enum, kind, initial, None, span)
+    return checked.Variable(role.type, "state", enum, kind, initial, None, span, is_state=True)
 
 
 def variables_of(protocol: checked.Protocol) -> dict[Place, checked.Variable]:
@@ -326,7 +326,7 @@ class Pairing:
     def pair_variables(self, upgraded: Collection[Place], reverted: Collection[Place]) -> None:
         """Decide on the variables, given those that `on upgrade` and `on rollback` assign."""
         olds, lasts, news = map(variables_of, (self.old, self.last, self.new))
-        self.variables = {place: v for place, v in news.items() if v.name != "state"}
+        self.variables = {place: v for place, v in news.items() if not v.is_state}
         self.pairs = {place: Pair(None, variable) for place, variable in news.items()}
         clashing = {name for role, name in news if not role} | top_level_names(self.new)
         delayed = {("", f"{service}.{name}") for service, name in self.changed_operations}
@@ -344,11 +344,11 @@ class Pairing:
             same = new is not None and alike and old.kind == new.kind and same_start(old, new)
             if new is not None and same and place not in upgraded and place not in reverted:
                 old = new
-            elif before.name == "state":
+            elif before.is_state:
                 old = self._state(old)
             elif place in news or before.name in clashing:
                 old = replace(old, name=self.claim_name(f"{old.name}_old"))
-            if old.name != "state":
+            if not old.is_state:
                 self.variables[place[0], old.name] = self.from_old.variables[place] = old
             if place in lasts:
                 self.pairs[place] = Pair(old, new, alike, kept)
@@ -358,7 +358,8 @@ class Pairing:
         enum = replace(old.initial.type, name=self.claim_name(f"{old.role}State_old"))
         self.enums.append(enum)
         initial = replace(old.initial, type=enum)
-        found = replace(old, name=self.claim_name("state_old"), type=enum, initial=initial)
+        name = self.claim_name("state_old")
+        found = replace(old, name=name, type=enum, initial=initial, is_state=False)
         self.from_old.states[owner_of(old)] = found
         return found
 
@@ -374,13 +375,20 @@ class Pairing:
             return False, False
         alike = old.type == new.type and old.arity == new.arity
         if isinstance(old.type, types.EnumType) and isinstance(new.type, types.EnumType):
-            alike |= old.name == "state" and set(old.type.members) <= set(new.type.members)
+            are_states = old.is_state and new.is_state
+            alike |= are_states and set(old.type.members) <= set(new.type.members)
         stored = is_stored(self.old, before) and is_stored(self.new, new)
         problem = help_ = None
         if old.kind == "const" and (not alike or self.extension.changes(before.type)):
             problem = f"the constant `{new.name}` has changed its type"
             help_ = "give the new constant another name"
-        elif not alike and new.name == "state":
+        elif old.is_state and not new.is_state:
+            problem = f"{new.role} no longer declares states, and `state` is now a variable"
+            help_ = "assign it in `on upgrade:`, where you can test `old(self is S)`"
+        elif new.is_state and not old.is_state:
+            problem = f"{new.role} now declares states, and `state` is no longer a variable"
+            help_ = "use `become` in `on upgrade:`, where you can test `old(state = …)`"
+        elif not alike and new.is_state:
             problem = f"{new.role} has lost a state that a stored node can be in"
             help_ = "say in `on upgrade:` what becomes of it: `if old(self is S): become T`"
         elif not alike:

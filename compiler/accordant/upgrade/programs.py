@@ -127,7 +127,7 @@ class Programs:
                 )
             dropped = before.kind == "durable" and place not in self.read["upgrade"]
             if dropped and place not in self.assigned["upgrade"]:
-                what = "state" if name == "state" else f"variable `{name}`"
+                what = "state" if before.is_state else f"variable `{name}`"
                 pairing.diagnostics.warning(
                     Code.DROPPED_STATE,
                     f"the upgrade drops the durable {what} of {role}",
@@ -201,7 +201,7 @@ class Programs:
         """Return what gives the old version a kept value; it has to be able to represent it."""
         before, span, extension = self._before[place], new.span, self._pairing.extension
         copy = () if old is new else self._copy(new, old, "rollback")
-        if place[1] == "state":
+        if before.is_state:
             assert isinstance(before.type, types.EnumType)
             tests = (checked.InState(_self(new), one, span) for one in before.type.members)
             known = checked.Assert(terms.any_of(tests, span), False, span)
@@ -237,7 +237,7 @@ class Programs:
         self, source: checked.Variable, target: checked.Variable, direction: Direction
     ) -> Block:
         span, old, new = target.span, self._pairing.from_old, self._pairing.from_new
-        if "state" not in (source.name, target.name):
+        if not (source.is_state or target.is_state):
             return (checked.Assign(target, (), "set", _read_of(source), span),)
         reading, writing = (old, new) if direction == "upgrade" else (new, old)
         assert isinstance(source.type, types.EnumType)
@@ -341,6 +341,6 @@ def reset(variable: checked.Variable, translation: Translation) -> Statement:
         always = checked.BoolValue(True, span)
         return checked.Clear(variable, checked.IgnorePattern(variable.type.key), always, span)
     initial = terms.initial_of(variable)
-    if variable.name == "state" and isinstance(initial, checked.EnumValue):
+    if variable.is_state and isinstance(initial, checked.EnumValue):
         return translation.become(owner_of(variable), initial.member, span)
     return checked.Assign(variable, (), "set", initial, span)

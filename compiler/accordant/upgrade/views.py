@@ -136,10 +136,10 @@ class _Reader:
             case checked.Read(variable=variable) if variable.name in values:
                 migrated = self._at(values[variable.name], node, keys, read.old)
                 return terms.choice(upgraded, terms.looked_up(read, keys), migrated)
-            case checked.InState() if view.state is not None and "state" in values:
+            case checked.InState() if view.state is not None and view.state.name in values:
                 assert isinstance(view.state.type, types.EnumType)
                 wanted = checked.EnumValue(view.state.type, read.state, span)
-                there = terms.equals(self._at(values["state"], node, (), read.old), wanted)
+                there = terms.equals(self._at(values[view.state.name], node, (), read.old), wanted)
                 return terms.choice(upgraded, read, there)
             case checked.InPhase(phase="Down") if crashed:
                 return terms.choice(upgraded, read, terms.negated(replace(read, phase="Fresh")))
@@ -228,8 +228,8 @@ class _Run:
         def read(part: Any, keys: list[Expression]) -> Expression | None:
             if isinstance(part, checked.Read) and part.node and part.variable.name in values:
                 return values[part.variable.name](keys)
-            if isinstance(part, checked.InState) and "state" in values:
-                state = values["state"](())
+            if isinstance(part, checked.InState) and self._state and self._state.name in values:
+                state = values[self._state.name](())
                 assert isinstance(state.type, types.EnumType)
                 return terms.equals(state, checked.EnumValue(state.type, part.state, part.span))
             return None

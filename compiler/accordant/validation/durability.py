@@ -61,7 +61,7 @@ class Durability:
             if variable.kind != "const" and lost.isdisjoint(layout.symbols_in(variable.stored))
             if self.restarts
             or variable.kind == "durable"
-            or (name == "state" and role.state_durable)
+            or (variable.kind == "control" and role.state_durable)
         }
 
     # --- writes --------------------------------------------------------------------------------

@@ -170,7 +170,7 @@ class Schema:
             role.name
             for role in self.model.roles
             for variable in role.variables
-            if variable.name == "state"
+            if variable.is_state
             and [symbol.result for symbol in layout.symbols_in(variable.stored)] == [sort]
         )
         if any(union.name == sort.name for union in self.protocol.unions):

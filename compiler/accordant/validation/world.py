@@ -98,7 +98,7 @@ class World:
     ) -> Iterator[tuple[str, Variable]]:
         by_name = {variable.name: variable for variable in declared}
         for one in holder.variables:
-            if one.name == "state" and isinstance(one.stored, layout.StoredLeaf):
+            if one.is_state and isinstance(one.stored, layout.StoredLeaf):
                 type_ = self.schema.of_sort(one.stored.symbol.result)
             elif one.name in by_name and one.kind != "ghost":
                 type_ = self.schema.variable(by_name[one.name])

@@ -42,12 +42,12 @@ LONGEST = 14
 def brief(code: Role, codec: Codec) -> dict[str, str]:
     """Return a node's variables in a few letters each; of sets and maps, the number of entries.
 
-    The state is left out: it has a place of its own.
+    The declared state is left out: it has a place of its own.
     """
     return {
         name: short(codec, getattr(code, attribute))
         for name, attribute in type(code).VARIABLES.items()
-        if name != "state"
+        if attribute != "state"
     }
 
 

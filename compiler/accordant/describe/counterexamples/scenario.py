@@ -92,15 +92,22 @@ def _ending(model: Model, trace: Trace, painter: Painter, known: set[str]) -> It
     if not trace.steps:
         return
     before, after = (painter.picture(state) for state in trace.states[-2:])
-    states = {f"{name}.state" for name in painter.naming.names.values()}
+    variables = {
+        f"{name}.{variable.name}": variable
+        for role in model.roles
+        for (sort, _), name in painter.naming.names.items()
+        if sort == role.sort
+        for variable in role.variables
+    }
     clocks = dict(readings(model, trace.states[-1], painter.naming))
     for change in changes(before, after):
         text = f"{change.place} = {change.after}"
-        if change.place in states:
-            text = f"{change.place.removesuffix('.state')} is {change.after}"
+        variable = variables.get(change.place)
+        if variable is not None and variable.is_state:
+            text = f"{change.place.rpartition('.')[0]} is {change.after}"
         elif change.after in ("true", "false"):
             text = f"{'' if change.after == 'true' else 'not '}{change.place}"
-        is_phase = change.place.endswith(".phase") and change.after in ("Down", "Up")
+        is_phase = variable is not None and variable.is_phase
         if is_phase or change.place in clocks or _TOO_LONG.search(text):
             continue
         is_ghost = " " in change.place.partition("[")[0]  # such as `invoked Write[c1]`

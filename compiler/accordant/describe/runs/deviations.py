@@ -44,7 +44,7 @@ def _statements(compiled: Compiled, near: Nearest, difference: Difference) -> It
                         owner = "" if variable.role is None else variable.role.name
                         if (owner, variable.name) == (group, name):
                             yield span
-                    case checked.Become(span=span) if name == "state":
+                    case checked.Become(span=span) if (group, name) == (role.type.name, "state"):
                         yield span
                     case checked.Send(message=message, span=span):
                         if (group, name) == ("sent", message.name):

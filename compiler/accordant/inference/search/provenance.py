@@ -43,7 +43,7 @@ def origins(evidence: Evidence) -> Iterator[Lemma]:
     causes = [atom for atom in atoms if any(row.symbol in monotone for row in _rows(atom.term))]
     causes = sorted((a for a in causes if a.neg_cost < NEVER), key=lambda atom: len(atom.formals))
     variables = (v for role in model.roles for v in role.variables)
-    control = _symbols(v for v in variables if v.kind == "control" and v.name == "state")
+    control = _symbols(v for v in variables if v.is_state)
     states = [a for a in atoms if a.kind == "atom" and control & symbols_of(a.term)]
     zeros = {Apply(d.zero, ()) for d in model.sorts_of(OrderedSort)}
     for atom in atoms:

@@ -20,9 +20,9 @@ from accordant.typecheck.names.uses import Uses
 _ALWAYS_RESERVED = {"self", "zero", "_"}
 _RESERVED_FOR_PARAMETERS = {"size", "total"}
 _RESERVED_FOR_TYPES = {"bool", "Bool"}
-_RESERVED_FOR_VARIABLES = {"state"}  # a node stores and reports its present state under this name
+_DECLARED_STATE = "state"  # a node stores and reports its present state under this name
 RESERVED = frozenset(
-    _ALWAYS_RESERVED | _RESERVED_FOR_PARAMETERS | _RESERVED_FOR_TYPES | _RESERVED_FOR_VARIABLES
+    _ALWAYS_RESERVED | _RESERVED_FOR_PARAMETERS | _RESERVED_FOR_TYPES | {_DECLARED_STATE}
 )
 """Names that some things can't have, though they are no keywords. docs/language.md lists them."""
 
@@ -338,7 +338,15 @@ def _gather_role(role: tree.RoleDeclaration, diagnostics: Diagnostics) -> None:
     routines = (*routines_of(role), *role.operations)
     distinct((r.name for r in routines), "a function or procedure", diagnostics)
     for variable in role.variables:
-        _refuse_reserved(variable.name, _ALWAYS_RESERVED | _RESERVED_FOR_VARIABLES, diagnostics)
+        _refuse_reserved(variable.name, _ALWAYS_RESERVED, diagnostics)
+        if role.states and variable.name.text == _DECLARED_STATE:
+            diagnostics.error(
+                Code.RESERVED_NAME,
+                f"{role.name.text} declares states, so it can't have a variable `state`",
+                variable.name.span,
+                "a node stores and reports its present state under this name; choose another one",
+                (Label(role.states[0].name.span, "its first state"),),
+            )
     for timer in role.timers:
         distinct((f.name for f in timer.fields), "field", diagnostics)
 

@@ -207,6 +207,9 @@ class Variable(Placed, frozen=True):
     have any value. A constant without a role is shared by all nodes; a constant function is a
     map, whose key is a tuple if there are several parameters. A `grouped` variable belongs to a
     `service … by Group`, and is a map from the group to its declared type.
+
+    No spec declares a variable that `is_state`. It stands for the declared states of its role where
+    versions are composed.
     """
 
     role: RoleType | None
@@ -218,6 +221,7 @@ class Variable(Placed, frozen=True):
     span: Span
     arity: int = 0  # of a constant function
     grouped: bool = False
+    is_state: bool = False
 
 
 class Default(Struct, frozen=True):

@@ -194,7 +194,7 @@ class Variables:
         )
         for name, attribute in code.VARIABLES.items():
             value = getattr(code, attribute)
-            if isinstance(value, enum.Enum) and name == "state":
+            if isinstance(value, enum.Enum) and attribute == "state":
                 state = GaugeMetricFamily(
                     "accordant_state",
                     "1 for the current state, if the role has states.",
