@@ -129,7 +129,12 @@ def test_an_undecided_claim_does_not_look_as_if_it_failed(drift: Drift) -> None:
         drift.undecided({"unseen"}, "too hard", Cause.INCOMPLETE_THEORY), "drift.accord"
     )
     expected = Undecided(
-        "unseen", "Node.on_request_put", "too hard", "unseen", "Node.on_request_put"
+        "unseen",
+        "Node.on_request_put",
+        "too hard",
+        "unseen",
+        "Node.on_request_put",
+        "incomplete_theory",
     )
     assert document.failure.undecided == [expected]
     text = render.text(document)
