@@ -34,7 +34,7 @@ role R:
 
 def edits_of(body, guard=""):
     lines = "".join(f"        {line}\n" for line in body.splitlines())
-    start = "async on" if "return" in body else "on"
+    start = "async on" if "return" in body or "await" in body else "on"
     one = compile_text(f"{HEAD}    {start} request Go(n, b){guard}:\n{lines}")
     parts = units(parse(one.source, Diagnostics()), one.protocol, frozenset({"Ignored"}))
     return [edit for unit in parts for edit in unit.edits]
@@ -45,7 +45,8 @@ CASES = {
     "x := -n": ["delete `x := -n`", "change `-n` to `(-n) + 1`"],
     "x := 1 if b else 2": [
         "delete `x := 1 if b else 2`",
-        "change `1 if b else 2` to `(1 if b else 2) + 1`",
+        "change `1` to `2`",
+        "change `2` to `3`",
         "treat `b` as true",
         "treat `b` as false",
     ],
@@ -83,6 +84,27 @@ CASES = {
     "if b or flag: return\noutput Ignored(n)": ["treat `b` as false", "treat `flag` as false"],
     "if b: output Ignored(n)\nelse: output Ignored(0)": ["treat `b` as true", "treat `b` as false"],
     "pick k in seen where k > n": ["treat `k > n` as true"],
+    "let r = Row(count=0, color=Black)": [
+        "change `0` to `1`",
+        "change `Black` to `Red`",
+        "change `Black` to `Green`",
+    ],
+    "let m = {1: true}": ["change `1` to `2`", "change `true` to `false`"],
+    "let s = {k * 2 for k in seen}": ["change `k * 2` to `k * 2 + 1`"],
+    "let copy = x": [],
+    "if b:\n    output Ignored(n)\n    return\noutput Ignored(0)": [
+        "treat `b` as true",
+        "treat `b` as false",
+        "delete `return`",
+    ],
+    "output Ignored(n)\nreturn": [],
+    "for k in seen:\n    await sleep(1, 2)\n    if b: break": ["delete `break`"],
+    "for k in seen:\n    await sleep(1, 2)\n    if b: continue": [],
+    "for k in seen:\n    if b:\n        await sleep(1, 2)\n        continue\n    return": [
+        "treat `b` as true",
+        "delete `continue`",
+        "delete `return`",
+    ],
 }
 
 

@@ -268,3 +268,22 @@ safety right: forall s: int: output Got(s) implies s = Vault.secret
 def test_a_spec_without_code_to_edit_does_not_pass():
     result = covered("protocol P\nrole R:\n    x: int\nsafety s: forall r: R: r.x = 0\n")
     assert (result.status, result.exit_code) == ("nothing checked", 4)
+
+
+CHECKOUT = """\
+protocol P
+request Go(cards: set int)
+role R single never crashes:
+    paid: set int
+    async on request Go(cards):
+        for card in cards:
+            await sleep(1, 2)
+            paid += card
+            break
+safety stays_paid: forall c: int: old(c in R.paid) implies c in R.paid
+"""
+
+
+@pytest.mark.ci
+def test_a_break_that_no_claim_needs_is_a_finding():
+    assert "delete `break`" in found(covered(CHECKOUT))

@@ -31,9 +31,9 @@ def coverage_of(
     """Return the document. An edit without a result was not tried. No line states the `lemmas`."""
     accepts = dict.fromkeys(marks, 0)
 
-    def accepting(span: Span) -> Mark | None:
+    def accepting(*spans: Span) -> Mark | None:
         """Return the narrowest mark that accepts a finding, and count the finding for it."""
-        around = [mark for mark in marks if mark.accepts(span)]
+        around = [mark for mark in marks if mark.accepts(*spans)]
         if not around:
             return None
         mark = min(around, key=lambda mark: len(mark.lines))
@@ -46,7 +46,7 @@ def coverage_of(
             result = results.get(edit, EditResult("not tried"))
             if result.outcome != "void":
                 is_open = result.outcome not in ("caught", "not tried")
-                mark = accepting(edit.span) if is_open else None
+                mark = accepting(*edit.spans) if is_open else None
                 edits.append(
                     doc.Edit(
                         unit=unit.title,

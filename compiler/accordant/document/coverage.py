@@ -24,7 +24,7 @@ class Edit(Record, frozen=True, omit_defaults=False):
     """
 
     unit: str
-    kind: Literal["condition", "assignment", "durable", "amount", "boolean", "member"]
+    kind: Literal["condition", "assignment", "durable", "amount", "boolean", "member", "jump"]
     text: str
     place: Place
     original: str

@@ -34,9 +34,10 @@ class Mark:
     reason: str
     lines: range
 
-    def accepts(self, span: Span) -> bool:
-        """Whether it accepts a finding at some place."""
-        return span.line in self.lines and span.source.path == self.span.source.path
+    def accepts(self, *spans: Span) -> bool:
+        """Whether it accepts a finding that is at some places."""
+        path = self.span.source.path
+        return any(span.line in self.lines and span.source.path == path for span in spans)
 
 
 def marks_of(source: Source) -> list[Mark]:

@@ -67,7 +67,7 @@ def coverage(path: Path, settings: CoverageSettings, call: Call) -> Coverage:
         (edit.span.line, edit.words, result.outcome, edit.applied().text)
         for edit in (edit for unit in parts for edit in unit.edits)
         if (result := results.get(edit)) and result.outcome in ("unclaimed", "lemma only")
-        if not any(mark.accepts(edit.span) for mark in marks)
+        if not any(mark.accepts(*edit.spans) for mark in marks)
     )
     call.report(document, Extras(one.source, warnings, objects={"edits": [*findings]}))
     return document
