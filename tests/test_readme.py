@@ -317,10 +317,10 @@ def test_a_finished_spec_claims_enough(
         for item in ITEM.finditer(read(page)):
             change_a_file(item)
     spec = Path(f"{name}.accord")
-    # A longer search can only catch more edits, so the default passes too.
-    result = accordant.coverage(spec, strict=True, search=0.1, jobs=1, cache=proofs)
+    result = accordant.coverage(spec, strict=True, jobs=1, cache=proofs)
     assert result.ok, result.text
     assert spec.read_text().count("# unclaimed:") <= 1
+    assert "hidden by a mark" not in result.text
     if name == "shop":  # its sum over optional records has a variable for each field
         assert accordant.verify(spec, check=True, jobs=1, cache=proofs).ok
 

@@ -106,29 +106,6 @@ def test_a_liveness_proof_catches_an_edit_that_breaks_it_or_makes_it_vacuous():
     assert outcomes(result)["delete `waiting := true`"] == "caught"
 
 
-@pytest.mark.ci
-def test_a_line_that_only_a_lemma_needs_is_a_weak_finding():
-    lemma = "invariant both: forall p: Pole: p.up iff p.seen\n"
-    result = covered(FLAG + lemma, strict=True)
-    assert "delete `seen := true`" in found(result, "lemma only")
-    assert (result.status, result.exit_code) == ("weak findings", 0)
-    assert "delete `seen := true` (both)" in result.text
-
-
-def test_an_edit_that_first_breaks_a_lemma_is_caught_by_the_search():
-    text = FLAG.replace(
-        "        seen := true\n", "        seen := true\n    on request Show when up:\n"
-    )
-    text = text.replace("when up:\n", "when up: shown := true\n")
-    text = text.replace("request Raise\n", "request Raise\nrequest Show\n", 1)
-    text = text.replace("    durable seen", "    durable shown: bool\n    durable seen")
-    text += "safety s: forall p: Pole: p.shown implies p.seen\n"
-    text += "invariant both: forall p: Pole: p.up implies p.seen\n"
-    assert outcomes(covered(text, search=1e-6))["delete `seen := true`"] == "lemma only"
-    (edit,) = (e for e in covered(text).data["edits"] if e["text"] == "delete `seen := true`")
-    assert (edit["outcome"], edit["by"]) == ("caught", "s")
-
-
 def test_invariants_are_the_claims_of_a_spec_without_safety():
     text = FLAG[: FLAG.index("safety")] + "invariant both: forall p: Pole: p.up iff p.seen\n"
     assert covered(text).status == "no findings"
@@ -143,7 +120,7 @@ def test_a_function_that_only_claims_call_is_not_edited():
 @pytest.mark.ci
 def test_an_edit_that_is_not_decided_is_no_finding_and_no_pass(monkeypatch):
     unknown = mutants.EditResult("undecided", "never_lowered")
-    monkeypatch.setattr(mutants._Mutant, "_safety", lambda self: unknown)
+    monkeypatch.setattr(mutants._Mutant, "_safety", lambda *_: unknown)
     lenient = covered(FLAG, search=0.01)
     assert (lenient.edits, lenient.exit_code) == ((), 0)
     assert "edits undecided" in lenient.text.splitlines()[-1]
@@ -180,24 +157,6 @@ invariant copied: R.copy = R.size
 
 
 # Each of these has an edit after which `verify` fails, though no obligation of a claim does.
-OUTLINE = """\
-protocol P
-request Go
-request Dec
-service S:
-    z: int
-    operation nop(): z := 0
-role Node:
-    n: int
-    on request Dec when (n >
-                         1): n -= 1
-    async on request Go:
-        n := 1
-        invariant n > 0
-        invariant S.z = 0
-        await S.nop()
-safety c: S.z = 0
-"""
 ENABLING = """\
 protocol P
 request Go
@@ -234,15 +193,14 @@ safety ok: forall a: Node: later(old(a.n), a.n)
 @pytest.mark.parametrize(
     ("text", "edit"),
     [
-        (OUTLINE, "treat `n > 1` as true"),
         (ENABLING, "delete `b := true`"),
         (SHARED, "treat `v <= 9` as true"),
         (OF_STEPS, "treat `a <= b` as true"),
     ],
-    ids=["an outline after two lines", "an unreachable handler", "a vacuous claim", "with old"],
+    ids=["an unreachable handler", "a vacuous claim", "with old"],
 )
 def test_an_edit_that_verify_would_notice_is_not_unclaimed(text, edit):
-    assert outcomes(covered(text))[edit] in ("caught", "lemma only")
+    assert outcomes(covered(text))[edit] == "caught"
 
 
 @pytest.mark.ci

@@ -300,8 +300,9 @@ class InferResult(Result):
 class Edit:
     """A change of a spec's code, which `text` describes.
 
-    Its `outcome` is `unclaimed` if every claim is still proved after it. It is `lemma only` if it
-    breaks a lemma, but a short search has found no violated claim.
+    Its `outcome` is `unclaimed` if every claim is still proved after it, if need be without the
+    lemmas that it breaks. It is `lemma only` if it breaks a lemma, and neither another proof nor a
+    violated claim was found.
     """
 
     line: int

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 
 from msgspec.structs import replace
@@ -66,12 +67,16 @@ def coverage_of(
         mark = accepting(output.span)
         reason = None if mark is None else mark.reason
         unclaimed.append(doc.UnclaimedOutput(output.name, range_of(output.span), reason))
+    hidden = Counter(edit.mark for edit in edits if edit.outcome in doc.UNDECIDED)
     document = doc.Coverage(
         **spec_header(one, ""),
         strict=strict,
         outputs=unclaimed,
         edits=edits,
-        marks=[doc.Mark(range_of(mark.span), mark.reason, accepts[mark]) for mark in marks],
+        marks=[
+            doc.Mark(range_of(mark.span), mark.reason, accepts[mark], hidden[mark.span.line])
+            for mark in marks
+        ],
         on_demand=[name for name, _ in one.model.on_demand],
         seconds=round(seconds, 3),
     )
@@ -81,7 +86,8 @@ def coverage_of(
 def _status(document: doc.Coverage) -> str:
     if document.strict and document.has_findings:
         return "findings"
-    if document.open_edits("not tried") or (document.strict and document.open_edits("undecided")):
+    is_undecided = document.strict and document.open_edits(*doc.UNDECIDED)
+    if is_undecided or document.open_edits("not tried"):
         return "unknown"
     if document.has_findings:
         return "findings"

@@ -1,10 +1,13 @@
 """The document of `coverage`."""
 
-from typing import Literal
+from typing import Final, Literal
 
 from accordant.document.common import Document, Place, Record
 
 Outcome = Literal["unclaimed", "lemma only", "caught", "undecided", "not tried"]
+
+UNDECIDED: Final[tuple[Outcome, ...]] = ("lemma only", "undecided")
+"""The outcomes of an edit that was tried, and that may or may not violate a claim."""
 
 
 class Edit(Record, frozen=True, omit_defaults=False):
@@ -13,9 +16,10 @@ class Edit(Record, frozen=True, omit_defaults=False):
     `text` describes the edit, and `unit` names the part of the code, such as a handler. To apply
     the edit, replace the text `original` at `place` with `replacement`. `outcome` is one of:
 
-    - `unclaimed`: every claim is still proved.
-    - `lemma only`: the edit breaks the lemma named in `by`, but a short search has found no
-      violated claim.
+    - `unclaimed`: every claim is still proved. If `by` names a lemma, the edit breaks that one,
+      and the claims are proved without it.
+    - `lemma only`: the edit breaks the lemma named in `by`. Neither a proof without that lemma nor
+      a violated claim was found.
     - `caught`: the edit breaks the claim named in `by`, or its proof.
     - `undecided`: it is not known whether the edit breaks the claim named in `by`.
     - `not tried`: the time limit came first.
@@ -43,12 +47,17 @@ class UnclaimedOutput(Record, frozen=True, omit_defaults=False):
     accepted: str | None
 
 
-class Mark(Record, frozen=True):
-    """A comment `# unclaimed: REASON`, and the number of edits and outputs that it `accepts`."""
+class Mark(Record, frozen=True, omit_defaults=False):
+    """A comment `# unclaimed: REASON`, and the number of edits and outputs that it `accepts`.
+
+    So many of these edits are `undecided`: their outcome is `undecided` or `lemma only`, so they
+    may violate a claim.
+    """
 
     place: Place
     reason: str
     accepts: int
+    undecided: int = 0
 
 
 class Coverage(Document, frozen=True, kw_only=True, tag="coverage"):
@@ -57,7 +66,7 @@ class Coverage(Document, frozen=True, kw_only=True, tag="coverage"):
     - `edits` lists every edit that compiles and changes the model.
     - `on_demand` lists the claims that were skipped because they are marked `on demand`.
     - `strict` says whether `--strict` was given. An unclaimed edit or output then fails the
-      command, unless a comment accepts it.
+      command, and so does an edit that is not decided, unless a comment accepts it.
     """
 
     strict: bool

@@ -110,6 +110,8 @@ def _of_coverage(document: Coverage) -> Iterator[str]:
         yield "The claims are proved, but they would also be proved of other code."
     if document.open_edits("lemma only"):
         yield "An edit that breaks only a lemma may still violate a claim in a longer execution."
+    if hidden := sum(mark.undecided for mark in document.marks):
+        yield f"Marks hide {plural(hidden, 'undecided edit')}, which may violate a claim."
     if open_ := document.open_edits("undecided", "not tried"):
         yield f"Nothing is known about {plural(len(open_), 'edit')}."
     yield "Only small edits were tried. That the claims notice them does not make them complete."

@@ -230,12 +230,14 @@ class CoverageSettings(Settings):
     """The options of `coverage`."""
 
     strict: bool = option(
-        FLAG, "fail if any finding is not marked with a comment `# unclaimed: REASON`", False
+        FLAG,
+        "fail if any finding or undecided edit is not marked with a comment `# unclaimed: REASON`",
+        False,
     )
     search: float = option(
         SECONDS,
-        "if an edit breaks only a lemma, search for a violated claim for about this long; the "
-        "limit counts work, not elapsed time",
+        "if an edit breaks only a lemma, search for a violated claim for about this long, and five "
+        "times as long if nothing else decides the edit; the limit counts work, not elapsed time",
         2.0,
     )
     timeout: float | None = option(SECONDS, f"{TIME_LIMIT} (default: none)")

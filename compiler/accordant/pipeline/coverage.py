@@ -29,7 +29,8 @@ from accordant.options.settings import CoverageSettings, VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, processes
 from accordant.pipeline.proof.declarations import claim_names, lemmas_of
 from accordant.pipeline.proof.induction import unproved_in
-from accordant.pipeline.proof.mutants import Proof, begin
+from accordant.pipeline.proof.mutant_versions import Proof
+from accordant.pipeline.proof.mutants import begin
 from accordant.pipeline.verify import report_on
 from accordant.prove.observer import Observer
 from accordant.syntax import parse

@@ -7,7 +7,7 @@ from dataclasses import replace
 from itertools import groupby
 from typing import Final, NamedTuple
 
-from accordant.document.coverage import Coverage, Edit, Mark
+from accordant.document.coverage import UNDECIDED, Coverage, Edit, Mark
 from accordant.document.coverage import Outcome as EditOutcome
 from accordant.report.ci.outcome import Outcome, Result
 from accordant.report.html.document import Part, Region, Spec, Tone
@@ -35,9 +35,9 @@ _SECTIONS: Final = (
     ),
     _Section(
         "lemma only",
-        "Each of these edits breaks a lemma, but a short search found no violated claim:",
+        "These edits break a lemma, and neither another proof nor a violated claim was found:",
         "lemma_only",
-        "this edit breaks a lemma, but a short search found no violated claim",
+        "this edit breaks a lemma, and neither another proof nor a violated claim was found",
     ),
     _Section(
         "undecided",
@@ -51,10 +51,13 @@ _ADVICE: Final = (
     "If an edit would be a bug, add a claim or a scenario that it breaks. If not, accept its line, "
     "handler or output with the comment `# unclaimed: REASON`."
 )
-_WEAK_ADVICE: Final = (
-    "An edit that breaks a lemma may violate a claim in a longer execution, so it does not fail "
-    "--strict. To see which it is, make the edit and run `accordant verify`; lower large "
-    "constants first, since its searches try few values."
+_UNDECIDED_ADVICE: Final = (
+    "An edit that is not decided fails --strict with exit code 3. If it would be a bug, add a "
+    "scenario that it breaks, or raise --search. If not, accept its line with a mark."
+)
+_HIDDEN_ADVICE: Final = (
+    "An undecided edit may violate a claim, although a mark accepts it. If it would be a bug, add "
+    "a scenario that it breaks, and remove the mark."
 )
 _LIMIT: Final = "Coverage cannot see missing code, such as a check that was never written."
 
@@ -73,7 +76,7 @@ def coverage_lines(document: Coverage, width: int = WIDTH) -> Iterator[str]:
         for mark in document.marks:
             yield _mark_line(mark)
             accepted = (edit for edit in document.edits if edit.mark == mark.place.line)
-            yield from (f"            line {edit.place.line}: {edit.text}" for edit in accepted)
+            yield from map(_accepted_line, accepted)
     yield ""
     if document.on_demand:
         names = listed(document.on_demand)
@@ -87,8 +90,10 @@ def coverage_lines(document: Coverage, width: int = WIDTH) -> Iterator[str]:
 def _advice(document: Coverage) -> Iterator[str]:
     if document.has_findings:
         yield _ADVICE
-    if document.open_edits("lemma only"):
-        yield _WEAK_ADVICE
+    if document.open_edits(*UNDECIDED):
+        yield _UNDECIDED_ADVICE
+    if any(mark.undecided for mark in document.marks):
+        yield _HIDDEN_ADVICE
     yield _LIMIT
 
 
@@ -107,12 +112,27 @@ def _by_line(edits: Iterable[Edit]) -> Iterator[tuple[int, list[Edit]]]:
 def _words(edit: Edit) -> str:
     if edit.by is None:
         return edit.text
-    return f"{edit.text} ({outline_of(edit.by) or edit.by})"
+    by = outline_of(edit.by) or edit.by
+    if edit.outcome == "unclaimed":
+        return f"{edit.text} (breaks only {by})"
+    return f"{edit.text} ({by})"
+
+
+def _accepted_line(edit: Edit) -> str:
+    remark = " (undecided)" if edit.outcome in UNDECIDED else ""
+    return f"            line {edit.place.line}: {edit.text}{remark}"
 
 
 def _mark_line(mark: Mark) -> str:
-    remark = "" if mark.accepts else " (warning: this mark accepts nothing)"
+    warning = _warning(mark)
+    remark = "" if warning is None else f" (warning: {warning})"
     return f"    {mark.place.line:>4}  {mark.reason}{remark}"
+
+
+def _warning(mark: Mark) -> str | None:
+    if mark.undecided:
+        return f"this mark hides {plural(mark.undecided, 'undecided edit')}"
+    return None if mark.accepts else "this mark accepts nothing"
 
 
 def _summary(document: Coverage) -> str:
@@ -128,6 +148,7 @@ def _summary(document: Coverage) -> str:
         (len(document.open_edits("undecided")), "edit", "undecided"),
         (len(document.open_edits("not tried")), "edit", "not tried within the time limit"),
         (len(document.marks), "mark", "`# unclaimed`"),
+        (sum(mark.undecided for mark in document.marks), "undecided edit", "hidden by a mark"),
     )
     parts = [f"{plural(count, noun)} {words}" for count, noun, words in counts if count]
     tried = plural(len(document.edits) - len(document.open_edits("not tried")), "edit")
@@ -143,9 +164,7 @@ def coverage_outcomes(document: Coverage) -> Iterator[Outcome]:
         yield Outcome(path, "unclaimed_output", output.name, finding, message, output.place)
     for section in _SECTIONS:
         result = finding
-        if section.outcome == "lemma only":
-            result = "note"
-        elif section.outcome == "undecided":
+        if section.outcome in UNDECIDED:
             result = "unknown" if document.strict else "note"
         for line, (first, *others) in _by_line(document.open_edits(section.outcome)):
             name = f"{first.unit}, line {line}"
@@ -153,8 +172,9 @@ def coverage_outcomes(document: Coverage) -> Iterator[Outcome]:
             details = "\n".join(f"also: {_words(edit)}" for edit in others)
             yield Outcome(path, section.rule, name, result, message, first.place, details)
     for mark in document.marks:
-        result = "note" if mark.accepts else "warning"
-        message = f"accepted: {mark.reason}" if mark.accepts else "this mark accepts nothing"
+        warning = _warning(mark)
+        result = "note" if warning is None else "warning"
+        message = warning or f"accepted: {mark.reason}"
         yield Outcome(
             path, "unclaimed_mark", f"line {mark.place.line}", result, message, mark.place
         )
@@ -195,4 +215,6 @@ def _regions(document: Coverage) -> Iterator[Region]:
     for mark in document.marks:
         line = mark.place.line
         remark = f"This mark accepts {plural(mark.accepts, 'finding')}."
+        if mark.undecided:
+            remark += f" It hides {plural(mark.undecided, 'undecided edit')}."
         yield Region("accepted", f"line {line}", (line, line), remarks=(remark,))
