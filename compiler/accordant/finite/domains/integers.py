@@ -17,6 +17,8 @@ from collections.abc import Container, Iterable, Iterator, Mapping, Sequence, Se
 from dataclasses import dataclass
 from typing import Final
 
+from msgspec.structs import replace
+
 from accordant.finite.domains.clock_taint import arbitrary_inputs, timed_symbols
 from accordant.finite.domains.collections import (
     Lists,
@@ -31,10 +33,11 @@ from accordant.finite.fast.probes import generalised, is_key_probe, probe_names
 from accordant.finite.structure import OTHER as OTHER
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.sorts import OrderedSort
-from accordant.model.system import Action, Forged, Model, Requested, Ticked, TimedOut
+from accordant.model.system import Action, Forged, Model, Property, Requested, Ticked, TimedOut
 from accordant.model.term import (
     BOOL,
     INT,
+    TRUE,
     Apply,
     Arithmetic,
     AtMost,
@@ -47,6 +50,7 @@ from accordant.model.term import (
     Var,
     calculate,
     children,
+    conjunction,
     conjuncts,
     free_among,
     free_variables,
@@ -225,6 +229,15 @@ def integer_range(
         centres = {c if c % model.clocks.units else c // model.clocks.units for c in centres}
     centres.update(setting_values(model))
     return tuple(sorted({c + d for c in centres for d in range(-radius, radius + 1)}))
+
+
+def with_integers(model: Model, values: Iterable[int]) -> Model:
+    """Return a model whose range also surrounds some values: a true invariant mentions them."""
+    named = conjunction(Equal(Number(value), Number(value)) for value in values)
+    if named == TRUE:
+        return model
+    mention = Property("invariant", "further integers", named)
+    return replace(model, properties=(*model.properties, mention))
 
 
 def setting_inputs(model: Model, action: Action) -> dict[Var, str]:

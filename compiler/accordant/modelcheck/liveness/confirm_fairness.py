@@ -3,7 +3,8 @@
 This follows the list of assumptions in docs/language.md, and uses neither the labels of `fairness`
 nor `Action.takers`. It reads the guards of the spec's own model, in states that have further
 ordered and fresh values and more room on links. Integers and lists have no bounds in the evaluator,
-and every set exists. So a step that only lacks a value in the instance is enabled here.
+and every set exists. So a step that only lacks a value in the instance is enabled here. The values
+of a fair request cannot be listed if their type is unbounded, so the solver decides about those.
 
 A loop may repeat with new values each time, and a lasso shows one repetition. Events that differ
 only in such *moving* values are therefore alike: if the loop serves one, a later repetition may
@@ -17,11 +18,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import product
-from typing import Final, TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from accordant.finite.domains.clock_taint import has_ticks
-from accordant.finite.domains.collections import Lists
 from accordant.finite.evaluate import carrier, environments, evaluate
 from accordant.finite.steps.priority import event_fields, event_inputs, event_key
 from accordant.finite.structure import Row, Structure, Value
@@ -61,14 +60,11 @@ from accordant.model.term import (
 from accordant.modelcheck.instances.scope import drawn_sorts
 from accordant.modelcheck.liveness.links import deliveries, link_of, phase_is, stays_up
 from accordant.modelcheck.liveness.livelock import neighbour_count
-from accordant.modelcheck.liveness.new_values.families import sorts_in
+from accordant.modelcheck.liveness.new_values.families import sorts_in, unbounded_sorts
 from accordant.verdict import Reachable
 
-_FAR: Final = 10**30
-"""An integer beyond all that a short execution computes."""
-
-_LONG: Final = 100
-"""The same for the length of a list."""
+if TYPE_CHECKING:
+    from accordant.modelcheck.liveness.omitted_requests import Omitted
 
 _Known: TypeAlias = Mapping[Var, Value]
 
@@ -76,6 +72,11 @@ _Known: TypeAlias = Mapping[Var, Value]
 def unfairness(model: Model, claim: Eventuality, lasso: Reachable) -> str | None:
     """Return in words why a lasso of a model is not fair; None if it is."""
     return next(_Lasso(model, claim, lasso).flaws(), None)
+
+
+def omitted_integers(model: Model, claim: Eventuality, lasso: Reachable) -> tuple[int, ...]:
+    """Return integers whose absence from the instance may be what makes a lasso unfair."""
+    return tuple(_Lasso(model, claim, lasso).omitted_integers())
 
 
 def _rows(variables: Sequence[Var], formula: Term, state: Structure, known: _Known) -> set[Row]:
@@ -148,11 +149,10 @@ class _Lasso:
             if not action.raises and not isinstance(action.trigger, Forged | Ticked | Crashed):
                 self._handlers.setdefault((action.role, event_key(action)), []).append(action)
         moving = {*map(Sort, endless.raised)}
+        self._raised = self._holding(moving)
         if has_ticks(model):
             moving.add(INT)
         self._moving = self._holding(moving)
-        unbounded = {d.sort for d in model.sorts if d.truncated}
-        self._unbounded = self._holding({INT, *moving, *unbounded})
 
     def flaws(self) -> Iterator[str]:
         """Yield the fairness conditions that the lasso does not meet."""
@@ -284,11 +284,11 @@ class _Lasso:
         """Whether timers and requests get their turn: on a stable network, messages come first."""
         if not self._stable or not self._loop:
             return True
+        return any(self._takes_time(self._steps[n].action) for n in self._loop)
+
+    def _takes_time(self, action: Action) -> bool:
         slow = {(timer.role.name, timer.name) for timer in self._model.timers if timer.delay[0]}
-        for action in (self._steps[n].action for n in self._loop):
-            if isinstance(action.trigger, TimedOut) and (action.role, action.trigger.timer) in slow:
-                return True
-        return False
+        return isinstance(action.trigger, TimedOut) and (action.role, action.trigger.timer) in slow
 
     def _coming_up(self, handlers: Sequence[Action]) -> Iterator[str]:
         role = handlers[0].node.sort
@@ -340,31 +340,61 @@ class _Lasso:
     def _fair_request(self, name: str, handlers: Sequence[Action]) -> Iterator[str]:
         """Yield if the loop omits a request that a node would accept throughout.
 
-        No loop has all values of an unbounded type. So a request stands for those that differ from
-        it only in such values, and that take the same branches of the same handler.
+        No loop has all values of an unbounded type; `omitted_requests` decides about the others.
         """
         if not self._lets_time_pass():
             return
         columns = [variable.sort for variable in _event(handlers[0])]
-
-        def kind(row: Row, state: int) -> Hashable:
-            alike = _blanked(self._unbounded, columns, row)
-            if (first := self._accepting(self._given(handlers, row), state)) is None:
-                return alike
-            action, known = first
-            ways = ((*_tested(action), exists(b.rounds, b.condition)) for b in action.branches)
-            return alike, action.name, *(self._holds(action, way, state, known) for way in ways)
+        if self._has_endless_values(handlers[0]):
+            if (omitted := self._omitted(handlers)) is not None:
+                example = ", ".join(map(str, omitted.integers))
+                such = f", such as {example}," if example else ""
+                yield (
+                    f"the fair request `{name}` is never made with some values{such} that may be "
+                    "accepted and make a difference"
+                )
+            return
 
         def is_enabled(row: Row, state: int) -> bool:
             return self._can_take(self._given(handlers, row), state)
 
         steps = self._taking(handlers[0], self._loop)
         taken = [self._row(n, _event(self._steps[n].action)) for n in steps]
-        due = {row for one in handlers for row in self._requests(one)}
-        if starved := self._starved(columns, due, taken, is_enabled):
-            kinds = set(map(kind, taken, steps))
-            if any(kinds.isdisjoint(kind(row, n) for n in self._loop_states) for row in starved):
-                yield f"the fair request `{name}` would be accepted, and is never made"
+        due = {row for one in handlers for row in self._candidates(one, _event(one), {})}
+        if self._starved(columns, due, taken, is_enabled):
+            yield f"the fair request `{name}` would be accepted, and is never made"
+
+    def omitted_integers(self) -> Iterator[int]:
+        """Yield integers that a fair request should also have been made with."""
+        for handlers in self._handlers.values() if self._lets_time_pass() else ():
+            if _request(handlers[0]) in self._claim.fair and self._has_endless_values(handlers[0]):
+                omitted = self._omitted(handlers)
+                yield from () if omitted is None else omitted.integers
+
+    def _has_endless_values(self, handler: Action) -> bool:
+        sorts = {variable.sort for variable in _event(handler)}
+        return not sorts.isdisjoint(unbounded_sorts(self._model) - self._raised)
+
+    def _omitted(self, handlers: Sequence[Action]) -> Omitted | None:
+        from accordant.modelcheck.liveness.omitted_requests import FairRequest, Moment  # loads Z3
+
+        own = self._taking(handlers[0], self._loop)
+        moments = [
+            Moment(self._states[n], self._steps[n] if n in own else None)
+            for n in self._loop
+            if not self._stable or self._is_quiet(n)
+        ]
+        moments = moments or [Moment(self._states[-1], None)]
+        request = FairRequest(self._model, self._claim, handlers, moments, self._raised)
+        role = handlers[0].node.sort
+        nodes = (node for node in carrier(self._states[0], role) if self._is_correct(role, node))
+        return next(filter(None, map(request.omitted, nodes)), None)
+
+    def _is_quiet(self, step: int) -> bool:
+        """Whether a stable network has nothing in flight before a step."""
+        action = self._steps[step].action
+        of_calls = {name for site in self._model.calls for name in site.requests}
+        return self._takes_time(action) or _request(action) not in (None, *of_calls)
 
     def _candidates(self, action: Action, event: Sequence[Var], known: _Known) -> set[Row]:
         """Return events of correct nodes, among them those that are enabled as the loop begins."""
@@ -374,17 +404,6 @@ class _Lasso:
         cases = ({**known, **dict(zip(free, row, strict=True))} for row in found)
         rows = (tuple(case[variable] for variable in event) for case in cases)
         return {row for row in rows if self._is_correct(action.node.sort, row[0])}
-
-    def _requests(self, action: Action) -> Iterator[Row]:
-        """Yield the `_candidates` of a request, and those with some other integers and lists.
-
-        The evaluator finds only the values that a guard names, or bounds on both sides.
-        """
-        event = _event(action)
-        samples = {v: some for v in event if (some := _samples(self._states[self._first], v.sort))}
-        for values in product(*((None, *some) for some in samples.values())):
-            pairs = zip(samples, values, strict=True)
-            yield from self._candidates(action, event, {v: x for v, x in pairs if x is not None})
 
     def _message(self, name: str, handlers: Sequence[Action]) -> Iterator[str]:
         for history, terms, _ in deliveries(self._model, handlers[0]):
@@ -552,17 +571,6 @@ class _Lasso:
         for (name, _), values in missing.items():
             if values:
                 yield f"the fair question `{name}` is asked for ever, and lacks an answer"
-
-
-def _samples(state: Structure, sort: Sort) -> list[Value]:
-    """Return integers or lists in and beyond the range of an instance; none of other sorts."""
-    values = carrier(state, sort)
-    if sort == INT:
-        return [*values, -_FAR, _FAR]
-    if isinstance(values, Lists):
-        (element,) = replace(values, longest=1)[1]
-        return [(element,) * length for length in (*range(1, values.longest + 3), _LONG)]
-    return []
 
 
 def _blanked(sorts: Collection[Sort], columns: Sequence[Sort], row: Row) -> Row:

@@ -32,18 +32,20 @@ from msgspec import structs
 
 from accordant.cache import Cache
 from accordant.deadline import Deadline, allowance
+from accordant.finite.domains.integers import with_integers
 from accordant.finite.domains.links import compacted
 from accordant.finite.structure import Row
 from accordant.model.system import Eventuality, Model
 from accordant.model.term import Sort
 from accordant.modelcheck import LIVENESS_STATES
+from accordant.modelcheck.code_parts import Branch
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scope import BUDGETS, Scope, size_option
 from accordant.modelcheck.liveness.all_kinds import says_more, second_model, second_work
 from accordant.modelcheck.liveness.bounds import is_cut_short
 from accordant.modelcheck.liveness.clocks import timed
 from accordant.modelcheck.liveness.clocks.zone_graphs import with_zones
-from accordant.modelcheck.liveness.confirm_fairness import unfairness
+from accordant.modelcheck.liveness.confirm_fairness import omitted_integers, unfairness
 from accordant.modelcheck.liveness.draws import with_draws
 from accordant.modelcheck.liveness.fair_cycles import fair_part, loop
 from accordant.modelcheck.liveness.fairness import FULL, REPEATED, labelled
@@ -81,6 +83,10 @@ _ALL_RECOVER = Omission(
 
 UNFAIR = "a lasso avoids the goal, but it is not fair once types are unbounded"
 
+_OMITTED_ROUNDS = 2
+_OMITTED_WORK = 5.0
+"""So many checks, with so much work each, add integers that a fair request was not made with."""
+
 _COLLAPSED = 5
 """The limit on states is divided by this for the further attempt with `collapsed` links."""
 
@@ -100,29 +106,50 @@ def decide(
     sizes: Mapping[str, int] = {},
     paused: dict[str, Survey] | None = None,
     probe: Probe | None = None,
+    branches: Mapping[str, Branch] = {},
 ) -> EventualityResult:
     """Return the verdict on an `eventually`, with limits on `work` and on `states` per instance.
 
-    `paused`, `probe`: see `Survey`. Raises `ReplayError` if the evaluator disagrees with what was
-    found.
+    `paused`, `probe`, `branches`: see `Survey`. Raises `ReplayError` if the evaluator disagrees
+    with what was found.
     """
-    first = _decide(model, eventuality, work, cache, states, sizes, paused, probe)
+    check = partial(
+        _decide,
+        eventuality=eventuality,
+        cache=cache,
+        states=states,
+        sizes=sizes,
+        probe=probe,
+        branches=branches,
+    )
+    first, omitted = check(model, work, paused=paused)
+    enlarged = model
+    for _ in range(_OMITTED_ROUNDS):
+        if not omitted:
+            break
+        enlarged = with_integers(enlarged, omitted)
+        second, omitted = check(enlarged, min(work, _OMITTED_WORK), paused=None)
+        if not isinstance(second.verdict, Unknown):
+            return second
     if (wider := second_model(model, first.verdict)) is None:
         return first
-    second = _decide(wider, eventuality, second_work(wider), cache, states, sizes, None, probe)
+    second, _ = check(wider, second_work(wider), paused=None)
     return second if says_more(second.verdict, first.verdict) else first
 
 
 def _decide(
     model: Model,
-    eventuality: Eventuality,
     work: float,
+    *,
+    eventuality: Eventuality,
     cache: Cache | None,
     states: int,
     sizes: Mapping[str, int],
     paused: dict[str, Survey] | None,
     probe: Probe | None,
-) -> EventualityResult:
+    branches: Mapping[str, Branch],
+) -> tuple[EventualityResult, tuple[int, ...]]:
+    """Return a result, and the integers for lack of which its counterexample was not confirmed."""
     deadline = allowance(work)
 
     def survey(most: int, own: Model, claim: Eventuality, exact: Model | None) -> Survey:
@@ -130,6 +157,7 @@ def _decide(
         found = kind(own, claim, deadline, most, sizes, exact)
         found.rates = None if model.clocks is None else model.clocks.rates
         found.probe = probe
+        found.branches = branches
         if paused is not None:
             found.paused = paused
         return found
@@ -166,7 +194,9 @@ def _decide(
         verdict = Unknown(
             f"it depends on clocks, and zones need a C compiler: {error}", cause=Cause.NO_COMPILER
         )
+    omitted: tuple[int, ...] = ()
     if isinstance(verdict, Reachable) and (flaw := unfairness(model, eventuality, verdict)):
+        omitted = omitted_integers(model, eventuality, verdict)
         verdict = Unknown(
             f"{UNFAIR}: {flaw}. It was found in {verdict.bound}", cause=Cause.UNCONFIRMED
         )
@@ -179,7 +209,7 @@ def _decide(
         verdict = structs.replace(verdict, held=held)
     if isinstance(verdict, Possible) and timed.merges_messages(model, _has_budget(verdict)):
         verdict = _stating(verdict, "bounds that ignore readings")
-    return EventualityResult(eventuality, verdict)
+    return EventualityResult(eventuality, verdict), omitted
 
 
 def _has_budget(verdict: Verdict) -> bool:

@@ -10,6 +10,7 @@ could have failed there, and the instance's bounds hid nothing that a subclass o
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from copy import copy
 from dataclasses import dataclass, field
 from dataclasses import replace as changed
@@ -19,7 +20,7 @@ from typing import Protocol, TypeAlias
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import Deadline, OutOfTime, allowance, limited, working_on
+from accordant.deadline import Deadline, OutOfTime, allowance, limited, meter, working_on
 from accordant.finite.domains.integers import inputs
 from accordant.finite.domains.links import burst
 from accordant.finite.domains.rigid import all_sets, constants
@@ -30,6 +31,7 @@ from accordant.model.sorts import ListSort, OpaqueSort, OrderedSort, RoleSort, S
 from accordant.model.system import Eventuality, Model
 from accordant.model.term import INT, Sort, Symbol
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
+from accordant.modelcheck.code_parts import Branch, sensors
 from accordant.modelcheck.instances.enumeration import LIVENESS_CAPACITY, small_instances
 from accordant.modelcheck.instances.initial_states import are_all, starts
 from accordant.modelcheck.instances.scope import (
@@ -42,6 +44,7 @@ from accordant.modelcheck.instances.scope import (
     size_option,
 )
 from accordant.modelcheck.liveness import left_out
+from accordant.modelcheck.liveness.branches_run import note_branches, with_sensors
 from accordant.modelcheck.liveness.budget import Budget
 from accordant.modelcheck.liveness.clocks.timed import (
     ONCE,
@@ -63,6 +66,7 @@ from accordant.modelcheck.liveness.state_graph import VISIT
 from accordant.modelcheck.untimed import retimed
 from accordant.native.build import TooLarge, compiler
 from accordant.native.renewal import Renewal
+from accordant.native.zones import Unsupported
 from accordant.verdict import (
     Cause,
     DeepBound,
@@ -82,6 +86,12 @@ _COMPILATION = 20_000
 
 _BEFORE_PROBE = 1.0
 """Small instances have so much work before the probe, since their counterexamples are shorter."""
+
+_BRANCH_WORK = 3.0
+"""Seeing which branches have run may take as much work as the check, and at least this."""
+
+_UNCOMPILED = 100
+"""The states of an instance that the evaluator visits sooner than it is compiled."""
 
 _QUICK = 20_000
 """An instance with no more states than this is advised in place of one that takes too long."""
@@ -136,6 +146,7 @@ class Survey:
     if this graph has less of the times, returns the survey that has all. `paused`: the surveys
     that have run out of time, by their keys in the cache; `cached` continues them. `probe`: the
     search from deep states, if one is wanted. `ran`: the handlers that have run in each instance.
+    `branches`: a pass also lists those of them that have run in an instance that decides it.
     """
 
     model: Model
@@ -154,6 +165,7 @@ class Survey:
     paused: dict[str, Survey] = field(default_factory=dict)
     probe: Prober | None = None
     ran: dict[Scope, set[str]] = field(default_factory=dict)
+    branches: Mapping[str, Branch] = field(default_factory=dict)
     _large: bool = False
     _joins: bool = True
     _budgeted: bool = False  # whether an instance has needed a budget, and fitted with one
@@ -253,6 +265,7 @@ class Survey:
             self.rates,
             self.precision.fair_loss,
             self.probe and self.probe.seed,
+            tuple(sensors(self.model, self.model.actions, self.branches, self.branches)),
             self.exact and replace(self.exact.without_instances, properties=()),
         )
         key = key_of(
@@ -263,6 +276,7 @@ class Survey:
         survey = self.paused.pop(key, self)
         survey.deadline = self.deadline
         survey.probe = self.probe
+        survey.branches = self.branches
         if isinstance(verdict := survey.verdict(), Possible) and not verdict.unprobed:
             cache.put(key, verdict)
         is_late = isinstance(verdict, Unknown) and verdict.out_of_time
@@ -274,12 +288,44 @@ class Survey:
     def verdict(self) -> Verdict:
         """Return the verdict. Raises `ReplayError` if the evaluator rejects a counterexample."""
         try:
-            return limited(None, self._verdict)
+            return limited(None, self._with_branches)
         except OutOfTime:
             return self._late()
         except MemoryError:
             reason = f"out of memory {self._stage}; lower --liveness-states"
             return Unknown(reason, held=self.held(), cause=Cause.MEMORY)
+
+    def _with_branches(self) -> Verdict:
+        begun = meter().done
+        verdict = self._verdict()
+        if not isinstance(verdict, Possible) or not self.branches:
+            return verdict
+        self._stage = "in the search for the branches that have run"
+        unseen = dict(self.branches)
+        deadline = self.deadline.after_work(max(_BRANCH_WORK, meter().done - begun))
+        try:
+            for scope in sorted(self.deciding, key=self._cost_of_branches):
+                self._see_branches(scope, unseen, deadline)
+        except OutOfTime:
+            if deadline.seconds_left <= 0:  # or else a cached verdict would depend on the clock
+                raise
+        return replace(verdict, ran=(*verdict.ran, *(n for n in self.branches if n not in unseen)))
+
+    def _cost_of_branches(self, scope: Scope) -> tuple[bool, int]:
+        """Order instances: those that need no compiling, and then those that show most."""
+        states = self.explored[scope].states
+        return states > _UNCOMPILED, -states
+
+    def _see_branches(self, scope: Scope, unseen: dict[str, Branch], deadline: Deadline) -> None:
+        """Remove the branches that run in an instance. Raises `OutOfTime`."""
+        is_large = self.explored[scope].states > _UNCOMPILED
+        for start in self.initial_states(scope) or () if unseen else ():
+            asked = with_sensors(self.asked_in(scope), unseen)
+            with suppress(TooLarge, Unsupported):
+                instance = Instance(asked, self._start(scope, start), is_large, self.precision)
+                note_branches(instance, unseen, self.states, deadline)
+            if not unseen:
+                return
 
     def _verdict(self) -> Verdict:
         """Return the verdict of the small instances, unless the probe finds a counterexample."""
@@ -645,12 +691,15 @@ class Survey:
 
         The `offered` relations hold of all its values.
         """
-        if self.claim is not None:
-            start = Budget(self.claim, scope).prepared(self.model, scope, start)
-        start = self.prepared(start)
+        start = self._start(scope, start)
         rows = {s: frozenset((x,) for x in start.carriers[s.arguments[0]]) for s in offered}
         start = changed(start, relations={**start.relations, **rows})
         return Instance(self.asked_in(scope), start, self._large, self.precision)
+
+    def _start(self, scope: Scope, start: Structure) -> Structure:
+        if self.claim is not None:
+            start = Budget(self.claim, scope).prepared(self.model, scope, start)
+        return self.prepared(start)
 
     # --- what `new_values.Network` asks for, on a plain network ----------------------------------
 

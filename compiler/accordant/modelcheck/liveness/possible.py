@@ -51,6 +51,7 @@ from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Crashed, Forged, Model, Possibility
 from accordant.model.term import INT, Sort, Symbol, Term, Var, symbols_of
 from accordant.modelcheck import LIVENESS_STATES
+from accordant.modelcheck.code_parts import Branch
 from accordant.modelcheck.instances.cutoff import NOTHING, SpareValues
 from accordant.modelcheck.instances.initial_states import Keys
 from accordant.modelcheck.instances.scope import Scope
@@ -105,15 +106,17 @@ def decide(
     cache: Cache | None = None,
     states: int = LIVENESS_STATES,
     sizes: Mapping[str, int] = {},
+    branches: Mapping[str, Branch] = {},
 ) -> PossibilityResult:
     """Return the verdict on a `possible`, with limits on `work` and on `states` per instance.
 
-    Raises `ReplayError` if the evaluator can't take the steps of an execution again.
+    `branches`: see `Survey`. Raises `ReplayError` if the evaluator can't take the steps of an
+    execution again.
     """
-    first = _decide(model, possibility, work, cache, states, sizes)
+    first = _decide(model, possibility, work, cache, states, sizes, branches)
     if (wider := second_model(model, first.verdict)) is None:
         return first
-    second = _decide(wider, possibility, second_work(wider), cache, states, sizes)
+    second = _decide(wider, possibility, second_work(wider), cache, states, sizes, branches)
     if isinstance(second.with_loss, Unknown) and isinstance(first.with_loss, Possible | Reachable):
         return first
     return second if says_more(second.verdict, first.verdict) else first
@@ -126,6 +129,7 @@ def _decide(
     cache: Cache | None,
     states: int,
     sizes: Mapping[str, int],
+    branches: Mapping[str, Branch],
 ) -> PossibilityResult:
     picked = {symbol.arguments[0] for symbol in orders(model)}
     if not picked.isdisjoint(collection_sorts(model)):
@@ -135,7 +139,9 @@ def _decide(
     if plain is None:
         return PossibilityResult(possibility, TIMED)
     plain, deadline = with_draws(compacted(plain)), allowance(work)
-    verdict = _Reachability(plain, possibility, deadline, states, sizes).cached(cache, possibility)
+    first = _Reachability(plain, possibility, deadline, states, sizes)
+    first.branches = branches
+    verdict = first.cached(cache, possibility)
     if not isinstance(verdict, Possible) or not (lossy := with_loss(plain, possibility.formula)):
         return PossibilityResult(possibility, with_ticks(model, verdict))
     survey = _WithLoss(lossy, possibility, deadline, max(1, states // 2), sizes)

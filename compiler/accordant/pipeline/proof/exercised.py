@@ -1,68 +1,102 @@
 """What a model check has to have done before its claim passes.
 
 Small instances may hold only because the code never runs in them, or because a bug lies deeper. So
-each reachable handler must have run in an instance that decides the claim, and an `eventually` must
-also have been probed from deep states. A user who has chosen the instance gets a warning instead.
+each handler must have run in an instance that decides the claim, unless it cannot affect the claim
+or is proved unreachable. That no search has reached it is no excuse. An `eventually` must also have
+been probed from deep states. A user who has chosen the instance gets a warning instead.
+
+Branches get larger instances too, but with little work, and only a warning if that is in vain.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from typing import TypeAlias
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from math import inf
+from typing import Final, TypeAlias
 
 from msgspec.structs import replace
 
-from accordant.describe.handlers import handler_list
+from accordant.deadline import allowance, time_left
+from accordant.describe.handlers import branch_warning, handler_list
+from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
+from accordant.modelcheck.handlers import handlers
 from accordant.modelcheck.instances.handler_sizes import HandlerSizes, covering
-from accordant.modelcheck.instances.scope import Scope, size_option
-from accordant.verdict import Cause, Possible, PropertyResult, Reachable, Unknown
+from accordant.modelcheck.instances.scope import BUDGETS, CRASHES, REQUESTS, Scope, size_option
+from accordant.modelcheck.instances.solved_sizes import Need
+from accordant.pipeline.proof.unrun_code import UnrunCode
+from accordant.verdict import Cause, Possible, Reachable, Unknown
 
 _Verdict: TypeAlias = Possible | Reachable | Unknown
 
+Check: TypeAlias = Callable[[Mapping[str, int], Sequence[int], float], _Verdict]
+"""Decides the claim with some sizes and further integers, and with at most so much work."""
 
-def failures(model: Model, properties: Iterable[PropertyResult]) -> set[str]:
-    """Return the statuses that keep a report from passing. Linearization points have none."""
-    hidden = {claim.name for claim in model.linearizabilities}
-    hidden |= {claim.lemma.name for claim in model.linearizabilities if claim.lemma is not None}
-    counted = (one for one in properties if one.property.name not in hidden)
-    return {one.status for one in counted if one.status != "proved"}
+_BRANCH_WORK: Final = 10.0
+"""The work for all instances that only branches need."""
+
+_LEAST_BUDGETS: Final = {REQUESTS: 2, CRASHES: 1}
+"""Every check with a budget has at least this one."""
+
+_NEVER_RAN: Final = "never ran in an instance that decides it"
 
 
 def exercised(
     model: Model,
     verdict: _Verdict,
     sizes: HandlerSizes,
-    check: Callable[[Mapping[str, int]], _Verdict],
+    check: Check,
     given: Mapping[str, int],
+    code: UnrunCode | None = None,
 ) -> _Verdict:
-    """Return the verdict that counts. `check` decides it with other sizes than the `given`."""
+    """Return the verdict that counts. `check` decides it with other sizes than the `given`.
+
+    Without `code`, every handler counts, and no property is known to be proved.
+    """
     if not isinstance(verdict, Possible):
         return verdict
-    missing = sizes.missing(verdict.ran)
-    allowed = [scope for scope in missing.values() if scope.is_within(Scope(tuple(given.items())))]
-    larger = covering(allowed) if allowed else Scope(())
-    further = {**dict((*larger.sizes, *larger.parameters)), **given}
-    again = verdict if further == given else check(further)
+    code = code or UnrunCode(model, None)
+    irrelevant = handlers(model).keys() - {*code.handlers}
+    reached = sizes.missing((*verdict.ran, *irrelevant))
+    unrun = [name for name in (*code.handlers, *code.branches) if name not in verdict.ran]
+    dead = code.unreachable([name for name in unrun if name not in reached])
+    unrun = [name for name in unrun if name not in dead]
+    needs = {name: Need(scope) for name, scope in reached.items()}
+    for name, need in code.needs([name for name in unrun if name not in reached]).items():
+        needs[name] = _within_budgets(need, verdict)
+    larger = _LargerInstances(verdict, check, given, needs)
+    again = larger.check([name for name in unrun if name in code.handlers], inf)
     if isinstance(again, Reachable):
         return again
-    if isinstance(again, Possible):
-        verdict = _joined(verdict, again)
-        missing = sizes.missing(verdict.ran)
+    # A handler may wait for a branch, like one for a message that is only sent there.
+    if (found := larger.check_each(code.branches, _BRANCH_WORK)) is not None:
+        return found
+    verdict = larger.verdict
+    unrun = [name for name in unrun if name not in verdict.ran]
+    missing = [name for name in unrun if name in code.handlers]
+    scopes = [needs[name].scope for name in missing if name in needs]
     # The sizes were enough for these handlers, so some bound on executions is in their way.
-    is_bounded = isinstance(again, Possible) and all(one in allowed for one in missing.values())
-    options = _option(model, covering(missing.values())) if missing else ()
+    is_bounded = isinstance(again, Possible) and all(map(larger.allows, scopes))
+    options = _option(model, covering(scopes) if scopes else Scope(())) if missing else ()
     cautions = []
-    if missing:
-        need = "longer executions than are checked" if is_bounded else f"`{' '.join(options)}`"
-        names = handler_list(model, missing)
-        cautions.append(f"{names} never ran in an instance that decides it; that needs {need}")
+    if reachable := [name for name in missing if name in reached]:
+        size = "longer executions than are checked" if is_bounded else f"`{' '.join(options)}`"
+        cautions.append(f"{handler_list(model, reachable)} {_NEVER_RAN}; that needs {size}")
+    if undecided := [name for name in missing if name not in reached]:
+        advice = "if it cannot run, end it with `unreachable`"
+        if not is_bounded and not needs.keys().isdisjoint(undecided):
+            advice = f"it may need `{' '.join(options)}`"
+        names = handler_list(model, undecided)
+        cautions.append(f"{names} {_NEVER_RAN}, and is not proved unreachable; {advice}")
     if verdict.unprobed:
         cautions.append(f"it was not searched from deep states: {verdict.unprobed}")
-    if sizes.was_stopped:
+    is_late = sizes.was_stopped or (bool(unrun) and time_left() <= 0)
+    if is_late:
         cautions.append(f"{LATE} in the search for the handlers that have not run")
-    verdict = replace(verdict, cautions=tuple(cautions))
+    skipped = [code.branches[name] for name in unrun if name in code.branches]
+    warnings = [branch_warning(skipped)] if skipped else []
+    verdict = replace(verdict, cautions=(*cautions, *warnings))
     if given or not cautions:
         return verdict
     reason = "; ".join(cautions)
@@ -75,7 +109,7 @@ def exercised(
         return Unknown(
             reason, again.options or options, again.out_of_time, verdict, smaller, cause=cause
         )
-    if verdict.is_probe_late or sizes.was_stopped:
+    if verdict.is_probe_late or is_late:
         return Unknown(
             f"{reason}{RAISE_LIMITS}", MORE_TIME, out_of_time=True, held=verdict, cause=Cause.TIME
         )
@@ -94,6 +128,47 @@ def exercised(
     )
 
 
+class _LargerInstances:
+    """Checks a claim where some code can run. `verdict` has all instances in which it has held."""
+
+    def __init__(
+        self, verdict: Possible, check: Check, given: Mapping[str, int], needs: Mapping[str, Need]
+    ) -> None:
+        self.verdict = verdict
+        self._check = check
+        self._given = given
+        self._needs = {name: need for name, need in needs.items() if self.allows(need.scope)}
+        self._tried: list[tuple[dict[str, int], list[int]]] = [({**given}, [])]
+
+    def allows(self, scope: Scope) -> bool:
+        """Whether the sizes that the user has given are at least those of an instance."""
+        return scope.is_within(Scope(tuple(self._given.items())))
+
+    def check(self, names: Iterable[str], work: float) -> _Verdict:
+        """Return the verdict with all that some parts need."""
+        needs = [self._needs[name] for name in names if name in self._needs]
+        scope = covering(need.scope for need in needs) if needs else Scope(())
+        sizes = {**dict((*scope.sizes, *scope.parameters)), **self._given}
+        integers = sorted({value for need in needs for value in need.integers})
+        if (sizes, integers) in self._tried:
+            return self.verdict
+        self._tried.append((sizes, integers))
+        found = self._check(sizes, integers, work)
+        if isinstance(found, Possible):
+            self.verdict = _joined(self.verdict, found)
+        return found
+
+    def check_each(self, names: Iterable[str], work: float) -> Reachable | None:
+        """Return a counterexample in the instance for one of some parts. They share the work."""
+        end = allowance(work)
+        known = (name for name in names if name in self._needs)
+        for name in sorted(known, key=lambda name: self._needs[name].scope.total):
+            is_due = name not in self.verdict.ran and end.work_left > 0
+            if is_due and isinstance(found := self.check([name], end.work_left), Reachable):
+                return found
+        return None
+
+
 def unexercised(verdict: _Verdict) -> _Verdict:
     """Return the verdict of a brief check, in a report that fails for another reason."""
     if not isinstance(verdict, Possible):
@@ -101,10 +176,23 @@ def unexercised(verdict: _Verdict) -> _Verdict:
     return replace(verdict, cautions=("only small instances are checked until safety is proved",))
 
 
+def _within_budgets(need: Need, verdict: Possible) -> Need:
+    """Return a need with only those budgets that may be above the ones of a verdict."""
+    has_budget = not BUDGETS.keys().isdisjoint(verdict.bounded)
+    sizes = tuple(
+        (name, size)
+        for name, size in need.scope.sizes
+        if name not in BUDGETS or (has_budget and size > _LEAST_BUDGETS[name])
+    )
+    return need._replace(scope=Scope(sizes, need.scope.parameters))
+
+
 def _option(model: Model, scope: Scope) -> tuple[str, str]:
     """Return the option for an instance. If nothing can grow, it names a single role."""
-    flag, sizes = size_option(model, scope)
-    return flag, sizes or f"{next(iter(model.singles)).name}=1"
+    lists = {one.sort.name for one in model.sorts_of(ListSort)}
+    flag, sizes = size_option(model, scope, {n: size for n, size in scope.sizes if n in lists})
+    roles = (*model.singles, *(role for role, _ in model.role_sorts()))
+    return flag, sizes or f"{roles[0].name}={1 if model.singles else 2}"
 
 
 def _joined(first: Possible, second: Possible) -> Possible:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import dataclasses
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import TypeAlias
@@ -25,6 +25,7 @@ from accordant.prove.options import VerifyOptions
 from accordant.verdict import (
     Cause,
     LinearizabilityResult,
+    Possible,
     PropertyResult,
     Reachable,
     Report,
@@ -142,9 +143,12 @@ def _result(
         return LinearizabilityResult(claim, None, marks)
     if found is not None:
         return LinearizabilityResult(claim, replace(found, name=claim.name), marks)
+    from accordant.finite.domains.integers import with_integers
     from accordant.modelcheck.instances.handler_sizes import HandlerSizes
     from accordant.modelcheck.linearizability.check import decide
-    from accordant.pipeline.proof.exercised import exercised, failures, unexercised
+    from accordant.pipeline.proof.exercised import exercised, unexercised
+    from accordant.pipeline.proof.liveness_claims import failures
+    from accordant.pipeline.proof.unrun_code import UnrunCode
 
     progress(0, 1, f"checking linearizability of {claim.name}")
     if marks is not None and marks.execution is None:
@@ -156,10 +160,23 @@ def _result(
     if "refuted" in failures(model, report.properties):
         verdict = unexercised(verdict)
     else:
-        again = partial(decide, model, claim, *limits, None)
-        verdict = exercised(
-            model, verdict, HandlerSizes(model, options.seed), again, dict(options.sizes)
-        )
+
+        def again(
+            sizes: Mapping[str, int], integers: Sequence[int], work: float
+        ) -> Possible | Reachable | Unknown:
+            return decide(
+                with_integers(model, integers),
+                claim,
+                min(work, limits[0]),
+                *limits[1:],
+                None,
+                sizes,
+            )
+
+        proved = {one.property.name for one in report.properties if one.status == "proved"}
+        code = UnrunCode(model, None, proved, cache=options.cache)
+        sizes = HandlerSizes(model, options.seed)
+        verdict = exercised(model, verdict, sizes, again, dict(options.sizes), code)
     return LinearizabilityResult(claim, options.policy.stopped(verdict, claim.name), marks)
 
 

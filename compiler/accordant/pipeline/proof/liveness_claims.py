@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 from math import inf
@@ -12,11 +12,11 @@ from msgspec import structs
 
 from accordant.deadline import Deadline, allowance, budget
 from accordant.errors import UsageError
-from accordant.model.system import Eventuality
+from accordant.finite.domains.integers import with_integers
+from accordant.model.system import Eventuality, Model, Possibility
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.instances.handler_sizes import HandlerSizes
 from accordant.modelcheck.replay import ReplayError
-from accordant.pipeline.proof.exercised import exercised, failures, unexercised
 from accordant.pipeline.proof.induction import Induction, unproved_in
 from accordant.pipeline.proof.time_limit import name_of
 from accordant.prove.effort.stopped_checks import (
@@ -59,6 +59,14 @@ _TRIAL = 10.0
 
 _HURRIED = 60.0
 """If liveness runs out of less work or time than this, the default limits are advised first."""
+
+
+def failures(model: Model, properties: Iterable[PropertyResult]) -> set[str]:
+    """Return the statuses that keep a report from passing. Linearization points have none."""
+    hidden = {claim.name for claim in model.linearizabilities}
+    hidden |= {claim.lemma.name for claim in model.linearizabilities if claim.lemma is not None}
+    counted = (one for one in properties if one.property.name not in hidden)
+    return {one.status for one in counted if one.status != "proved"}
 
 
 class Liveness:
@@ -113,8 +121,7 @@ class Liveness:
             if self._options.only and possibility.name not in self._options.only:
                 continue
             self._progress(0, 1, f"checking that {possibility.name} stays reachable")
-            check = partial(decide, self._model, possibility)
-            result = self._checked(check, check)
+            result = self._checked(possibility, decide, decide)
             confirmed(self._model, result.verdict)
             confirmed(self._model, result.with_loss)
             self._observer.verdict(result)
@@ -157,11 +164,9 @@ class Liveness:
                     unfinished = Unknown("its model check has not ended", cause=Cause.TIME)
                     self._observer.early(EventualityResult(eventuality, unfinished, proof))
                 self._progress(0, 1, f"checking liveness of {eventuality.name}")
-                check = partial(
-                    decide, self._model, eventuality, paused=self._induction.findings.paused
-                )
+                check = partial(decide, paused=self._induction.findings.paused)
                 probe = None if self._is_brief else Probe(self._options.seed)
-                checked = self._checked(partial(check, probe=probe), check)
+                checked = self._checked(eventuality, partial(check, probe=probe), check)
                 result = structs.replace(checked, proof=proof)
                 confirmed(self._model, result.verdict)
                 self._observer.early(result)  # in case the time limit ends a later stage
@@ -171,31 +176,48 @@ class Liveness:
             self._observer.verdict(result)
             yield result
 
-    def _checked(self, first: Callable[..., _Checked], later: Callable[..., _Checked]) -> _Checked:
+    def _checked(
+        self,
+        claim: Eventuality | Possibility,
+        first: Callable[..., _Checked],
+        later: Callable[..., _Checked],
+    ) -> _Checked:
         """Model check a claim by the `first` function, and with other sizes by the `later` one.
 
         Larger sizes are not advised if a short trial leaves it open too.
         """
+        from accordant.pipeline.proof.exercised import exercised, unexercised
+        from accordant.pipeline.proof.unrun_code import UnrunCode
         from accordant.pipeline.sizes import instance_sizes
 
         work, seconds = self._most
         end = Deadline(seconds).after_work(work)
+        proved = {one.property.name for one in self._properties if one.status == "proved"}
+        code = UnrunCode(self._model, claim, proved, self._induction.axioms, self._options.cache)
+        branches = {} if self._is_brief else code.branches
 
         def check(
-            decide: Callable[..., _Checked], most: float, sizes: Mapping[str, int]
+            decide: Callable[..., _Checked],
+            most: float,
+            sizes: Mapping[str, int],
+            integers: Sequence[int] = (),
         ) -> _Checked:
+            model = with_integers(self._model, integers)
+            limits = most, self._options.cache, self._options.liveness_states
             with budget(end.seconds_left):
-                return decide(most, self._options.cache, self._options.liveness_states, sizes)
+                return decide(model, claim, *limits, sizes, branches=branches)
 
-        def with_sizes(sizes: Mapping[str, int]) -> Possible | Reachable | Unknown:
-            return check(later, end.work_left, sizes).verdict
+        def with_sizes(
+            sizes: Mapping[str, int], integers: Sequence[int], most: float
+        ) -> Possible | Reachable | Unknown:
+            return check(later, min(most, end.work_left), sizes, integers).verdict
 
         given = dict(self._options.sizes)
         result = check(first, work, given)
         if isinstance(verdict := result.verdict, Possible):
             if self._is_brief:
                 return structs.replace(result, verdict=unexercised(verdict))
-            counted = exercised(self._model, verdict, self._handler_sizes, with_sizes, given)
+            counted = exercised(self._model, verdict, self._handler_sizes, with_sizes, given, code)
             result = structs.replace(result, verdict=counted)
             if not (isinstance(counted, Unknown) and counted.out_of_time):
                 return result

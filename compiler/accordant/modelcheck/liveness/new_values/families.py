@@ -31,6 +31,7 @@ from accordant.model.term import (
     Var,
     subterms,
 )
+from accordant.modelcheck.instances.scope import drawn_sorts
 from accordant.modelcheck.liveness.calls import call_step, is_late
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
 
@@ -231,6 +232,14 @@ def sorts_in(model: Model, sort: Sort) -> list[Sort]:
     for whole in found:
         found += _parts(model, whole)
     return found
+
+
+def unbounded_sorts(model: Model) -> set[Sort]:
+    """Return the sorts that have values which no instance has."""
+    endless = {INT, *model.orders, *drawn_sorts(model)}
+    endless.update(one.sort for one in model.sorts_of(ListSort))
+    every = (declaration.sort for declaration in model.sorts)
+    return {sort for sort in every if not endless.isdisjoint(sorts_in(model, sort))}
 
 
 def is_inside(model: Model, family: Family, sort: Sort) -> bool:

@@ -1,0 +1,95 @@
+"""The handlers and branches that a model check has not run, and what is known of them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence, Set
+from functools import cached_property
+from typing import Final
+
+from msgspec.structs import replace
+
+from accordant.cache import Cache
+from accordant.deadline import allowance
+from accordant.model.system import Action, Axiom, Eventuality, Model, Possibility
+from accordant.model.term import FALSE
+from accordant.modelcheck.armed import with_armed_timers
+from accordant.modelcheck.code_parts import Branch, asserting, branches, sensors
+from accordant.modelcheck.handlers import handler_name, handlers
+from accordant.modelcheck.influence import influence_on
+from accordant.modelcheck.instances.solved_sizes import Need, solved_need
+from accordant.prove.unreachable import unreachable
+
+_PROOF_WORK: Final = 5.0
+"""The work for proving that the parts which have not run never do."""
+
+_PART_WORK: Final = 3.0
+_ALL_WORK: Final = 9.0
+"""The solver's work for the sizes that one part needs, and for those of all parts."""
+
+
+class UnrunCode:
+    """The code that can affect one claim; for a `claim` of None, every handler.
+
+    `proved` names the properties and assertions that may be assumed, and `facts` may be too.
+    """
+
+    def __init__(
+        self,
+        model: Model,
+        claim: Eventuality | Possibility | None,
+        proved: Set[str] = frozenset(),
+        facts: Sequence[Axiom] = (),
+        cache: Cache | None = None,
+    ) -> None:
+        self._model = model
+        self._proved = proved
+        self._facts = facts
+        self._cache = cache
+        own = handlers(model)
+        self.handlers = [name for name, action in own.items() if not self._is_marked(action)]
+        self.branches: dict[str, Branch] = {}
+        if claim is not None:
+            influence = influence_on(model, claim)
+            mattering = {handler_name(a) for a in model.actions if a.name in influence.actions}
+            self.handlers = [name for name in self.handlers if name in mattering]
+            self.branches = branches(model, influence)
+
+    def unreachable(self, names: Collection[str]) -> set[str]:
+        """Return those of some handlers and branches that are proved never to run."""
+        if not names:
+            return set()
+        return unreachable(self._without, names, self._facts, self._cache, _PROOF_WORK)
+
+    def needs(self, names: Sequence[str]) -> dict[str, Need]:
+        """Return the sizes and values that the solver finds for some handlers and branches."""
+        end = allowance(_ALL_WORK)
+        found = {}
+        for name in names:
+            work = min(_PART_WORK, end.work_left)
+            own = self._sensors([name])
+            if work > 0 and own and (need := solved_need(self._armed, own, work)) is not None:
+                found[name] = need
+        return found
+
+    def _is_marked(self, action: Action) -> bool:
+        """Whether a handler ends in `unreachable`, and that is proved."""
+        return any(one.formula == FALSE and one.name in self._proved for one in action.assertions)
+
+    @cached_property
+    def _armed(self) -> Model:
+        model = self._model.without_instances
+        return with_armed_timers(model) if model.clocks is None else model
+
+    def _sensors(self, names: Collection[str]) -> list[Action]:
+        return [*sensors(self._armed, self._armed.actions, names, self.branches)]
+
+    def _without(self, names: Set[str]) -> Model:
+        """Return the model in which some parts assert false, in place of their steps."""
+        model = self._armed
+        gone = {action.name for name, action in handlers(model).items() if name in names}
+        steps = (replace(one, assertions=()) for one in model.actions if one.name not in gone)
+        return replace(
+            model,
+            actions=(*steps, *map(asserting, self._sensors(names))),
+            properties=tuple(one for one in model.properties if one.name in self._proved),
+        )

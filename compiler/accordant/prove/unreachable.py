@@ -1,0 +1,68 @@
+"""Proves that parts of the code never run, for any number of nodes.
+
+Each part has actions that are enabled wherever it would run, and that assert false under its name.
+Its own steps may be missing from the model: before its first step, the model has every execution.
+Further candidate lemmas say that a conjunct of such a guard never holds, as for a message that only
+those parts send. All of this is proved by one induction, from which whatever fails is dropped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence, Set
+
+from msgspec.structs import replace
+
+from accordant.cache import Cache
+from accordant.deadline import allowance
+from accordant.model.system import Action, Axiom, Model, Property
+from accordant.model.term import conjuncts, forall, free_variables, negation, symbols_of
+from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.solve import NOT_ASKED, solve
+from accordant.verdict import Proved
+
+
+def unreachable(
+    without: Callable[[Set[str]], Model],
+    names: Collection[str],
+    facts: Sequence[Axiom],
+    cache: Cache | None,
+    work: float,
+) -> set[str]:
+    """Return the `names` of those parts that are proved never to run, with so much `work`.
+
+    `without` gives the model for some of them. Its properties have been proved.
+    """
+    deadline = allowance(work)
+    left = set(names)
+    lemmas = dict(enumerate(dict.fromkeys(_denials(without(left).actions))))
+    while left and deadline.remaining > 0:
+        model = without(left)
+        claimed = {f"never {n}": replace(one, name=f"never {n}") for n, one in lemmas.items()}
+        model = replace(model, properties=(*model.properties, *claimed.values()))
+        answers = solve(
+            work_of(model, facts, lemmas=False, only=claimed),
+            timeout=deadline.seconds_left,
+            cache=cache,
+            effort="low",
+            fails_once=True,
+            most=deadline.work_left,
+            suspects=True,
+        )
+        unproved = [one for one in answers if not isinstance(one.outcome, Proved)]
+        if not unproved:
+            return left
+        failed = {one.obligation.name for one in unproved if one.outcome != NOT_ASKED}
+        if not failed:
+            break
+        left -= failed
+        lemmas = {n: one for n, one in lemmas.items() if f"never {n}" not in failed}
+    return set()
+
+
+def _denials(actions: Sequence[Action]) -> Iterator[Property]:
+    """Yield that a conjunct about the state never holds, for each one in an asserting guard."""
+    for action in (action for action in actions if action.assertions):
+        for part in conjuncts(action.guard):
+            if any(symbol.mutable for symbol in symbols_of(part)):
+                variables = [one for one in action.parameters if one in free_variables(part)]
+                yield Property("invariant", "", forall(variables, negation(part)))
