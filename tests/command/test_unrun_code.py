@@ -4,9 +4,11 @@ import shlex
 
 import pytest
 from accordant.native.build import compiler
+from accordant.pipeline.proof.unrun_code import UnrunCode
 
 from tests.command.running import run
 from tests.command.test_exercised import claim_of
+from tests.compiling import model_of
 from tests.modelcheck.test_lacking_values import edited
 
 pytestmark = [pytest.mark.ci, pytest.mark.skipif(compiler() is None, reason="needs a C compiler")]
@@ -125,6 +127,12 @@ def test_code_that_cannot_break_the_claim_causes_no_warning(edits):
     assert (code, verdict["status"], verdict.get("cautions")) == (0, "holds", None)
 
 
+FIRST = "    on request Submit when noted: pass\n"
+
+
 def test_a_handler_that_takes_the_event_of_another_matters():
-    first = "    on timeout publish when size(reports) >= 5: noted := true\n    on timeout"
-    assert claim_of(edited(FORUM, NO_HIDE, ("    on timeout", first)))[0] == 1
+    model = model_of(
+        edited(FORUM, ("    on request Submit when", f"{FIRST}    on request Submit when"))
+    )
+    code = UnrunCode(model, model.eventualities[0])
+    assert len([name for name in code.handlers if "submit" in name]) == 2

@@ -79,11 +79,13 @@ def exercised(
     # The sizes were enough for these handlers, so some bound on executions is in their way.
     is_bounded = isinstance(again, Possible) and all(map(larger.allows, scopes))
     options = _option(model, covering(scopes) if scopes else Scope(())) if missing else ()
+    is_late = sizes.was_stopped or (bool(unrun) and time_left() <= 0)
     cautions = []
     if reachable := [name for name in missing if name in reached]:
         size = "longer executions than are checked" if is_bounded else f"`{' '.join(options)}`"
         cautions.append(f"{handler_list(model, reachable)} {_NEVER_RAN}; that needs {size}")
-    if undecided := [name for name in missing if name not in reached]:
+    undecided = [name for name in missing if name not in reached]
+    if undecided and not is_late:
         advice = "if it cannot run, end it with `unreachable`"
         if not is_bounded and not needs.keys().isdisjoint(undecided):
             advice = f"it may need `{' '.join(options)}`"
@@ -91,7 +93,6 @@ def exercised(
         cautions.append(f"{names} {_NEVER_RAN}, and is not proved unreachable; {advice}")
     if verdict.unprobed:
         cautions.append(f"it was not searched from deep states: {verdict.unprobed}")
-    is_late = sizes.was_stopped or (bool(unrun) and time_left() <= 0)
     if is_late:
         cautions.append(f"{LATE} in the search for the handlers that have not run")
     skipped = [code.branches[name] for name in unrun if name in code.branches]
