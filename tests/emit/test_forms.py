@@ -283,6 +283,39 @@ safety true_enough: forall w: Worker, k: Key: k not in w.answers[k] or requested
     assert output == module.Known("a", None, None)
 
 
+def test_each_operand_of_an_assignment_reads_the_set_as_it_was() -> None:
+    protocol = compiled_text("""protocol Newest
+opaque Key
+request Add(key: Key)
+output Has(keys: set Key)
+role Node:
+    keys: set Key
+    on request Add(key):
+        keys := keys + key - keys
+        output Has(keys)
+""")
+    module = loaded_text(emit(protocol, spec_path="newest.accord", proved=False), "newest")
+    node = module.Node("n", module.Cluster(("n",)))
+    for key in "ab":
+        assert node.request(module.Add(key)) == [module.Tell(module.Has(frozenset({key})))]
+
+
+def test_an_if_that_is_alone_in_another_keeps_its_else() -> None:
+    protocol = compiled_text("""protocol Nested
+request Go(outer: bool, inner: bool)
+output Took(branch: int)
+role Node:
+    on request Go(outer, inner):
+        if outer:
+            if inner: output Took(1)
+            else: output Took(2)
+""")
+    module = loaded_text(emit(protocol, spec_path="nested.accord", proved=False), "nested_else")
+    node = module.Node("n", module.Cluster(("n",)))
+    steps = [node.request(module.Go(*both)) for both in product((True, False), repeat=2)]
+    assert [[effect.output.branch for effect in step] for step in steps] == [[1], [2], [], []]
+
+
 def test_a_set_with_something_added_is_another_set() -> None:
     protocol = compiled_text("""protocol Changed
 quorum Pair of Node: size >= 2

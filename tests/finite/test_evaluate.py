@@ -8,6 +8,7 @@ import pytest
 from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.fast.compiled import compile_formula
 from accordant.finite.fast.indexes import Indexes
+from accordant.finite.operations import sliced
 from accordant.finite.structure import Structure
 from accordant.model.term import (
     BOOL,
@@ -174,3 +175,10 @@ def test_nothing_of_the_model_enters_the_generated_text() -> None:
     term = Equal(Apply(STATUS, (A, V)), member)
     compiled = compile_formula(term, (A, V))
     assert compiled(STRUCTURE, "n0", "v0") is False
+
+
+def test_a_negative_bound_of_a_slice_counts_as_zero() -> None:
+    whole = (("a",), ("b",), ("c",))
+    assert sliced(whole, 0, -1) == ()
+    assert sliced(whole, -1, 2) == (("a",), ("b",))
+    assert sliced(whole, -2, -1) == ()

@@ -510,3 +510,11 @@ def test_a_variable_is_dead_only_if_it_is_overwritten_first(
 ) -> None:
     model = model_of(edited(DEAD, edit))
     assert (without_dead_values(model, ()).actions != model.actions) == dead
+
+
+def test_a_variable_is_live_however_many_states_lie_before_its_reader() -> None:
+    between = "    state Warm:\n        on request Go: become Busy\n    state Busy:"
+    text = edited(DEAD, ("become Busy", "become Warm"), ("    state Busy:", between))
+    overwritten, kept = model_of(text), model_of(edited(text, ("count := false", "pass")))
+    assert without_dead_values(overwritten, ()).actions != overwritten.actions
+    assert without_dead_values(kept, ()).actions == kept.actions

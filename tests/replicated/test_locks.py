@@ -77,3 +77,18 @@ def test_a_lease_is_renewed_and_its_loss_is_raised(tmp_path: Path) -> None:
             await lock.__aexit__(None)
 
     run(body, tmp_path, 1)
+
+
+def test_a_cancelled_acquisition_releases_what_it_was_granted(tmp_path: Path) -> None:
+    class Interrupted(Lock):
+        async def _call(self, method: str, *arguments: object) -> None:
+            assert await super()._call(method, *arguments) is not None
+            raise asyncio.CancelledError
+
+    async def body(nodes: Replicas) -> None:
+        await nodes.start(None)
+        with pytest.raises(asyncio.CancelledError):
+            await Interrupted(nodes["s1"], "job", ttl=3600).acquire()
+        assert await Lock(nodes["s1"], "job").acquire(timeout=5) is not None
+
+    run(body, tmp_path, 1)

@@ -6,6 +6,7 @@ import json
 from collections import Counter
 from dataclasses import replace
 from itertools import pairwise
+from random import Random
 
 import pytest
 from accordant.conformance import Monitor
@@ -16,6 +17,7 @@ from accordant.testing.state_machine import protocol_machine
 from accordant_runtime.contract import NANOSECONDS
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.schedule import ScheduleError, dumps, loads, schedule_for
+from accordant_runtime.simulation.clocks import Clocks
 from accordant_runtime.simulation.record import Taken
 from accordant_runtime.simulation.replay import ReplayError, replay
 from accordant_runtime.simulation.simulator import simulate
@@ -53,6 +55,14 @@ def test_clocks_keep_to_the_drift_and_often_reach_it():
     assert 0.5 < sum(at_bound) / len(at_bound) < 1
     assert len(starts) > 20
     assert pauses > 10
+
+
+def test_some_clocks_run_as_slow_as_the_drift_allows_and_some_as_fast():
+    clocks = Clocks([f"n{number}" for number in range(20)], (1, 100), Random(0))
+    before = {node: clocks.now(node) for node in clocks.readings}
+    clocks.advance(1_000_000)
+    gains = [clocks.now(node) - start for node, start in before.items()]
+    assert (min(gains), max(gains)) == (990, 1010)
 
 
 def test_a_run_replays_from_its_text_and_some_timers_fire_as_early_as_allowed():

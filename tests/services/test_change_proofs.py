@@ -6,7 +6,7 @@ from accordant.model.term import symbols_of
 from accordant.model.text import show_term
 from accordant.modelcheck.portfolio import Search
 from accordant.pipeline import verify as pipeline
-from accordant.upgrade import compose
+from accordant.upgrade import compose, migrations
 from accordant.upgrade.gates import symbol_of
 from accordant.verdict import Reachable
 from accordant_runtime.load import load
@@ -84,6 +84,24 @@ def test_an_old_node_must_not_meet_a_new_member():
     assert name.startswith("assert at line 7")
     assert steps[-1] == "paint_of_n_runs_old"
     assert is_proved(composed("stop", LIGHT, used))
+
+
+@pytest.mark.parametrize(
+    ("operation", "call"),
+    [("use(colour: Colour): pass", "use(Red)"), ("use(): Colour = Red", "use()")],
+    ids=["parameter", "result"],
+)
+def test_an_operation_changes_when_a_type_in_its_signature_grows(operation, call):
+    """Its code is the same, and no variable has that type."""
+    old = edited(
+        LIGHT,
+        ("colours: map Key to Colour = Red", "spare: bool"),
+        ("paint(key: Key): colours[key] := Green", operation),
+        ("(key): await S.paint(key)", f"(_): await S.{call}"),
+    )
+    grown = edited(old, ("Red, Green", "Red, Green, Blue"))
+    assert migrations(*versions(old, old)).changed_services == ()
+    assert migrations(*versions(old, grown)).changed_services == ("S",)
 
 
 @pytest.mark.ci

@@ -284,6 +284,30 @@ def test_keys_are_equal_exactly_when_they_are_in_python(url):
     asyncio.run(main())
 
 
+MEMBERS = """\
+protocol Members
+opaque Key
+request Go(key: Key)
+service Store:
+    keys: set Key
+    operation add(key: Key): keys += key
+    operation drop(key: Key): set Key:
+        keys -= key
+        return keys
+role Client:
+    async on request Go(key):
+        await Store.add(key)
+        await Store.drop(key)
+"""
+
+
+def test_an_operation_no_longer_sees_a_stored_element_that_it_has_removed(tmp_path):
+    service, url = of_text(MEMBERS), f"sqlite:///{tmp_path}/s.db"
+    for key in "ab":
+        call(service, url, "add", key)
+    assert call(service, url, "drop", "a") == {"b"}
+
+
 def test_an_operation_that_raises_leaves_nothing(url):
     async def main():
         async with opened(variables(), url) as connection:

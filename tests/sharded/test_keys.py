@@ -59,6 +59,12 @@ def test_threads_lose_no_update(store):
     assert store.get("k0") == 120
 
 
+def test_a_page_begins_after_the_given_key(store):
+    keys = store.keys()
+    assert store.keys(after=keys[0]) == keys[1:]
+    assert store.keys(after=keys[-1]) == []
+
+
 def test_pages_list_each_key_once_while_slots_move(store):
     store.transfer("k0", "k1", 1, id="has a receipt")
     found = store.keys(limit=5)

@@ -6,6 +6,7 @@ from random import Random
 from typing import Any
 
 import pytest
+from accordant.emit import emit
 from accordant_runtime.contract import Module
 from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.storage.values import StoredValueError, ValueCodec
@@ -13,6 +14,7 @@ from accordant_runtime.types import Types
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.emit.building import compiled_text, loaded_text
 from tests.host.modules import MODULES, PATHS, generated
 
 SCALARS = st.one_of(
@@ -49,6 +51,21 @@ def test_values_come_back_with_their_types(value: object) -> None:
 def test_keys_come_back_equal(keys: tuple[object, ...]) -> None:
     codec = ValueCodec(PAXOS)
     assert codec.decode(codec.encode(keys)) == keys
+
+
+def test_the_lists_and_tuples_in_a_record_come_back_as_tuples() -> None:
+    protocol = compiled_text("""protocol Routes
+record Route(hops: list int, ends: (int, int))
+request Keep(route: Route)
+role Node:
+    durable last: option Route
+    on request Keep(route): last := some route
+""")
+    module = loaded_text(emit(protocol, spec_path="routes.accord", proved=False), "stored_routes")
+    codec, route = ValueCodec(module), module.Route((1, 2, 3), (1, 3))
+    back = codec.decode(codec.encode(route))
+    assert (back.hops, back.ends) == ((1, 2, 3), (1, 3))
+    assert back in {route}
 
 
 def test_equal_sets_have_the_same_bytes() -> None:

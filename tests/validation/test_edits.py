@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import pytest
+from accordant.emit import emit
 from accordant.validation.validator import validate
 
-from tests.compiling import compile_spec
+from tests.compiling import compile_spec, compile_text
 from tests.emit.building import emitted, loaded_text
 
 PAXOS = "specs/paxos.accord"
@@ -137,6 +138,31 @@ def test_a_set_that_is_recovered_as_a_frozenset_is_found():
     path, stored = "specs/two_phase_commit.accord", "cast(frozenset[Transaction], write.value)"
     found = verdict(edited([(f"set({stored})", stored)], path), path)
     assert [c.title for c in found.checks if c.status == "differs"] == ["Coordinator.recovery"]
+
+
+ORDERED = """
+protocol Ordered
+request Go(peer: Node)
+message First fifo
+message Second fifo
+role Node:
+    on request Go(peer):
+        send First to peer
+        send Second to peer
+    on First: pass
+    on Second: pass
+"""
+
+
+def test_messages_of_two_types_must_keep_their_order_on_a_fifo_link():
+    spec = compile_text(ORDERED)
+    text = emit(spec.protocol, spec_path="ordered.accord", proved=False)
+    first, second = "Send(peer, First())", "Send(peer, Second())"
+    swapped = second.join(part.replace(second, first) for part in text.split(first))
+    assert swapped.index(second) < swapped.index(first)
+    checks = validate(swapped, spec.protocol, spec.model).checks
+    failed = [(check.title, check.status) for check in checks if check.status != "validated"]
+    assert failed == [("Node.on_request_go", "differs")]
 
 
 OUTSIDE = {

@@ -9,7 +9,7 @@ import pytest
 from accordant.finite.runs.histories import History, SequentialObject
 from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure
-from accordant.model.system import Model
+from accordant.model.system import Model, Requested
 from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.linearizability.slots import with_slots
 from accordant_runtime.history.check import Illegal, Linearizable, check
@@ -123,3 +123,39 @@ def test_all_three_judge_random_executions_alike(by: bool) -> None:
     # Proved by the marks, linearizable despite them, without an order, and with a stray output.
     kinds = {(True, True, False), (True, False, False), (False, False, False), (False, False, True)}
     assert set(seen) == kinds
+
+
+STALE = """
+protocol Stale
+request Raise
+request Read
+output Done
+output Got(raised: bool)
+
+object Flag:
+    raised: bool
+    on request Raise:
+        raised := true
+        output Done
+    on request Read: output Got(raised)
+
+linearizable atomic: Flag
+
+role Node:
+    on request Raise: output Done
+    on request Read: output Got(false)
+"""
+
+
+@pytest.mark.parametrize(("order", "holds"), [("Read Raise", True), ("Raise Read", False)])
+def test_an_operation_follows_the_one_that_was_answered_just_before(
+    order: str, holds: bool
+) -> None:
+    model = model_of(STALE)
+    derived = with_slots(model, model.linearizabilities[0], 2)
+    evaluator, state = machine(derived), instance(derived, {})
+    actions = {a.trigger.request: a for a in derived.actions if isinstance(a.trigger, Requested)}
+    for request in order.split():
+        arguments, *_ = evaluator.enabled(actions[request], state, {})
+        state = evaluator.apply(actions[request], state, arguments)
+    assert bool(evaluator.properties["atomic"](state)) == holds
