@@ -48,6 +48,10 @@ WITH_USERS = (
     ("request Hide\n", "request Hide(users: list User)\n"),
     ("on request Hide", "on request Hide(users)"),
 )
+FAILING = """        try:
+            await Log.note()
+        except Unknown:
+            if size(reports) >= 5: disarm publish"""
 FALSE_CLAIMS = {
     "set": (),
     "list": (*WITH_USERS, ("size(reports) >= 5", "len(users) > 5")),
@@ -63,6 +67,30 @@ FALSE_CLAIMS = {
         ("request Submit\n", "request Submit\nmessage Ban\n"),
         (HIDE, ":\n        if size(reports) >= 5: send Ban to self\n    on Ban: disarm publish"),
     ),
+    "after a failed call": (
+        ("role Forum", "service Log:\n    operation note(): pass\nrole Forum"),
+        (f"on request Hide{HIDE}", f"async on request Hide:\n{FAILING}"),
+    ),
+    "limit that is a setting": (
+        NO_HIDE,
+        ("opaque User", "opaque User\nsetting most: 5 to 10 default 5"),
+        ("publish: published", "publish when size(reports) < most: published"),
+    ),
+    "unequal": (NO_HIDE, ("publish: published", "publish when size(reports) != 5: published")),
+    "beside a clock": (
+        NO_HIDE,
+        ("opaque User", "opaque User\nclocks drift 0"),
+        ("    timer publish", "    due: int\n    timer publish after 10"),
+        ("        arm publish", "        due := now + 5\n        arm publish"),
+        ("publish: published", "publish:\n        if size(reports) < 5 or now < due: published"),
+    ),
+    "shared procedure": (
+        (
+            HIDE,
+            ": stop(size(reports) >= 5)\n    procedure stop(is_due: bool):\n        if is_due: disarm publish",
+        ),
+        ("publish: published := true", "publish:\n        published := true\n        stop(true)"),
+    ),
     "possible": (
         (HIDE, ":\n        if size(reports) >= 5: noted := true"),
         ("publish: published", "publish when not noted: published"),
@@ -71,7 +99,7 @@ FALSE_CLAIMS = {
 }
 
 
-@pytest.mark.ci_cases("set", "branch", "limit")
+@pytest.mark.ci_cases("set", "branch", "limit", "shared procedure")
 @pytest.mark.parametrize("edits", FALSE_CLAIMS.values(), ids=FALSE_CLAIMS)
 def test_a_claim_is_refuted_where_its_rare_code_runs(edits):
     code, verdict = claim_of(edited(FORUM, *edits))

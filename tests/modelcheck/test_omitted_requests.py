@@ -75,6 +75,10 @@ FALSE_CLAIMS = {
         ("    last: int\n", "    last: int\n    odd: bool\n"),
         (CODE, ":\n        paid := odd and x * 2 = 25\n        odd := not odd"),
     ),
+    "only another request reads it": (
+        ("counter Month", "counter Month\nrequest Confirm"),
+        (CODE, " when x > 0: last := x\n    on request Confirm when last > 0: paid := true"),
+    ),
     "no earlier month": (OF_MONTHS, (CODE, " when x < covered: paid := true")),
     "refused by the state": (
         ("x: int", "x: list bool"),

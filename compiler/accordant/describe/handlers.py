@@ -17,6 +17,10 @@ _NEVER: Final = {
     Outcome.FALSE: "was never false",
     Outcome.REFUSES: "never reached its limit",
 }
+_NEVER_IN_LOOPS: Final = _NEVER | {
+    Outcome.TRUE: "never had a further element",
+    Outcome.FALSE: "never ran out of elements",
+}
 
 
 def handler_titles(model: Model, names: Collection[str]) -> list[str]:
@@ -35,10 +39,20 @@ def handler_list(model: Model, names: Collection[str]) -> str:
     return a_few(handler_titles(model, names))
 
 
-def branch_warning(branches: Iterable[Branch]) -> str:
+def branch_warning(unrun: Iterable[Branch], every: Collection[Branch]) -> str:
     """Say which branches were not seen to run. One that was never reached has both outcomes."""
-    words: dict[Span, str] = {}
-    for span, outcome in branches:
-        words[span] = "was never reached" if span in words else _NEVER[outcome]
-    named = (f"`{span.text}` (line {span.line}) {never}" for span, never in words.items())
-    return f"in the states that were seen, {', '.join(named)}; the verdict does not cover that case"
+    words: dict[str, str] = {}
+    for branch in unrun:
+        span = branch.span
+        callers = {other.caller for other in every if other.span == span}
+        where = f", in {branch.caller}" if branch.caller and len(callers) > 1 else ""
+        subject = f"`{span.text}` (line {span.line}{where})"
+        never = _NEVER_IN_LOOPS if _is_of_loop(span) else _NEVER
+        words[subject] = "was never reached" if subject in words else never[branch.outcome]
+    named = ", ".join(f"{subject} {never}" for subject, never in words.items())
+    return f"in the states that were seen, {named}; the verdict does not cover that case"
+
+
+def _is_of_loop(span: Span) -> bool:
+    """Whether a test stands for the collection of a loop that awaits."""
+    return span.source.lines[span.line - 1][: span.column - 1].split()[-1:] == ["in"]

@@ -7,7 +7,7 @@ wherever generated code would run that part. Graphs, searches and proofs all ask
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -19,20 +19,26 @@ from accordant.finite.steps.priority import event_fields, refused
 from accordant.model.system import Action, Assertion, Forged, Model, Received
 from accordant.model.term import (
     FALSE,
-    AtMost,
+    INT,
+    TRUE,
+    And,
+    Implies,
+    Not,
+    Or,
     Sort,
-    Sum,
+    Symbol,
     Term,
     Var,
     conjunction,
     conjuncts,
+    disjunction,
     exists,
     free_variables,
     negation,
     subterms,
     symbols_of,
 )
-from accordant.modelcheck.handlers import handler_name, handlers
+from accordant.modelcheck.handlers import handler_name
 from accordant.modelcheck.influence import Influence, variables_in
 
 
@@ -45,10 +51,16 @@ class Outcome(Enum):
 
 
 class Branch(NamedTuple):
-    """An outcome of the condition at `span`, in any of the actions that have that code."""
+    """An outcome of the condition at `span`, in any action of the `role` that has that code.
+
+    A procedure's branch counts for each `caller` by itself. The steps of tasks have no such name,
+    since they are full of copies of one `if`.
+    """
 
     span: Span
     outcome: Outcome
+    role: str
+    caller: str = ""
 
 
 class _Way(NamedTuple):
@@ -63,8 +75,8 @@ class _Way(NamedTuple):
 def branches(model: Model, influence: Influence) -> dict[str, Branch]:
     """Return the branches that may affect a claim, under names that have no line numbers."""
     names: dict[Branch, str] = {}
-    for action in handlers(model).values():
-        for way in _ways(action) if action.name in influence.actions else ():
+    for action in (one for one in model.actions if one.name in influence.actions):
+        for way in _ways(model, action):
             if variables_in(action.unfolded(way.test)) <= influence.symbols:
                 names.setdefault(way.branch, f"branch {len(names)}")
     return {name: branch for branch, name in names.items()}
@@ -83,19 +95,15 @@ def sensors(
     """
     wanted = {known[name]: name for name in names if name in known}
     timed = timed_symbols(model)
+    symbols = set(model.symbols) - timed
     for number, action in enumerate(actions):
         if action.skips or action.raises:
             continue
         guards = [(handler_name(action), action.guard)]
-        for way in (way for way in _ways(action) if way.branch in wanted):
+        for way in (way for way in _ways(model, action) if way.branch in wanted):
             given = {*action.parameters, *way.rounds} - timed_parameters(action, timed)
-            tests = (
-                part
-                for part in conjuncts(way.test)
-                if free_variables(part) <= given
-                if symbols_of(part) <= set(model.symbols) - timed
-            )
-            guard = conjunction((way.guard, exists(way.rounds, conjunction(tests))))
+            test = _weakened(way.test, given, symbols)
+            guard = conjunction((way.guard, exists(way.rounds, test)))
             guards.append((wanted[way.branch], guard))
         for index, (name, guard) in enumerate(guards):
             if name in names:
@@ -108,12 +116,33 @@ def asserting(sensor: Action) -> Action:
     return replace(sensor, assertions=(Assertion(sensor.handler, FALSE),))
 
 
-def _ways(action: Action) -> Iterator[_Way]:
+def _weakened(test: Term, variables: Set[Var], symbols: Set[Symbol], holds: bool = True) -> Term:
+    """Return what follows about some variables and symbols if a test `holds`, or does not."""
+    if free_variables(test) <= variables and symbols_of(test) <= symbols:
+        return test if holds else negation(test)
+    match test:
+        case Not():
+            return _weakened(test.operand, variables, symbols, not holds)
+        case Implies():
+            return _weakened(Or((Not(test.left), test.right)), variables, symbols, holds)
+        case And() | Or():
+            join = conjunction if isinstance(test, And) == holds else disjunction
+            return join(_weakened(part, variables, symbols, holds) for part in test.operands)
+        case _:
+            return TRUE
+
+
+def _ways(model: Model, action: Action) -> Iterator[_Way]:
+    if action.skips or action.raises:
+        return
+    has_calls = action.role in (*model.services, *(task.role for task in model.tasks))
+    place = action.role, "" if has_calls else handler_name(action)
     for one in action.branches:
-        branch = Branch(one.span, Outcome.TRUE if one.outcome else Outcome.FALSE)
+        branch = Branch(one.span, Outcome.TRUE if one.outcome else Outcome.FALSE, *place)
         yield _Way(branch, action.guard, one.condition, one.rounds)
     parts = conjuncts(action.guard)
-    chosen = {variable for choice in action.choices for variable in choice.variables}
+    choices = (choice for choice in action.choices if choice.name not in dict(model.settings))
+    chosen = {variable for choice in choices for variable in choice.variables}
     written = [part for part, _ in action.conditions]
     for number, (part, span) in enumerate(action.conditions):
         terms = action.unfolded(part)
@@ -121,11 +150,11 @@ def _ways(action: Action) -> Iterator[_Way]:
             part in parts
             and part not in conjuncts(action.assumption)
             and all(chosen.isdisjoint(free_variables(term)) for term in terms)
-            and any(isinstance(one, AtMost | Sum) for term in terms for one in subterms(term))
+            and any(one.sort == INT for term in terms for one in subterms(term))
             and span != action.span  # that is the deadline of its timer
         ):
             reached = conjunction(one for one in parts if one not in written[number:])
-            yield _Way(Branch(span, Outcome.REFUSES), reached, negation(part))
+            yield _Way(Branch(span, Outcome.REFUSES, *place), reached, negation(part))
 
 
 def _sensor(action: Action, name: str, part: str) -> Action:

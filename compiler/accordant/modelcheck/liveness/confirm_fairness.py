@@ -20,6 +20,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, TypeAlias
 
+from msgspec import structs
+
 from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.evaluate import carrier, environments, evaluate
 from accordant.finite.steps.priority import event_fields, event_inputs, event_key
@@ -57,6 +59,7 @@ from accordant.model.term import (
     free_variables,
     implication,
 )
+from accordant.modelcheck.influence import influence_on
 from accordant.modelcheck.instances.scope import drawn_sorts
 from accordant.modelcheck.liveness.links import deliveries, link_of, phase_is, stays_up
 from accordant.modelcheck.liveness.livelock import neighbour_count
@@ -385,10 +388,19 @@ class _Lasso:
             if not self._stable or self._is_quiet(n)
         ]
         moments = moments or [Moment(self._states[-1], None)]
-        request = FairRequest(self._model, self._claim, handlers, moments, self._raised)
+        request = FairRequest(
+            self._model, self._claim, handlers, moments, self._raised, self._mattering()
+        )
         role = handlers[0].node.sort
         nodes = (node for node in carrier(self._states[0], role) if self._is_correct(role, node))
         return next(filter(None, map(request.omitted, nodes)), None)
+
+    def _mattering(self) -> frozenset[Symbol]:
+        """Return what matters if no request is made that neither the loop nor fairness needs."""
+        needed = {None, *self._claim.fair, *(_request(self._steps[n].action) for n in self._loop)}
+        needed.update(name for site in self._model.calls for name in site.requests)
+        actions = tuple(one for one in self._model.actions if _request(one) in needed)
+        return influence_on(structs.replace(self._model, actions=actions), self._claim).symbols
 
     def _is_quiet(self, step: int) -> bool:
         """Whether a stable network has nothing in flight before a step."""

@@ -34,7 +34,6 @@ from accordant.model.term import (
     implication,
 )
 from accordant.modelcheck.bmc.known_state import Bindings, Expression, KnownState, Values
-from accordant.modelcheck.influence import influence_on
 from accordant.verdict import Step
 
 _STEPS: Final = 3_000_000
@@ -69,7 +68,7 @@ class FairRequest:
     """The `handlers` of one fair request of a role, in the `moments` of a loop.
 
     `moving`: the sorts whose values change with each repetition. A request that the loop makes
-    stands for those with other such values; see `confirm_fairness`.
+    stands for those with other such values; see `confirm_fairness`. Only the `symbols` matter.
     """
 
     def __init__(
@@ -79,13 +78,14 @@ class FairRequest:
         handlers: Sequence[Action],
         moments: Sequence[Moment],
         moving: Collection[Sort],
+        symbols: Collection[Symbol],
     ) -> None:
         self._claim = claim
         self._handlers = [
             refused(handlers[:number], handler, asking=False)
             for number, handler in enumerate(handlers)
         ]
-        self._symbols = influence_on(model, claim).symbols
+        self._symbols = symbols
         self._moments = moments
         self._moving = moving
         self._values = Values(model, moments[-1].state)

@@ -96,7 +96,7 @@ def exercised(
     if is_late:
         cautions.append(f"{LATE} in the search for the handlers that have not run")
     skipped = [code.branches[name] for name in unrun if name in code.branches]
-    warnings = [branch_warning(skipped)] if skipped else []
+    warnings = [branch_warning(skipped, code.branches.values())] if skipped else []
     verdict = replace(verdict, cautions=(*cautions, *warnings))
     if given or not cautions:
         return verdict
