@@ -179,6 +179,12 @@ class _ServiceWalker(Walker):
                 return
 
 
+def walker_of(model: Model, rng: Random, least: Collection[Sort] = ()) -> Walker:
+    """Return the kind of walker that suits a model."""
+    kind = _ServiceWalker if model.calls else Walker
+    return kind(model, rng, least)
+
+
 class Walks:
     """The random walks of one model; the seed determines them and their order.
 
@@ -194,9 +200,8 @@ class Walks:
         self.instances: dict[str, Scope] = {}
         # Grown instances have their own generator, so that they do not change the other walks.
         self._rng, self._grown_rng = Random(2 * seed), Random(2 * seed + 1)
-        walker = _ServiceWalker if model.calls else Walker
-        self._walker = walker(model, self._rng)
-        self._grown_walker = walker(model, self._grown_rng, model.orders)
+        self._walker = walker_of(model, self._rng)
+        self._grown_walker = walker_of(model, self._grown_rng, model.orders)
         self._scopes = list(scopes)
         self._starts: dict[Scope, list[Structure]] = {}
         self._known = set(scopes)

@@ -236,7 +236,7 @@ class CoverageSettings(Settings):
     )
     search: float = option(
         SECONDS,
-        "if an edit breaks only a lemma, search for a violated claim for about this long, and five "
+        "if an edit breaks the proof, search for a violated claim for about this long, and five "
         "times as long if nothing else decides the edit; the limit counts work, not elapsed time",
         2.0,
     )

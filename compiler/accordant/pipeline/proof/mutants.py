@@ -35,6 +35,7 @@ from accordant.frontend import compile_source
 from accordant.model.claims import assertions_of
 from accordant.model.system import Axiom, Model
 from accordant.modelcheck import LIVENESS_STATES
+from accordant.modelcheck.detours import violation_near
 from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.linearizability import check as linearizability
 from accordant.modelcheck.portfolio import Search, SearchOptions
@@ -63,6 +64,7 @@ from accordant.verdict import (
     LinearizabilityResult,
     PossibilityResult,
     Reachable,
+    Trace,
     Unknown,
 )
 
@@ -73,10 +75,11 @@ _SCENARIO: Final = 0.3
 _SLOWER: Final = 4
 """A mutant breaks a scenario that does not happen with this work and so many times the spec's."""
 
-_BRIEFLY: Final = 0.25
+_AT_FIRST: Final = 0.25
+_NEAR: Final = 0.75
 _AT_LAST: Final = 5.0
-"""Multiples of `Proof.search`, for the search for a violated claim. An edit that breaks a claim's
-proof is searched only briefly, since it is caught anyway unless another proof is found."""
+"""The work of the searches for a violated claim, as multiples of `Proof.search`: from the initial
+states, from those of the scenarios, and with all engines if nothing else has decided the edit."""
 
 _SHORTER: Final = 0.001
 """The work of looking for a shorter violation, which no report shows."""
@@ -136,8 +139,8 @@ class _Mutant:
         self._model = edited.model
         self._cache: Cache = _ReadOnly(proof.cache)
         self._claims = _claims(edited.model, proof.lemmas)
-        self._taken: set[str] = set()
-        """The actions that the executions of its scenarios take."""
+        self._executions: list[Trace] = []
+        """Those of its scenarios."""
         self._open: EditResult | None = None
         """The first failure that has not caught the edit. No finding is certain after it."""
         self._broken: str | None = None
@@ -156,7 +159,7 @@ class _Mutant:
         yield from self._scenarios()
         proved: Version | None = self._edited
         if (failure := self._safety(self._edited)) is not None:
-            yield from self._violations(failure)
+            yield from self._violations()
             proved = self._proved_again(failure)
             if proved is None:
                 yield failure
@@ -209,11 +212,14 @@ class _Mutant:
         claims = tuple(claim for claim in self._model.properties if claim.name in self._claims)
         return EvaluatedSearch(replace(self._model.without_instances, properties=claims))
 
-    def _violations(self, failure: EditResult) -> Iterator[EditResult]:
+    def _violations(self) -> Iterator[EditResult]:
         """Search for an execution that violates a claim, which is cheaper than another proof."""
-        share = _BRIEFLY if failure.outcome == "caught" else 1.0
-        for found in self._search.violations(self._claims, share * self._proof.search):
+        search = self._search
+        work = self._proof.search
+        for found in search.violations(self._claims, _AT_FIRST * work):
             yield EditResult("caught", found.name)
+        if near := violation_near(search.model, self._executions, self._claims, _NEAR * work):
+            yield EditResult("caught", near.name)
 
     def _deep_violations(self) -> Iterator[EditResult]:
         """Continue that search with all the engines of `verify`."""
@@ -238,7 +244,7 @@ class _Mutant:
                     yield EditResult("caught", scenario.name)
                     continue
                 trace = verdict.trace
-            self._taken.update(step.action.name for step in trace.steps)
+            self._executions.append(trace)
 
     def _is_easily_proved(self) -> bool:
         return self._changed(self._model, self._original.model).are_easy()
@@ -282,8 +288,9 @@ class _Mutant:
 
     def _vacuity(self, proved: Version) -> Iterator[EditResult]:
         """Ask `verify` itself if a handler may have become unreachable, or a claim is another."""
+        taken = {step.action.name for trace in self._executions for step in trace.steps}
         has_same_claims = self._edited.stated == self._original.stated
-        if has_same_claims and not self._edited.unseen_besides(self._taken | self._original.unseen):
+        if has_same_claims and not self._edited.unseen_besides(taken | self._original.unseen):
             return
         options = VerifyOptions(
             timeout=inf, search=False, instances=False, cache=self._cache, policy=QUICK
