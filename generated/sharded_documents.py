@@ -54,7 +54,10 @@ Claims: `one_group`, `served_after_the_move`, `routes_lead_to_the_keys`,
 `reads_find_the_last_write`, `transfers_are_atomic`, `refusals_are_final`, `receipts_are_kept`,
 `moves_end`, `the_source_keeps_the_rest`, `heirs_are_targets`, `only_a_credit_is_late`,
 `no_transfer_overdraws`, `a_slot_moves_and_is_served`, `a_transfer_pays`,
-`a_lock_holds_until_its_transfer_is_aborted`, `an_operator_leaves_records`.
+`a_lock_holds_until_its_transfer_is_aborted`, `an_operator_leaves_records`,
+`a_commit_after_the_abort_moves_no_money`, `a_repeated_decide_keeps_the_commit`,
+`a_late_unlock_leaves_the_next_transfer_alone`, `a_pause_aborts_a_transfer`,
+`a_slot_moves_one_page_at_a_time`.
 Upgrade from version 33044ddc: proved after a full stop. Rollback: not proved.
 Proof checked: yes. The proof checker has confirmed every obligation with cvc5.
 Validated: yes. Z3 has shown that every step of this code is a step of the spec's model.
