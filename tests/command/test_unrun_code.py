@@ -87,7 +87,8 @@ FALSE_CLAIMS = {
     "shared procedure": (
         (
             HIDE,
-            ": stop(size(reports) >= 5)\n    procedure stop(is_due: bool):\n        if is_due: disarm publish",
+            ": stop(size(reports) >= 5)\n    procedure stop(is_due: bool):\n"
+            "        if is_due: disarm publish",
         ),
         ("publish: published := true", "publish:\n        published := true\n        stop(true)"),
     ),
