@@ -22,6 +22,7 @@ from accordant_runtime.history.operation import Operation
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.services.declaration import Declaration
 
+from examples.jobs.stand_in import payment_server
 from generated import bucket_log, job_queue, table_commit
 from generated.job_queue import Charged, Outcome
 from tests.command.running import run
@@ -190,7 +191,7 @@ def test_a_run_that_shows_too_little_does_not_pass() -> None:
     assert reason(job_queue, "Payments", Hanging(), call_timeout=0.001) == "unanswered"
     assert reason(job_queue, "Payments", Hanging(), timeout=0.01) == "time"
     assert reason(bucket_log, "Log", partial(NeverDeletes, {}, True)) == "unanswered"
-    assert reason(bucket_log, "Log", partial(Store, {}, True), search=10) == "search"
+    assert reason(bucket_log, "Log", partial(Store, {}, True), search=2) == "search"
 
 
 def test_data_of_an_earlier_run_is_no_violation() -> None:
@@ -257,10 +258,12 @@ def test_the_user_can_make_the_opaque_values(accordant_adapter) -> None:
 right, wrong = partial(Bank, {}, "{job}", 0), partial(Bank, {}, "{node}{job}", 0)
 
 
+@pytest.mark.ci
 def test_the_command() -> None:
     command = partial(run, "check-adapter", job_queue.__file__, "--rounds", "3")
     passed = command("Payments", f"python:{__name__}:right")
     assert (passed.code, "not a proof" in passed.out) == (0, True)
+    assert "separate processes (the adapter keeps its state in memory" in passed.out
     failed = command("Payments", f"python:{__name__}:wrong", "--json")
     assert (failed.code, json.loads(failed.out)["status"]) == (1, "violation")
     for service, place in [("Payments", "mysql://a:hunter2@b"), ("x://a:hunter2@b", "Payments")]:
@@ -361,15 +364,36 @@ def test_choices_clocks_and_unknown_outcomes(history, verdict) -> None:
     assert ("legal" if found is None else found.reason or "illegal") == verdict
 
 
-def test_the_manuals_adapter(accordant_adapter, monkeypatch) -> None:
-    async def charge(order, idempotency_key):
-        await asyncio.sleep(0)
-        return idempotency_key[-1].isdigit()
+PROVIDER = """
+import os
+from types import SimpleNamespace
+from examples.jobs.payments import HttpPayments
 
-    names = {"connect_to_provider": lambda retries: SimpleNamespace(charge=charge)}
-    exec("\n".join(blocks("docs/adapters.md", "python")), names)
+def connect_to_provider(retries):
+    async def charge(order, idempotency_key):
+        return await HttpPayments(os.environ["PROVIDER"]).charge(idempotency_key) is Outcome.PAID
+
+    return SimpleNamespace(charge=charge)
+"""
+
+
+@pytest.mark.ci
+def test_the_manuals_adapter(accordant_adapter, monkeypatch, tmp_path) -> None:
+    adapter, test = blocks("docs/adapters.md", "python")
+    (tmp_path / "shop").mkdir()
+    (tmp_path / "shop/payments.py").write_text(adapter + PROVIDER)
+    names, results = {}, []
+    exec(test, names)
     monkeypatch.chdir(ROOT)
-    names["test_payments"](partial(accordant_adapter, rounds=3))
+    monkeypatch.syspath_prepend(tmp_path)
+
+    def check(*arguments, **options):
+        results.append(accordant_adapter(*arguments, **options, rounds=2, stall=0.01))
+
+    with payment_server(tmp_path / "bank.db") as url:
+        monkeypatch.setenv("PROVIDER", url)
+        names["test_payments"](check, url)
+    assert (results[0].data["processes"], results[0].data["cut"] > 0) == (2, True)
 
 
 def faithful(module, service, seed):

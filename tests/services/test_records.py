@@ -59,7 +59,8 @@ def skew():
 def test_check_adapter_finds_isolation_that_is_too_weak(seed, earlier, monkeypatch):
     def check():
         with released(earlier=earlier):
-            return accordant.check_adapter(skew(), "Store", shared().database(), seed=seed).status
+            options = {"seed": seed, "processes": 1, "rounds": 6, "stall": 0.01}  # for the patches
+            return accordant.check_adapter(skew(), "Store", shared().database(), **options).status
 
     assert check() == "no violation"
     monkeypatch.setitem(

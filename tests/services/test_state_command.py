@@ -189,7 +189,7 @@ def test_a_bucket_is_read_again_while_it_changes(ends, tmp_path, monkeypatch):
     [
         ("Nothing", "sqlite:///s.db", "has no service `Nothing`; there are: Shop"),
         ("Shop", "mysql://u:secret@h/d", "its URL should be one of"),
-        ("Shop", "python:module:factory", "an adapter has only operations"),
+        ("Shop", "python:module:factory", "no module `module`"),
         ("Shop", "file:b", "is not a `Bucket`"),
         ("Shop", "raft:missing.toml", "missing.toml"),
         ("Shop", "sqlite:///orders.py", "must be an intact SQLite file"),

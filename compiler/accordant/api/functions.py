@@ -408,9 +408,13 @@ def check_adapter(
     place: object,
     *,
     values: Mapping[str, Callable[[], object]] | None = None,
+    relay: str | Iterable[str] = (),
     rounds: int = AdapterSettings.rounds,
     callers: int = AdapterSettings.callers,
+    processes: int = AdapterSettings.processes,
     seed: int = AdapterSettings.seed,
+    schedule: str | None = None,
+    stall: float = AdapterSettings.stall,
     call_timeout: float = AdapterSettings.call_timeout,
     search: int = AdapterSettings.search,
     timeout: float = AdapterSettings.timeout,
@@ -420,12 +424,16 @@ def check_adapter(
 ) -> AdapterResult:
     """Test that a real service behaves as a module or spec declares. This writes to the service.
 
-    Several callers call the service concurrently. The answers must be linearizable: the spec's
-    operations, run one at a time, must be able to give the same answers.
+    Callers race, while a relay holds or loses each of their requests and replies in turn. The
+    answers must be linearizable: the spec's operations, run one at a time, must be able to give the
+    same answers.
 
-    `place` is a URL, an adapter, or a factory that takes a caller's name. Opaque values are random
-    strings by default. For a type that needs other values, put a function that makes a new one into
-    `values`, under the type's name.
+    `place` is a URL such as `python:MODULE:FACTORY`, whose callers run in separate processes. It
+    may also be an adapter, or a factory that takes a caller's name. Those run in this process, and
+    get a relay only if `relay` names their system.
+
+    Opaque values are random strings by default. For a type that needs other values, put a function
+    that makes a new one into `values`, under the type's name.
     """
     settings = AdapterSettings.of(locals())
     from accordant.pipeline.check_adapter import check_adapter as pipeline

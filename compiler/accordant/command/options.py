@@ -251,7 +251,8 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         "check-adapter",
         help="test an adapter of a service for linearizability",
         description=(
-            "Call a service from several connections at once, and check that the answers are "
+            "Call a service from several processes, hold or lose each request and reply in turn, "
+            "and check that the answers are "
             "linearizable: the operations in the spec, run one at a time, must be able to give "
             "the same answers. This WRITES to the service: use a test instance that nobody else "
             "uses. Exit code 0: no violation; 1: a violation; 2: invalid input; 3: unknown, or "

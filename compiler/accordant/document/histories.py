@@ -77,7 +77,7 @@ class AdapterCheck(Document, frozen=True, kw_only=True, tag="check-adapter"):
     """The result of `check-adapter`.
 
     - `calls` counts all calls, and `overlapping` those that overlapped the previous call.
-    - `unknown` counts the calls with an unknown outcome, by cause.
+    - `unknown` counts the calls with an unknown outcome, by cause, except those that were cut.
     - `outputs_compared` is false if there was no record of the service's outputs to compare.
     - `start_read` says whether the service's state was read before the test. If not, the check
       assumed the initial state.
@@ -86,6 +86,14 @@ class AdapterCheck(Document, frozen=True, kw_only=True, tag="check-adapter"):
     - `history` shows a violation: calls whose answers no order explains.
     - `unseen` lists the operations whose effect was not tested. The answers would also be valid if
       such an operation did nothing.
+    - `processes` counts the processes of the callers, and `schedules` the schedules that ran.
+    - `relayed` lists the systems whose traffic went through the relay. It has `held` a call in so
+      many schedules, and `cut` one off in so many.
+    - `compared` lists the variables that were compared with the service's state.
+    - `schedule` names the schedule of a violation, `steps` are its lines, and `repeat` is the
+      command that runs it again. For an adapter that was given as an object, it has the arguments
+      to add.
+    - `untried` says what was not tried and how to add it, under a name for each technique.
     """
 
     service: str
@@ -100,3 +108,13 @@ class AdapterCheck(Document, frozen=True, kw_only=True, tag="check-adapter"):
     reason: str | None
     history: list[ShownCall]
     unseen: list[str]
+    processes: int = 1
+    schedules: int = 0
+    relayed: list[str] = []
+    held: int = 0
+    cut: int = 0
+    compared: list[str] = []
+    schedule: str | None = None
+    steps: list[str] = []
+    repeat: str | None = None
+    untried: dict[str, str] = {}

@@ -164,6 +164,19 @@ def _names(name: str, value: object) -> tuple[str, ...]:
     return names
 
 
+def _name(name: str, value: object) -> str:
+    if not isinstance(value, str):
+        raise UsageError(f"{name}: {value!r:.60} is not a name")
+    return value
+
+
+def _systems(name: str, value: object) -> tuple[str, ...]:
+    systems = _several(value)
+    if not all(isinstance(one, str) for one in systems):  # a URL may have a password
+        raise UsageError(f"{name}: expected HOST:PORT or a URL as a string, or a list of those")
+    return systems
+
+
 def _specs(name: str, value: object) -> tuple[Path, ...]:
     return tuple(path_of(name, one, library.spec) for one in _several(value))
 
@@ -197,6 +210,8 @@ SECONDS = Kind(_amount, "SECONDS", seconds)
 GIGABYTES = Kind(_amount, "GB", amount)
 INTERVAL = Kind(_interval, "N", lambda text: text if text in ("end", "never") else positive(text))
 NAMES = Kind(_names, "NAME", repeatable=True)
+NAME = Kind(_name, "NAME")
+SYSTEMS = Kind(_systems, "ADDRESS", repeatable=True)
 SIZES = Kind(_sizes, "NAME=N,…")
 FILE = Kind(path_of, "FILE", Path)
 OPTIONAL_FILE = Kind(_flag_or_path, "FILE", Path)

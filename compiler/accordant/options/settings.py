@@ -512,12 +512,25 @@ class HistorySettings(Settings):
 class AdapterSettings(Settings):
     """The options of `check-adapter`."""
 
-    rounds: int = option(COUNT, "number of rounds, each with three calls per caller", 30)
+    relay: tuple[str, ...] = option(
+        kinds.SYSTEMS,
+        "a test system behind the adapter, as HOST:PORT or a URL, whose requests and replies are "
+        "held and lost (repeatable; default: the server in the URL or in `DATABASE_URL`)",
+        (),
+    )
+    rounds: int = option(COUNT, "number of rounds, each with all schedules of one race", 60)
     callers: int = option(COUNT, "number of callers, each with its own connection and name", 4)
+    processes: int = option(
+        COUNT, "number of processes for the callers; with 1 they run in the check's own", 2
+    )
     seed: int = option(INTEGER, "the random seed of the calls", 0)
+    schedule: str | None = option(kinds.NAME, "run only this schedule, which a report has named")
+    stall: float = option(
+        SECONDS, "withhold a reply for so long, to reach the adapter's own timeout", 1.5
+    )
     call_timeout: float = option(SECONDS, "a call that takes longer has an unknown outcome", 10.0)
     search: int = option(
-        COUNT, "how many operations to evaluate in the search for a valid order", 300_000
+        COUNT, "how many operations to evaluate in one search for a valid order", 300_000
     )
     timeout: float = option(SECONDS, TIME_LIMIT, 300.0)
     nodes: Mapping[str, int] | str | None = option(

@@ -15,9 +15,14 @@ _REASONS: Final = {
     "start": "a single caller already got a result that the declaration does not allow. If the "
     "service was empty, the adapter is wrong: it may have lost a write. Otherwise empty the "
     "service, and run this again",
-    "silent": "no operation that the spec calls has a result, and no output was compared, so even "
-    "an adapter that does nothing would pass; call an operation that reads the state in some role",
-    "unanswered": "most calls had an unknown outcome, or all calls of one operation",
+    "silent": "no operation that the spec calls has a result, and no state or output was compared, "
+    "so even an adapter that does nothing would pass; give it the method `read_state`",
+    "unanswered": "most calls had an unknown outcome, or no call of some operation was answered",
+    "unread": "the state or the outputs could not be read again, or not the same variables",
+    "relay": "no connection to a system that --relay names was seen; give the host and port to "
+    "which the adapter connects, with Python's sockets or psycopg, after the check has begun",
+    "schedule": "no call reached the point of this schedule; give the same --relay and --seed as "
+    "in the run that has named it",
     "sequential": "no calls overlapped, or none with those of one operation; a method that blocks "
     "must be `def`, not `async def`, and each operation with an effect needs one of the --rounds",
     "assert": "no order was found, but in some a call fails an `assert`, an index or a `pick` of "
@@ -32,45 +37,50 @@ _REASONS: Final = {
 def adapter_lines(run: AdapterCheck) -> Iterator[str]:
     """Yield the report."""
     calls, callers = plural(run.calls, "call"), plural(run.callers, "caller")
-    yield f"{run.protocol}.{run.service}: {calls} by {callers}, {run.seconds:.1f} s"
+    where = "one process" if run.processes == 1 else f"{run.processes} processes"
+    yield f"{run.protocol}.{run.service}: {calls} by {callers} in {where}, {run.seconds:.1f} s"
+    yield f"  schedules    {run.schedules:,}"
+    if run.relayed:
+        acts = f"{plural(run.held, 'call')} held, {run.cut:,} cut off"
+        yield printable(f"  relay        before {', '.join(run.relayed)}: {acts}")
     yield f"  overlapping  {run.overlapping:,}"
     yield f"  unknown      {sum(run.unknown.values()):,}"
     for reason, number in list(run.unknown.items())[:3]:
         yield printable(f"    {number:,} times: {reason}")
     outputs = "compared" if run.outputs_compared else "not compared: there is no record of them"
     yield f"  outputs      {outputs}"
+    state = f"compared: {', '.join(run.compared)}" if run.compared else "not compared"
+    yield f"  state        {state}"
     yield f"  start        {'read' if run.start_read else 'assumed to be the initial state'}"
     if run.unseen:
-        yield f"  not checked  the effect of {', '.join(run.unseen)}: no result or output showed it"
+        yield f"  not checked  the effect of {', '.join(run.unseen)}: nothing showed it"
     if run.clock:
         yield "  clock        any that never goes back, so durations are not checked"
     yield _verdict(run)
-    yield from _history_lines(run)
+    yield from _schedule_lines(run)
 
 
 def _verdict(run: AdapterCheck) -> str:
     if run.reason is not None:
         return f"unknown: {_REASONS[run.reason]}"
     if run.status != "violation":
-        return "no violation in these calls; that is a test, not a proof"
+        untried = f". Not tried: {'; '.join(run.untried.values())}" if run.untried else ""
+        return printable(f"no violation in these calls; that is a test, not a proof{untried}")
     start = "" if run.start_read else " or began with data that they read"
     return f"violation: no order explains these calls, unless the service had other users{start}"
 
 
-def _history_lines(run: AdapterCheck) -> Iterator[str]:
-    for index, one in enumerate(run.history):
-        if not index or one.unexplained != run.history[index - 1].unexplained:
-            yield (
-                "  the declaration allows none of these next:"
-                if one.unexplained
-                else "  related calls in a longest valid order, with their start and end:"
-            )
-        times = f"{one.invoked}-{one.responded or ''}"
-        yield printable(f"    {times:6} {one.caller}  {one.text:.400}")
+def _schedule_lines(run: AdapterCheck) -> Iterator[str]:
+    for step in run.steps:
+        yield printable(f"  {step:.400}")
+    if run.repeat is not None:
+        yield printable(f"to repeat it: {run.repeat}")
 
 
 def adapter_outcome(run: AdapterCheck) -> Outcome:
     """Return the verdict."""
-    result: Result = "unknown" if run.reason else "failed" if run.history else "passed"
+    result: Result = (
+        "unknown" if run.reason else "failed" if run.status == "violation" else "passed"
+    )
     about = run.file, "linearizable", f"{run.service} is linearizable", result, _verdict(run)
     return Outcome(*about, details="\n".join(adapter_lines(run)), seconds=run.seconds)

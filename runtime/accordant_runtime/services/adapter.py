@@ -19,16 +19,20 @@ from contextvars import copy_context
 from functools import lru_cache, partial, reduce
 from typing import Any, Final
 
+import structlog
+
 from accordant_runtime import threads
 from accordant_runtime.calls import Values
-from accordant_runtime.contract import Message
+from accordant_runtime.contract import Message, Role
 from accordant_runtime.django_connections import adopt_locals, call_and_close, like_a_request
 from accordant_runtime.module_copies import adopted
 from accordant_runtime.payload_boundary import converted
 from accordant_runtime.payloads import pack, unpack
-from accordant_runtime.services.connection import ADAPTED, Caller, ServiceError, Unknown
+from accordant_runtime.services.connection import ADAPTED, Caller, ServiceError, State, Unknown
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.identity import Identity
+from accordant_runtime.services.identity import Identity, stored_variables
+from accordant_runtime.services.snapshots import Reading
+from accordant_runtime.services.state_rows import READ, RowChecker, Stored, fill
 from accordant_runtime.types import NodeShape, Shape, within
 from accordant_runtime.user_modules import import_user_module
 from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
@@ -61,6 +65,32 @@ async def connect(declaration: Declaration, place: Any, caller: Caller) -> Adapt
             adapter.resources = stack.pop_all()
             return adapter
     raise failure
+
+
+async def read(reading: Reading, place: str) -> Role:
+    """Return the state that an adapter's `read_state` gives, which must have all variables."""
+    declaration = reading.provisional
+    caller = Caller("reader", structlog.wrap_logger(structlog.ReturnLogger()))
+    adapter = await connect(declaration, place, caller)
+    try:
+        stored = await adapter.stored()
+    finally:
+        await adapter.close()
+    if stored is None:
+        raise ServiceError(
+            f"{declaration.name}: its adapter has only operations, so its state cannot be read; "
+            f"give it a method `{READ}()` that returns the service's variables by name"
+        )
+    if missing := [name for name in stored_variables(declaration) if name not in stored.variables]:
+        raise ServiceError(
+            f"{declaration.name}: its adapter's `{READ}` leaves out {', '.join(missing)}; "
+            "return every variable"
+        )
+    # The constructor may need shared constants, which an adapter does not record.
+    code: Any = object.__new__(declaration.module.ROLES[declaration.name])
+    code.id = declaration.name
+    code.cluster = declaration.cluster
+    return fill(declaration, code, stored)
 
 
 def _why_not_made(error: Exception, place: object) -> str:
@@ -117,6 +147,7 @@ class Adapter:
         self._threads = _Threads(declaration.name)
         self._orm_threads = _Threads(declaration.name)  # all of the others may wait for these
         self._caller = caller
+        self._rows = RowChecker(declaration, self._checked)
         self._methods: dict[str, Any] = {}
         for name, operation in declaration.operations.items():
             own = name + "_" * keyword.iskeyword(name)
@@ -159,8 +190,26 @@ class Adapter:
     async def update_identity(self, change: Callable[[Identity], Identity]) -> None:
         """Do nothing: an adapter stores no identity."""
 
-    async def state(self) -> None:
-        """Return None: the variables exist only in the declaration."""
+    async def stored(self) -> Stored | None:
+        """Return the variables that the real system has; None if the adapter offers none.
+
+        Raises `Unknown` if the method fails, and `ServiceError` if its result has a wrong type.
+        """
+        method = getattr(self._adapter, READ, None)
+        if method is None or READ in self._methods:
+            return None
+        if not callable(method) or not _accepts(method, 0):
+            name = self._declaration.name
+            raise ServiceError(f"{name}: its adapter's `{READ}` must take no arguments")
+        return self._rows.stored(await self._run(READ, method))
+
+    async def state(self) -> State | None:
+        """Read the whole state; None unless the adapter offers all variables."""
+        declaration = self._declaration
+        stored = await self.stored()
+        if stored is None or stored.variables != stored_variables(declaration):
+            return None
+        return State(fill(declaration, declaration.code(), stored), None)
 
     async def close(self) -> None:
         """Exit the context manager that the factory has returned, if any."""

@@ -24,7 +24,7 @@ _MODULES: Final = {
     "raft": "accordant_runtime.replicated.spec_services.client",
     "python": _ADAPTER,
 }
-"""Each has a `connect` and, except for adapters, a `read` as below. They are imported on use."""
+"""Each has a `connect` and a `read` as below. They are imported on use."""
 
 _EXTRAS: Final = {"psycopg": "postgresql", "boto3": "s3", "botocore": "s3"}
 _FORMS: Final = (
@@ -81,11 +81,6 @@ async def read(reading: Reading, place: str) -> Role:
     """
     declaration = reading.provisional
     check_kind(declaration, place, Caller("reader", None))
-    if is_adapter(place):
-        raise ServiceError(
-            f"{declaration.name}: an adapter has only operations, so its state cannot be read; "
-            "use the tools of the system behind it"
-        )
     code: Role = await _module(declaration, place).read(reading, place)
     return code
 

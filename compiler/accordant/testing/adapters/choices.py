@@ -1,4 +1,4 @@
-"""The choices of an operation: its `pick`s, its fresh values, and the readings of its clock.
+"""The choices of an operation: its `pick`s, ties, fresh values, and readings of the clock.
 
 The clock is unknown, so `now` is a symbol, and a comparison with it can go either way. What is kept
 of the outcomes is which deadlines have passed: the clock never goes back, so they stay passed, as
@@ -10,9 +10,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, is_dataclass
 from typing import Any, Final, NoReturn, TypeAlias, TypeVar
+
+from accordant_runtime.calls import fields
+from accordant_runtime.contract import Module
 
 Deadline: TypeAlias = tuple[int, int]
 """The number of a reading of the clock, and milliseconds after it. Reading 0 is the time 0."""
@@ -23,6 +27,10 @@ _CURRENT: Final[ContextVar[Choices | None]] = ContextVar("choices", default=None
 
 class Undecided(Exception):
     """The check cannot decide; the argument is `search` or `clock`."""
+
+
+class _Excluded(Exception):
+    """The choices of a run contradict each other."""
 
 
 def has_passed(deadline: Deadline, passed: Iterable[Deadline]) -> bool:
@@ -73,17 +81,64 @@ def every_run(
     script: list[int] = []
     while True:
         token = _CURRENT.set(choices := Choices(script, reading, passed))
+        results = []
         try:
-            result = run(choices)
+            with suppress(_Excluded):
+                results.append(run(choices))
         finally:
             _CURRENT.reset(token)
-        yield result, frozenset(choices.passed)
+        yield from ((result, frozenset(choices.passed)) for result in results)
         taken = choices.taken
         while taken and taken[-1][0] + 1 == taken[-1][1]:
             taken.pop()
         if not taken:
             return
         script = [*(index for index, _ in taken[:-1]), taken[-1][0] + 1]
+
+
+@contextmanager
+def any_tie(module: Module) -> Iterator[None]:
+    """Let `first … by` choose any of the least elements, in the runs of the body.
+
+    The language allows each, but the generated code calls `min`, which takes the first.
+    """
+    names = vars(module)
+    if "min" in names:
+        yield
+        return
+    names["min"] = _least
+    try:
+        yield
+    finally:
+        del names["min"]
+
+
+def _least(*arguments: Any, **options: Any) -> Any:
+    choices = _CURRENT.get()
+    if choices is None or options.keys() != {"key"} or len(arguments) != 1:
+        return min(*arguments, **options)
+    keyed = [(options["key"](element), element) for element in arguments[0]]
+    if not any(has_time(key) for key, _ in keyed):
+        least = min(key for key, _ in keyed)
+        return choices.pick([element for key, element in keyed if key == least])
+    # Each comparison of times is a choice, so finding the least first would try all their orders.
+    own, element = choices.pick(keyed)
+    if any(key < own for key, _ in keyed):
+        raise _Excluded
+    return element
+
+
+def parts_of(value: Any) -> Sequence[Any]:
+    """Return the parts of a tuple, list or record; none for any other value."""
+    if isinstance(value, tuple):
+        return value
+    return fields(value) if is_dataclass(value) and not isinstance(value, Time) else ()
+
+
+def has_time(value: Any) -> bool:
+    """Whether a value depends on a reading of the clock."""
+    parts = value.values() if isinstance(value, dict) else parts_of(value)
+    return isinstance(value, Time) or any(map(has_time, parts))
 
 
 @dataclass(frozen=True, slots=True, eq=False)

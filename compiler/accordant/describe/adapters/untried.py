@@ -1,0 +1,82 @@
+"""What a check that has found nothing has not tried, and how to add it."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from accordant.testing.adapters.check import Check, OneProcess, Run
+from accordant.testing.adapters.schedules import MOST_POINTS
+from accordant.testing.adapters.verdicts import is_start_read
+
+_ONE_PROCESS: Final[dict[OneProcess, str]] = {
+    "asked": "leave out --processes 1",
+    "object": "name the factory by its URL, {url}",
+    "module": "give a spec, or a module that has a file",
+    "django": "give Django a test database that other processes can open",
+    "opening": "let the factory work in a new process, with only the environment to go by",
+    "memory": "the adapter keeps its state in memory, which no two nodes share",
+}
+
+
+def untried(check: Check, run: Run) -> dict[str, str]:
+    """Return a phrase for each technique that was missing, by the technique's name."""
+    if check.options.schedule is not None:
+        return {"schedules": "any other schedule (leave out --schedule)"}
+    return dict([*_of_arrangement(check, run), *_of_state(check, run), *_of_cases(check, run)])
+
+
+def _of_arrangement(check: Check, run: Run) -> Iterator[tuple[str, str]]:
+    arrangement = run.arrangement
+    others = sorted(str(one) for one in run.others if not one.host.startswith(("/", "@")))
+    options = " ".join(f"--relay {address}" for address in others[:3])
+    if arrangement.refused:
+        failed = f"calls failed behind the relay; see why with --relay {arrangement.refused[0]}"
+        yield "faults", f"faults and held calls ({failed})"
+    elif not run.relayed:
+        advice = f"add {options}" if others else "name a test server with --relay HOST:PORT"
+        yield "faults", f"faults and held calls ({advice})"
+    elif others:
+        yield "faults", f"faults and held calls at other systems (add {options})"
+    if arrangement.one_process is not None:
+        advice = _ONE_PROCESS[arrangement.one_process].format(url=_url(check.place))
+        yield "processes", f"separate processes ({advice})"
+
+
+def _url(factory: object) -> str:
+    module = getattr(factory, "__module__", "")
+    name = getattr(factory, "__qualname__", "")
+    is_named = module != "__main__" and getattr(sys.modules.get(module), name, None) is factory
+    return f"python:{module}:{name}" if is_named else "python:MODULE:FACTORY"
+
+
+def _of_state(check: Check, run: Run) -> Iterator[tuple[str, str]]:
+    session = run.session
+    if not session.variables:
+        yield "state", "comparing the state (add the method read_state)"
+    elif not is_start_read(run):
+        missing = (name for name in check.declaration.variables if name not in session.variables)
+        yield "state", f"comparing {_listed(missing)} (return it from read_state)"
+    if session.plan.has_outputs and session.outputs is None:
+        yield "outputs", "comparing the outputs (add the method recorded_outputs)"
+
+
+def _of_cases(check: Check, run: Run) -> Iterator[tuple[str, str]]:
+    plan = run.session.plan
+    schedules = run.schedules
+    needed = max(len(plan.singles), len(plan.races), len(plan.faults) if run.relayed else 0)
+    if needed > check.options.rounds:
+        yield "rounds", f"the cases after round {check.options.rounds} (--rounds {needed})"
+    if schedules.unreached:
+        names = _listed(call.operation for case in schedules.unreached for call in case.calls)
+        again = "empty the service, and use another --seed"
+        yield "unreached", f"some cases of {names}, whose states did not come again ({again})"
+    if schedules.has_endless_call:
+        yield "requests", f"a call's requests after the first {MOST_POINTS}"
+    if schedules.patient:
+        yield "timeouts", f"the adapter's timeouts above {check.options.stall:g} s (raise --stall)"
+
+
+def _listed(names: Iterable[str]) -> str:
+    return ", ".join(sorted(set(names)))
