@@ -19,7 +19,7 @@ _REASONS: Final = {
     "so even an adapter that does nothing would pass; give it the method `read_state`",
     "unanswered": "most calls had an unknown outcome, or no call of some operation was answered",
     "unread": "the state or the outputs could not be read again, or not the same variables",
-    "relay": "no connection to a system that --relay names was seen; give the host and port to "
+    "relay": "no call was seen to go to a system that --relay names; give the host and port to "
     "which the adapter connects, with Python's sockets or psycopg, after the check has begun",
     "schedule": "no call reached the point of this schedule; give the same --relay and --seed as "
     "in the run that has named it",

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from accordant.testing.adapters.check import Check, OneProcess, Run
+from accordant.testing.adapters.redirect import UNIX_SOCKET
 from accordant.testing.adapters.schedules import MOST_POINTS
 from accordant.testing.adapters.verdicts import is_start_read
 
@@ -29,16 +30,20 @@ def untried(check: Check, run: Run) -> dict[str, str]:
 
 def _of_arrangement(check: Check, run: Run) -> Iterator[tuple[str, str]]:
     arrangement = run.arrangement
-    others = sorted(str(one) for one in run.others if not one.host.startswith(("/", "@")))
-    options = " ".join(f"--relay {address}" for address in others[:3])
+    others = sorted(run.others - {UNIX_SOCKET})
+    if others:
+        advice = "add " + " ".join(f"--relay {address}" for address in others[:3])
+    elif run.others:
+        advice = "connect by TCP in place of a Unix socket, and add --relay HOST:PORT"
+    else:
+        advice = "name a test server with --relay HOST:PORT"
     if arrangement.refused:
         failed = f"calls failed behind the relay; see why with --relay {arrangement.refused[0]}"
         yield "faults", f"faults and held calls ({failed})"
-    elif not run.relayed:
-        advice = f"add {options}" if others else "name a test server with --relay HOST:PORT"
+    elif not run.schedules.done:
         yield "faults", f"faults and held calls ({advice})"
-    elif others:
-        yield "faults", f"faults and held calls at other systems (add {options})"
+    elif run.others:
+        yield "faults", f"faults and held calls at other systems ({advice})"
     if arrangement.one_process is not None:
         advice = _ONE_PROCESS[arrangement.one_process].format(url=_url(check.place))
         yield "processes", f"separate processes ({advice})"
@@ -58,6 +63,9 @@ def _of_state(check: Check, run: Run) -> Iterator[tuple[str, str]]:
     elif not is_start_read(run):
         missing = (name for name in check.declaration.variables if name not in session.variables)
         yield "state", f"comparing {_listed(missing)} (return it from read_state)"
+    if run.unseen:
+        advice = "raise --rounds" if is_start_read(run) else "show it in read_state"
+        yield "effects", f"the effect of {_listed(run.unseen)} ({advice})"
     if session.plan.has_outputs and session.outputs is None:
         yield "outputs", "comparing the outputs (add the method recorded_outputs)"
 

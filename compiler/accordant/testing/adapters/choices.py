@@ -118,9 +118,8 @@ def _least(*arguments: Any, **options: Any) -> Any:
     if choices is None or options.keys() != {"key"} or len(arguments) != 1:
         return min(*arguments, **options)
     keyed = [(options["key"](element), element) for element in arguments[0]]
-    if not any(has_time(key) for key, _ in keyed):
-        least = min(key for key, _ in keyed)
-        return choices.pick([element for key, element in keyed if key == least])
+    least = min((key for key, _ in keyed if not has_time(key)), default=None)
+    keyed = [(key, element) for key, element in keyed if has_time(key) or key == least]
     # Each comparison of times is a choice, so finding the least first would try all their orders.
     own, element = choices.pick(keyed)
     if any(key < own for key, _ in keyed):

@@ -213,7 +213,9 @@ class Plan:
             for one in sorted(candidates, key=_cost_of)[:4]:
                 if (commutes := self._commutes(one)) is not None:
                     found.setdefault((kind, commutes), one)
-        return _covering(_spread([*found.values(), *self._idle_races(states, found.values())]))
+        races = _spread([*found.values(), *self._idle_races(states, found.values())])
+        operations = self._declaration.operations
+        return _covering(races, (name for name, one in operations.items() if one.changes))
 
     def _distinct(self, state: _State) -> list[Step]:
         """Return two calls for each behaviour on the same rows, which may write other values."""
@@ -369,11 +371,16 @@ def _width(candidate: _Candidate) -> int:
     return len(_shared(first, last) | _shared(last, first)) + (first.call == last.call)
 
 
-def _covering(races: Sequence[_Candidate]) -> list[_Candidate]:
-    """Put first the first race in which each operation is held with an effect."""
-    first: dict[str, int] = {}
-    for index, race in enumerate(races):
-        if race.steps[0].footprint.has_effect:
-            first.setdefault(race.steps[0].call.operation, index)
-    order = sorted(range(len(races)), key=lambda index: index not in first.values())
+def _covering(races: Sequence[_Candidate], operations: Iterable[str]) -> list[_Candidate]:
+    """Put first a race for each of some operations: if possible, one that holds its effect."""
+
+    def rank(name: str, index: int) -> tuple[bool, bool]:
+        held = races[index].steps[0]
+        return held.call.operation != name, not held.footprint.has_effect
+
+    first = set()
+    for name in operations:
+        own = [index for index, race in enumerate(races) if name in _operations(race)]
+        first.update(sorted(own, key=partial(rank, name))[:1])
+    order = sorted(range(len(races)), key=lambda index: index not in first)
     return [races[index] for index in order]

@@ -19,6 +19,9 @@ from accordant.testing.adapters.systems import Address
 
 LOOPBACK: Final = "127.0.0.1"
 
+UNIX_SOCKET: Final = Address("", 0)
+"""Stands for all of them."""
+
 
 class Redirect:
     """`routes` has the relay's port for each address. `others` collects all other addresses."""
@@ -54,6 +57,8 @@ class Redirect:
             )
             if is_tcp and (port := self._port(Address(str(address[0]).lower(), address[1]))):
                 address = LOOPBACK if own.family == socket.AF_INET else f"::ffff:{LOOPBACK}", port
+            elif own.family == socket.AF_UNIX and own.type == socket.SOCK_STREAM:
+                self.others.add(UNIX_SOCKET)
             return connect(own, address)
 
         return redirected
@@ -94,9 +99,10 @@ class Redirect:
 
         host = value("hostaddr") or value("host")
         number = value("port") or "5432"
-        if not number.isdecimal():
+        if not host or host.startswith(("/", "@")):
+            self.others.add(UNIX_SOCKET)
             return options
-        port = self._port(Address(host.lower() or "/", int(number)))
+        port = self._port(Address(host.lower(), int(number) if number.isdecimal() else 0))
         return options if port is None else options | {"hostaddr": LOOPBACK, "port": port}
 
 

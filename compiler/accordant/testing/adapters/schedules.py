@@ -56,7 +56,7 @@ class _Started(NamedTuple):
 
     trial: Trial
     caller: str
-    task: asyncio.Task[bool]
+    task: asyncio.Task[None]
     trap: Trap
 
 
@@ -245,7 +245,9 @@ class Schedules:
         try:
             if is_held:
                 tasks.append(asyncio.create_task(session.call(trial, other, calls[1])))
-                await self._until_blocked(tasks[-1], calls[1])
+                # Only in the held call's own process can a lock keep the other from the relay.
+                waits = _WAITS // 5 if other == self._first else _WAITS
+                await self._until_blocked(tasks[-1], calls[1], waits)
         finally:
             replies = self._relay.counted[Part.REPLY]
             self._release(started)
@@ -259,10 +261,12 @@ class Schedules:
         await self._end()
         return has_more
 
-    async def _until_blocked(self, task: asyncio.Task[bool], call: Call) -> None:
+    async def _until_blocked(
+        self, task: asyncio.Task[None], call: Call, waits: int = _WAITS
+    ) -> None:
         """Wait until a call ends, or its server keeps it waiting, or it has had ample time."""
         patience = self._session.patience(call.operation)
-        for _ in range(_WAITS):
+        for _ in range(waits):
             before = self._relay.counted.total()
             await asyncio.wait([task], timeout=patience)
             if task.done() or (self._relay.counted.total() == before and self._relay.waiting):
@@ -313,6 +317,8 @@ class Schedules:
             while may_repeat and session.is_recovering(self._first):
                 await session.call(trial, self._first, call, is_alone=True)
             await self._probe(trial, case)
+        else:
+            session.expect_answers(self._first)
         await self._end()
         return started.trap
 
@@ -431,7 +437,7 @@ async def _first_of(
     await asyncio.wait(waiting, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
 
 
-async def _all(tasks: Sequence[asyncio.Task[bool]]) -> None:
+async def _all(tasks: Sequence[asyncio.Task[None]]) -> None:
     """Raise the first exception when all tasks have ended. They are cancelled with this one."""
     current = asyncio.current_task()
     if current is not None and current.cancelling():

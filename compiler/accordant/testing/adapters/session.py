@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections import Counter, defaultdict, deque
 from collections.abc import Mapping
+from dataclasses import replace
 from itertools import count
 from statistics import median
 from typing import Final
@@ -30,8 +31,11 @@ from accordant.testing.adapters.plan import Plan
 from accordant.testing.adapters.snapshots import Comparison, Snapshot
 from accordant.testing.adapters.trials import Look, Made, Trial
 
-ATTEMPTS: Final = 4
-"""How often a call is made after a cut: twice, then with a new adapter, then in a new process."""
+_REOPEN: Final = 3
+"""After so many failures from a cut on, a caller gets a new adapter."""
+
+_RESTART: Final = 4
+"""After so many, it gets a new process, since a module may keep a connection too."""
 
 _LEAST_PATIENCE: Final = 0.015
 """Seconds of silence after which even a fast call is taken to be blocked."""
@@ -83,7 +87,7 @@ class Session:
         self._judged = 0
         self._judge: SeparateJudge | SharedJudge | None = None
         self._durations: dict[str, deque[float]] = defaultdict(lambda: deque(maxlen=9))
-        self._failed_since_cut: dict[Callers, int] = {}
+        self._failures_in_a_row: dict[str, int] = {}
         # Most calls are those of the first caller, so another one sees what that has not committed.
         self._observer = list(callers)[1]
         self._is_in_step = False
@@ -122,54 +126,57 @@ class Session:
 
     async def call(
         self, trial: Trial, caller: str, call: Call, *, is_alone: bool = False, longer: float = 0.0
-    ) -> bool:
-        """Make a call, and return whether it was answered."""
-        callers = self.callers[caller]
-        await self._recover(caller)
+    ) -> None:
+        """Make a call. If it `is_alone`, no other is open and the relay leaves it undisturbed."""
+        if is_alone:
+            await self._recover(caller)
+        operation = call.operation
         began = time.monotonic()
-        made = Operation(caller, call.operation, call.arguments, next(self.clock))
+        made = Operation(caller, operation, call.arguments, next(self.clock))
+        timeout = self.call_timeout + longer
         try:
-            result = await callers.call(caller, *call[:2], self.call_timeout + longer)
+            result = await self.callers[caller].call(caller, operation, call.arguments, timeout)
         except Unknown as error:
-            if callers in self._failed_since_cut:
+            if self.is_recovering(caller):
                 trial.cut.add(made.invoked)
-                self._failed(callers, error)
+                self._failed(caller, error)
             else:
                 self.failures[str(error)] += 1
         else:
-            made = Operation(caller, *call[:2], made.invoked, next(self.clock), result)
+            made = replace(made, responded=next(self.clock), result=result)
             if is_alone:
-                self._durations[call.operation].append(time.monotonic() - began)
+                self._durations[operation].append(time.monotonic() - began)
+                self.expect_answers(caller)
             self._answered(trial, call, result)
-            if is_alone:
-                self._failed_since_cut.pop(callers, None)
         trial.calls.append(made)
         self._entries.append(Made(trial, made))
-        return not made.pending
 
     def expect_failure(self, caller: str) -> None:
         """Say that the relay may cut a caller off, whose next calls may then fail too."""
-        self._failed_since_cut[self.callers[caller]] = -1
+        self._failures_in_a_row[caller] = 0
+
+    def expect_answers(self, caller: str) -> None:
+        """Say that a caller's failures are its own again."""
+        self._failures_in_a_row.pop(caller, None)
 
     def is_recovering(self, caller: str) -> bool:
-        """Whether a caller's process has had no answer since a cut, and may still get one."""
-        return self.callers[caller] in self._failed_since_cut
+        """Whether a caller has had no answer since a cut, and may still get one."""
+        return caller in self._failures_in_a_row
 
-    def _failed(self, callers: Callers, error: Unknown) -> None:
+    def _failed(self, caller: str, error: Unknown) -> None:
         """A timeout shows a lock that the cut call has left behind, which only time can release."""
-        self._failed_since_cut[callers] += 1
-        failed = self._failed_since_cut[callers]
-        if failed >= ATTEMPTS or (failed and isinstance(error, TooSlow)):
-            del self._failed_since_cut[callers]
+        self._failures_in_a_row[caller] += 1
+        failures = self._failures_in_a_row[caller]
+        if failures > _RESTART or (failures > 1 and isinstance(error, TooSlow)):
+            self.expect_answers(caller)
 
     async def _recover(self, caller: str) -> None:
         """An adapter that never connects again is right too, since it only has unknown outcomes."""
-        callers = self.callers[caller]
-        failed = self._failed_since_cut.get(callers)
-        if failed == ATTEMPTS - 2:
-            await callers.open(caller)
-        elif failed == ATTEMPTS - 1:
-            await callers.restart()
+        failures = self._failures_in_a_row.get(caller)
+        if failures == _REOPEN:
+            await self.callers[caller].open(caller)
+        elif failures == _RESTART:
+            await self.callers[caller].restart()
 
     def _answered(self, trial: Trial, call: Call, result: object) -> None:
         rehearsal = self.plan.rehearsal
@@ -211,7 +218,7 @@ class Session:
 
     async def _seen(self) -> Seen:
         callers = self.callers[self._observer]
-        attempts = ATTEMPTS
+        attempts = _RESTART + 1
         while True:
             await self._recover(self._observer)
             is_whole = not self._is_in_step
@@ -220,12 +227,13 @@ class Session:
                 seen = await callers.look(self._observer, is_whole, self.call_timeout)
             except Unknown as error:
                 attempts -= 1
-                if callers in self._failed_since_cut:
-                    self._failed(callers, error)
+                if self.is_recovering(self._observer):
+                    self._failed(self._observer, error)
                 if not attempts:
                     raise
             else:
                 self._is_in_step = True
+                self.expect_answers(self._observer)
                 return seen
 
     def judge(self) -> None:

@@ -36,8 +36,6 @@ def why_unknown(check: Check) -> str | None:
         may_be_old = not is_start_read(run) and (check.makers or not run.session.is_separate)
         is_early = may_be_old and not run.has_opened
         return run.finding.unexplained.reason or ("start" if is_early else None)
-    if check.options.relay and not run.relayed.issuperset(run.arrangement.systems):
-        return "relay"
     session = run.session
     operations = check.declaration.operations
     answered = [call for call in calls_of(run) if not call.pending]
@@ -45,6 +43,9 @@ def why_unknown(check: Check) -> str | None:
         return "unanswered"
     if check.options.schedule is not None:
         return None
+    is_relayed = run.relayed.issuperset(run.arrangement.systems) and run.schedules.done
+    if check.options.relay and not is_relayed:
+        return "relay"
     if operations.keys() - {call.name for call in answered}:
         return "unanswered"
     if check.declaration.is_silent and not session.variables and not session.outputs:
