@@ -34,7 +34,9 @@ def test_the_adapter_is_right_unless_its_key_has_the_workers_name(accordant_adap
             return super()._send(method, body, {k: self.node + v for k, v in headers.items()})
 
     with payment_server(tmp_path / "bank.db") as url:
-        result = accordant_adapter(job_queue, "Payments", lambda _: HttpPayments(url), rounds=4)
+        result = accordant_adapter(
+            job_queue, "Payments", lambda _: HttpPayments(url), rounds=4, relay=url, stall=0.01
+        )
         assert result.outputs_compared
         with pytest.raises(pytest.fail.Exception, match="violation: "):
             accordant_adapter(job_queue, "Payments", PerWorker, rounds=2)

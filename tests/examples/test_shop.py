@@ -72,7 +72,9 @@ def test_the_module_is_current():
 
 @pytest.mark.slow
 def test_the_adapter_behaves_as_declared(accordant_adapter, tmp_path):
-    accordant_adapter(checkout, "Payments", lambda node: Payments(str(tmp_path / "payments.db")))
+    accordant_adapter(
+        checkout, "Payments", lambda node: Payments(str(tmp_path / "payments.db")), rounds=10
+    )
 
 
 @pytest.mark.ci

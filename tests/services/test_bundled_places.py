@@ -19,7 +19,9 @@ MODULES = {"Table": table_commit, "Database": job_queue, "Payments": job_queue, 
 @pytest.mark.parametrize("database", ["sqlite", "postgresql"])
 def test_a_database(database, service, accordant_adapter, tmp_path) -> None:
     url = f"sqlite:///{tmp_path}/s.db" if database == "sqlite" else postgresql.shared().database()
-    result = accordant_adapter(MODULES[service], service, url, rounds=8)
+    result = accordant_adapter(MODULES[service], service, url, rounds=8, stall=0.01)
+    assert result.data["processes"] == 2
+    assert bool(result.data.get("cut")) == (database == "postgresql")
     assert result.outputs_compared
     assert result.data["start_read"]
     with pytest.raises(accordant.UsageError, match="has been used before"):
@@ -41,7 +43,7 @@ def test_a_directory(accordant_adapter, tmp_path) -> None:
 
 @pytest.mark.slow
 def test_s3(accordant_adapter, s3) -> None:  # noqa: F811
-    accordant_adapter(bucket_log, "Log", s3.url(), rounds=10)
+    assert accordant_adapter(bucket_log, "Log", s3.url(), rounds=10, stall=0.01).data["cut"]
 
 
 @pytest.mark.slow

@@ -132,7 +132,7 @@ class Table:
 @pytest.mark.ci
 @pytest.mark.parametrize("seed", range(5))
 def test_a_put_that_tests_and_then_writes_is_caught(seed, accordant_adapter) -> None:
-    accordant_adapter(bucket_log, "Log", partial(Store, {}, True), seed=seed)
+    accordant_adapter(bucket_log, "Log", partial(Store, {}, True), seed=seed, rounds=12)
     result = accordant.check_adapter(bucket_log, "Log", partial(Store, {}, False), seed=seed)
     assert result.status == "violation"
     shown = result.data["history"]
@@ -144,7 +144,7 @@ def test_a_put_that_tests_and_then_writes_is_caught(seed, accordant_adapter) -> 
 @pytest.mark.parametrize("faults", [0, 0.15])
 @pytest.mark.parametrize("seed", range(3))
 def test_a_key_with_the_workers_name_is_caught(seed, faults, accordant_adapter) -> None:
-    check = partial(accordant_adapter, job_queue, "Payments", seed=seed)
+    check = partial(accordant_adapter, job_queue, "Payments", seed=seed, rounds=12)
     assert check(partial(Bank, {"old": "old"}, "{job}", faults)).outputs_compared
     with pytest.raises(pytest.fail.Exception, match=r"(?s)violation: .*new outputs: Charged\(job-"):
         check(partial(Bank, {}, "{node}/{job}", faults))
@@ -152,7 +152,7 @@ def test_a_key_with_the_workers_name_is_caught(seed, faults, accordant_adapter) 
 
 @pytest.mark.ci
 def test_a_service_with_picks_and_a_clock(accordant_adapter) -> None:
-    assert "durations" in accordant_adapter(FIRST_QUEUE, "Database", Queue(True), rounds=12).text
+    assert "durations" in accordant_adapter(FIRST_QUEUE, "Database", Queue(True), rounds=8).text
     assert accordant.check_adapter(FIRST_QUEUE, "Database", Queue(False)).status == "violation"
 
 

@@ -62,7 +62,8 @@ def adapter_lines(run: AdapterCheck) -> Iterator[str]:
 
 def _verdict(run: AdapterCheck) -> str:
     if run.reason is not None:
-        return f"unknown: {_REASONS[run.reason]}"
+        missed = f". Not tried: {run.untried['faults']}" if "faults" in run.untried else ""
+        return printable(f"unknown: {_REASONS[run.reason]}{missed}")
     if run.status != "violation":
         untried = f". Not tried: {'; '.join(run.untried.values())}" if run.untried else ""
         return printable(f"no violation in these calls; that is a test, not a proof{untried}")

@@ -45,5 +45,5 @@ def adapter_check(check: Check, file: str, reason: str | None, seconds: float) -
         compared=list(run.session.variables) if run else [],
         schedule=finding.trial.name if finding and is_shown else None,
         steps=steps_of(check, finding) if finding and is_shown else [],
-        untried=untried(check, run) if run and not finding and not reason else {},
+        untried=untried(check, run) if run and not finding and reason in (None, "relay") else {},
     )

@@ -216,6 +216,10 @@ class Check:
         for index in range(options.rounds):
             self._progress(index, options.rounds, f"{len(run.session.trials):,} schedules")
             await run.schedules.round(index)
+        races = min(options.rounds, len(run.session.plan.races))
+        for index in range(races):
+            self._progress(index, races, "delaying requests that the adapter repeats")
+            await run.schedules.overtake(index)
         self._progress(options.rounds, options.rounds, "waiting for the adapter's timeouts")
         await run.schedules.stalls()
         run.unseen = run.session.unseen()

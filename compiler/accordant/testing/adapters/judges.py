@@ -196,7 +196,7 @@ class SharedJudge:
     may take effect at any later time, also in a later window.
 
     A search that allows this to all the calls that the relay has cut would never end. Each of them
-    was repeated, and its connection was closed on both sides. So a violation is reported unless the
+    has ended in its caller, and its connection was closed on both sides. So a violation is reported unless the
     history is explained by letting one more of those calls take effect after its trial. A call for
     which that was needed keeps this freedom.
     """
@@ -291,7 +291,7 @@ class SharedJudge:
             call
             for call in self._unanswered
             if (trial := self._trials[call.invoked]) is not latest
-            and call.invoked in trial.cut
+            and call.invoked in trial.cut - trial.abandoned
             and call.invoked not in self._late
         ]
         first: Unexplained | None = None

@@ -44,6 +44,10 @@ class Redirect:
 
     def _port(self, address: Address) -> int | None:
         port = self._routes.get(address)
+        if port is None and any(known.port == address.port for known in self._routes):
+            port = next(
+                (self._routes[one] for one in address.aliases() & self._routes.keys()), None
+            )
         if port is None and not (
             address.host == LOOPBACK and address.port in self._routes.values()
         ):

@@ -33,8 +33,8 @@ MOST_POINTS: Final = 40
 _OPENINGS: Final = 3
 """How often the first caller calls each operation alone, before the rounds."""
 
-_CHANCE: Final = 3
-"""With a relay, one round in so many also has schedules that depend on chance."""
+_CHANCE: Final = 4
+"""With a relay, one in so many of the later rounds also has schedules that depend on chance."""
 
 _WAITS: Final = 10
 """For how many times its patience a call may go on while another is held."""
@@ -46,7 +46,7 @@ _REPEATS: Final = 20
 """How often a schedule that was asked for is run, since it may depend on chance."""
 
 _NAME: Final = re.compile(
-    r"(opening|walk|single|burst|crowd|race|inner|fault|stall)([1-9]\d{0,5})"
+    r"(opening|walk|single|burst|crowd|race|inner|fault|late|stall)([1-9]\d{0,5})"
     r"(?:-(hold|lose|delay)-(request|reply)([1-9]\d{0,5}))?"
 )
 
@@ -56,7 +56,7 @@ class _Started(NamedTuple):
 
     trial: Trial
     caller: str
-    task: asyncio.Task[None]
+    task: asyncio.Task[bool]
     trap: Trap
 
 
@@ -81,6 +81,7 @@ class Schedules:
         self._first = self._callers[0]
         self._second = self._callers[1]
         self._last_replies: dict[int, int] = {}
+        self._retried: set[str] = set()
 
     async def open(self) -> None:
         """Let one caller call each operation."""
@@ -91,11 +92,12 @@ class Schedules:
     async def round(self, index: int) -> None:
         """Run all schedules of the cases with some index."""
         plan = self._plan
+        is_early = index < len(self._session.declaration.operations)
         if index < len(plan.singles):
             await self._single(index)
         if index < len(plan.races) and self._relay.used:
             await self._holds(partial(self._race, index))
-            if index < len(self._session.declaration.operations):
+            if is_early:
                 # These races have each operation once. Here a process's own state matters too.
                 first = Point(Action.HOLD, Part.REQUEST, 1)
                 await self._race(index, first)
@@ -105,13 +107,29 @@ class Schedules:
             await self._faults(index)
         if not self._relay.used:
             await self._burst(index)
-        if not self._relay.used or index % _CHANCE == 0:
+        if not self._relay.used or is_early or index % _CHANCE == 0:
             await self._crowd(index)
             await self._walk(index)
         await self._look()
         calls = sum(len(trial.calls) - len(trial.cut) for trial in self._session.trials)
         if 2 * self._session.failures.total() > calls:
             raise give_up(self._session.trials[-1], "unanswered")
+
+    async def overtake(self, index: int) -> None:
+        """Delay each request in a race whose first operation was answered in spite of a cut.
+
+        Repeating a write looks harmless until another write comes between the two attempts.
+        """
+        race = self._plan.races[index]
+        if (
+            race.effects[0]
+            and race.calls[0].operation in self._retried
+            and self._changes(race.calls[1])
+        ):
+            for number in self._numbers():
+                if not await self._overtaken(index, Point(Action.DELAY, Part.REQUEST, number)):
+                    break
+            await self._look()
 
     async def stalls(self) -> None:
         """Withhold the last reply of each operation, all at once, until the adapter gives up."""
@@ -143,11 +161,12 @@ class Schedules:
             "race": self._race,
             "inner": self._inner,
             "fault": self._fault,
+            "late": self._overtaken,
             "stall": lambda index, point: self._stalls([(index, point)]),
         }
         plan = self._plan
         cases = {"single": plan.singles, "race": plan.races, "inner": plan.races}
-        cases |= {"fault": plan.faults, "stall": plan.faults}
+        cases |= {"fault": plan.faults, "late": plan.races, "stall": plan.faults}
         if found := _NAME.fullmatch(name):
             kind = found[1]
             index = int(found[2]) - 1
@@ -157,7 +176,10 @@ class Schedules:
             if exists and found[3] is not None and kind in disturbed:
                 point = Point(Action(found[3]), Part(found[4]), int(found[5]))
                 is_cut = point.action is not Action.HOLD
-                if is_cut == (kind == "fault") and point[:2] != (Action.DELAY, Part.REPLY):
+                if is_cut == (kind in ("fault", "late")) and point[:2] != (
+                    Action.DELAY,
+                    Part.REPLY,
+                ):
                     return partial(disturbed[kind], index, point)
         raise ServiceError("--schedule: there is no such schedule; copy a report's whole command")
 
@@ -262,7 +284,7 @@ class Schedules:
         return has_more
 
     async def _until_blocked(
-        self, task: asyncio.Task[None], call: Call, waits: int = _WAITS
+        self, task: asyncio.Task[bool], call: Call, waits: int = _WAITS
     ) -> None:
         """Wait until a call ends, or its server keeps it waiting, or it has had ample time."""
         patience = self._session.patience(call.operation)
@@ -309,6 +331,8 @@ class Schedules:
             await _all([started.task])
         if started.trap.sprung.done():
             await _first_of(started.trap.over, timeout=_CLOSING)
+            if started.task.result():
+                self._retried.add(call.operation)
             if case.effects[0]:
                 await session.look()
                 await self._calls(
@@ -322,28 +346,57 @@ class Schedules:
         await self._end()
         return started.trap
 
+    async def _overtaken(self, index: int, point: Point) -> bool:
+        """Let the other call of a race come between a retry and the request that it replaces."""
+        session = self._session
+        name = _with_point(f"late{index + 1}", point)
+        trial, case = await self._prepared(name, self._plan.races[index])
+        calls = [] if case is None else [trial.names.real(call) for call in case.calls]
+        if case is None or not session.allows(*calls, calls[0]):
+            await self._end()
+            return False
+        session.expect_failure(self._first)
+        started = await self._start(trial, self._first, calls[0], point)
+        is_cut = started.trap.sprung.done()
+        tasks = [started.task]
+        try:
+            if is_cut:
+                await self._until_blocked(started.task, calls[0])
+                tasks.append(asyncio.create_task(session.call(trial, self._second, calls[1])))
+                await self._until_blocked(tasks[-1], calls[1])
+        finally:
+            self._release(started)
+            await _all(tasks)
+        if is_cut:
+            await _first_of(started.trap.over, timeout=_CLOSING)
+        await self._probe(trial, case)
+        await self._end()
+        return is_cut
+
     async def _stalls(self, points: Sequence[tuple[int, Point]]) -> None:
+        """A call that still waits then times out as in a node, and its reply comes too late."""
         session = self._session
         prepared = []
         for caller, (index, point) in zip(cycle(self._callers), points):
             name = _with_point(f"stall{index + 1}", point)
             trial, case = await self._prepared(name, self._plan.faults[index], caller=caller)
             if case is not None and session.allows(call := trial.names.real(case.calls[0])):
-                prepared.append((trial, case, caller, call, point))
+                again = [call] if session.allows(call, call) else []
+                prepared.append((trial, caller, call, point, [*case.probes, *again]))
         stalled: list[_Started] = []
         try:
-            for trial, _, caller, call, point in prepared:
+            for trial, caller, call, point, _ in prepared:
                 session.expect_failure(caller)
-                stalled.append(await self._start(trial, caller, call, point, self._stall))
-            if stalled:
-                await asyncio.wait([one.task for one in stalled], timeout=self._stall)
-            self.patient |= not all(one.task.done() for one in stalled)
+                timeout = self._stall + session.patience(call.operation)
+                stalled.append(await self._start(trial, caller, call, point, timeout))
+            await _all([one.task for one in stalled])
         finally:
             for one in stalled:
+                one.task.cancel()
                 self._release(one)
-            await _all([one.task for one in stalled])
-        for trial, case, *_ in prepared:
-            await self._probe(trial, case)
+        self.patient |= any(one.trial.abandoned for one in stalled)
+        for trial, caller, _, _, afterwards in prepared:
+            await self._calls(trial, [caller], afterwards)
         await self._look()
 
     # --- parts of schedules ----------------------------------------------------------------------
@@ -386,18 +439,18 @@ class Schedules:
         return self._session.declaration.operations[call.operation].changes
 
     async def _start(
-        self, trial: Trial, caller: str, call: Call, point: Point, longer: float = 0.0
+        self, trial: Trial, caller: str, call: Call, point: Point, timeout: float | None = None
     ) -> _Started:
         """Begin a call, and return when it has sprung its trap or has ended."""
         session = self._session
-        trap = Trap(point, 2 * (session.call_timeout + longer))
+        trap = Trap(point, 2 * max(session.call_timeout, timeout or 0))
         self._relay.arm(trap)
-        task = asyncio.create_task(session.call(trial, caller, call, longer=longer))
+        task = asyncio.create_task(session.call(trial, caller, call, timeout=timeout))
         # A cut call may end before this task hears of the trap, so the event is put at its start.
         await asyncio.sleep(0)
         time = next(session.clock)
         try:
-            await _first_of(trap.sprung, task, timeout=longer or None)
+            await _first_of(trap.sprung, task)
         except BaseException:
             task.cancel()
             raise
@@ -437,7 +490,7 @@ async def _first_of(
     await asyncio.wait(waiting, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
 
 
-async def _all(tasks: Sequence[asyncio.Task[None]]) -> None:
+async def _all(tasks: Sequence[asyncio.Task[bool]]) -> None:
     """Raise the first exception when all tasks have ended. They are cancelled with this one."""
     current = asyncio.current_task()
     if current is not None and current.cancelling():

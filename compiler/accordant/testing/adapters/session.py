@@ -125,18 +125,29 @@ class Session:
         return self.plan.rehearsal.steps(self.guess, calls) is not None
 
     async def call(
-        self, trial: Trial, caller: str, call: Call, *, is_alone: bool = False, longer: float = 0.0
-    ) -> None:
-        """Make a call. If it `is_alone`, no other is open and the relay leaves it undisturbed."""
+        self,
+        trial: Trial,
+        caller: str,
+        call: Call,
+        *,
+        is_alone: bool = False,
+        timeout: float | None = None,
+    ) -> bool:
+        """Make a call, and return whether it was answered.
+
+        If it `is_alone`, no other is open and the relay leaves it undisturbed.
+        """
         if is_alone:
             await self._recover(caller)
         operation = call.operation
         began = time.monotonic()
         made = Operation(caller, operation, call.arguments, next(self.clock))
-        timeout = self.call_timeout + longer
+        timeout = timeout or self.call_timeout
         try:
             result = await self.callers[caller].call(caller, operation, call.arguments, timeout)
         except Unknown as error:
+            if isinstance(error, TooSlow):
+                trial.abandoned.add(made.invoked)
             if self.is_recovering(caller):
                 trial.cut.add(made.invoked)
                 self._failed(caller, error)
@@ -150,6 +161,7 @@ class Session:
             self._answered(trial, call, result)
         trial.calls.append(made)
         self._entries.append(Made(trial, made))
+        return not made.pending
 
     def expect_failure(self, caller: str) -> None:
         """Say that the relay may cut a caller off, whose next calls may then fail too."""

@@ -28,6 +28,7 @@ class Trial:
     """One run of the schedule with some `name`. Times count the events of the whole check.
 
     `cut` has the starts of the calls that the relay has deprived of their answers.
+    `abandoned` has those of the calls that have timed out, and may still be running.
     """
 
     name: str
@@ -35,6 +36,7 @@ class Trial:
     calls: list[Operation] = field(default_factory=list)
     events: list[Event] = field(default_factory=list)
     cut: set[int] = field(default_factory=set)
+    abandoned: set[int] = field(default_factory=set)
 
 
 class Made(NamedTuple):
