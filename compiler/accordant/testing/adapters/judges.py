@@ -196,9 +196,9 @@ class SharedJudge:
     may take effect at any later time, also in a later window.
 
     A search that allows this to all the calls that the relay has cut would never end. Each of them
-    has ended in its caller, and its connection was closed on both sides. So a violation is reported unless the
-    history is explained by letting one more of those calls take effect after its trial. A call for
-    which that was needed keeps this freedom.
+    has ended in its caller, and its connection was closed on both sides. So a violation is reported
+    unless the history is explained by letting one more of those calls take effect after its trial.
+    A call for which that was needed keeps this freedom.
     """
 
     def __init__(self, basis: Basis) -> None:

@@ -12,7 +12,7 @@ from __future__ import annotations
 import selectors
 import socket
 import threading
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable
 from concurrent.futures import Future
 from contextlib import suppress
@@ -62,7 +62,8 @@ class Trap:
 
     It is `sprung` at that point. A held or delayed part continues once the trap is `released`, and
     else after `limit` seconds, when it `has_expired`. After a cut, the trap is `over` when the
-    server has closed its side too.
+    server has closed its side too. `rest_of_handshake` counts the exchanges of a `_Handshake` that
+    were to follow on its connection.
     """
 
     def __init__(self, point: Point | None, limit: float) -> None:
@@ -72,11 +73,30 @@ class Trap:
         self.over: Future[None] = Future()
         self.released = threading.Event()
         self.has_expired = False
+        self.rest_of_handshake = 0
         self._limit = limit
 
     def wait(self) -> None:
         """Wait until the trap is released."""
         self.has_expired = not self.released.wait(self._limit)
+
+
+class _Handshake:
+    """The sizes of the requests with which all connections to a system have begun."""
+
+    def __init__(self) -> None:
+        self._sizes: list[int] = []
+        self._has_end = False
+
+    def note(self, position: int, size: int) -> None:
+        if position < len(self._sizes) and self._sizes[position] != size:
+            del self._sizes[position:]
+            self._has_end = True
+        elif position == len(self._sizes) and not self._has_end:
+            self._sizes.append(size)
+
+    def rest(self, requests: int) -> int:
+        return max(0, len(self._sizes) - requests) if self._has_end else 0
 
 
 class Relay:
@@ -93,6 +113,7 @@ class Relay:
         self._lock = threading.Lock()
         self._trap: Trap | None = None
         self._links: set[_Link] = set()
+        self._handshakes: dict[Address, _Handshake] = defaultdict(_Handshake)
         self._listeners: dict[socket.socket, Address] = {}
         for system in systems:
             listener = socket.create_server((LOOPBACK, 0))
@@ -124,9 +145,13 @@ class Relay:
         for link in links:
             link.abort()
 
-    def count(self, part: Part) -> Trap | None:
-        """Count a part, and return the trap that waits for it."""
+    def count(self, part: Part, link: _Link, size: int) -> Trap | None:
+        """Count a part that begins with so many bytes, and return the trap that waits for it."""
         with self._lock:
+            handshake = self._handshakes[link.system]
+            if part is Part.REQUEST:
+                handshake.note(link.requests, size)
+                link.requests += 1
             self.counted[part] += 1
             trap = self._trap
             if trap is None:
@@ -134,6 +159,7 @@ class Relay:
             trap.counted[part] += 1
             if trap.point is None or trap.point[1:] != (part, trap.counted[part]):
                 return None
+            trap.rest_of_handshake = handshake.rest(link.requests)
             return trap
 
     def _accept(self) -> None:
@@ -148,15 +174,15 @@ class Relay:
                         self._begin(key.data.accept()[0], self._listeners[key.data])
 
     def _begin(self, client: socket.socket, system: Address) -> None:
-        link = _Link(self, client)
+        link = _Link(self, client, system)
         with self._lock:
             self.used.add(system)
             self._links.add(link)
-        threading.Thread(target=self._serve, args=(link, system), name="relay", daemon=True).start()
+        threading.Thread(target=self._serve, args=(link,), name="relay", daemon=True).start()
 
-    def _serve(self, link: _Link, system: Address) -> None:
+    def _serve(self, link: _Link) -> None:
         try:
-            link.serve(system)
+            link.serve()
         finally:
             with self._lock:
                 self._links.discard(link)
@@ -165,7 +191,9 @@ class Relay:
 class _Link:
     """One connection, with a thread for each direction. `trap` is the one that has caught it."""
 
-    def __init__(self, relay: Relay, client: socket.socket) -> None:
+    def __init__(self, relay: Relay, client: socket.socket, system: Address) -> None:
+        self.system = system
+        self.requests = 0
         self.is_asking = False
         self.trap: Trap | None = None
         self._relay = relay
@@ -174,10 +202,10 @@ class _Link:
         self._is_cut = False
         self._has_replied = threading.Event()
 
-    def serve(self, system: Address) -> None:
+    def serve(self) -> None:
         try:
             with suppress(OSError):
-                server = _connected(system)
+                server = _connected(self.system)
                 self._sockets.append(server)
                 for one in self._sockets:
                     one.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -200,7 +228,7 @@ class _Link:
     def _send(self, server: socket.socket) -> None:
         with suppress(OSError):
             while (data := self._client.recv(_CHUNK)) and not self._is_cut:
-                trap = None if self.is_asking else self._relay.count(Part.REQUEST)
+                trap = None if self.is_asking else self._relay.count(Part.REQUEST, self, len(data))
                 self.is_asking = True
                 if trap is not None and trap.point and trap.point.action is Action.DELAY:
                     self._delay(trap, data, server)
@@ -217,7 +245,7 @@ class _Link:
                 self._has_replied.set()
                 if self._is_cut:
                     continue
-                trap = self._relay.count(Part.REPLY) if self.is_asking else None
+                trap = self._relay.count(Part.REPLY, self, len(data)) if self.is_asking else None
                 self.is_asking = False
                 if trap is None or self._passes(trap):
                     self._client.sendall(data)

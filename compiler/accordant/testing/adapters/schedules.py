@@ -34,7 +34,7 @@ _OPENINGS: Final = 3
 """How often the first caller calls each operation alone, before the rounds."""
 
 _CHANCE: Final = 4
-"""With a relay, one in so many of the later rounds also has schedules that depend on chance."""
+"""Where the relay can do more, only one in so many rounds has schedules that depend on chance."""
 
 _WAITS: Final = 10
 """For how many times its patience a call may go on while another is held."""
@@ -82,6 +82,7 @@ class Schedules:
         self._second = self._callers[1]
         self._last_replies: dict[int, int] = {}
         self._retried: set[str] = set()
+        self._rest_of_handshake = 0
 
     async def open(self) -> None:
         """Let one caller call each operation."""
@@ -92,22 +93,24 @@ class Schedules:
     async def round(self, index: int) -> None:
         """Run all schedules of the cases with some index."""
         plan = self._plan
-        is_early = index < len(self._session.declaration.operations)
+        is_early = self._is_early(index)
         if index < len(plan.singles):
             await self._single(index)
+        held = 0
         if index < len(plan.races) and self._relay.used:
-            await self._holds(partial(self._race, index))
-            if is_early:
-                # These races have each operation once. Here a process's own state matters too.
+            # To the server, holding a reply is the same as holding the next request.
+            held = await self._each(self._race, index, Action.HOLD, Part.REPLY)
+            if is_early:  # a process's own state may change before the first request
                 first = Point(Action.HOLD, Part.REQUEST, 1)
                 await self._race(index, first)
                 await self._inner(index, first)
-                await self._holds(partial(self._inner, index))
+                await self._each(self._inner, index, Action.HOLD, Part.REPLY)
         if index < len(plan.faults) and self._relay.used:
             await self._faults(index)
-        if not self._relay.used:
+        # Only chance can put a call in the middle of another one's single request.
+        if held <= 1:
             await self._burst(index)
-        if not self._relay.used or is_early or index % _CHANCE == 0:
+        if held <= 1 or is_early or index % _CHANCE == 0:
             await self._crowd(index)
             await self._walk(index)
         await self._look()
@@ -121,14 +124,9 @@ class Schedules:
         Repeating a write looks harmless until another write comes between the two attempts.
         """
         race = self._plan.races[index]
-        if (
-            race.effects[0]
-            and race.calls[0].operation in self._retried
-            and self._changes(race.calls[1])
-        ):
-            for number in self._numbers():
-                if not await self._overtaken(index, Point(Action.DELAY, Part.REQUEST, number)):
-                    break
+        first, second = race.calls
+        if race.effects[0] and first.operation in self._retried and self._changes(second):
+            await self._each(self._late, index, Action.DELAY, Part.REQUEST)
             await self._look()
 
     async def stalls(self) -> None:
@@ -161,7 +159,7 @@ class Schedules:
             "race": self._race,
             "inner": self._inner,
             "fault": self._fault,
-            "late": self._overtaken,
+            "late": self._late,
             "stall": lambda index, point: self._stalls([(index, point)]),
         }
         plan = self._plan
@@ -200,7 +198,7 @@ class Schedules:
         """Others read before and after a call, and repeat it. That shows what a process keeps."""
         trial, case = await self._prepared(f"single{index + 1}", self._plan.singles[index])
         if case is not None:
-            reads = [one for one in case.probes if not self._changes(one)]
+            reads = self._reads(case)
             both = [self._second, self._first]
             await self._calls(trial, both, [one for one in reads for _ in both])
             await self._calls(trial, [self._first], case.calls)
@@ -236,36 +234,58 @@ class Schedules:
 
     # --- races -----------------------------------------------------------------------------------
 
-    async def _holds(self, run: Callable[[Point], Awaitable[bool]]) -> None:
-        """Hold each reply. To the server, that is the same as holding the next request."""
-        for number in self._numbers():
-            if not await run(Point(Action.HOLD, Part.REPLY, number)):
+    async def _each(
+        self, run: Callable[[int, Point], Awaitable[bool]], index: int, action: Action, part: Part
+    ) -> int:
+        """Run a case at each point, while it may have a later one. Return how many there were."""
+        done = 0
+        for number in self._numbers(index):
+            done += 1
+            if not await run(index, Point(action, part, number)):
                 break
+        return done
 
-    def _numbers(self) -> Iterator[int]:
-        yield from range(1, MOST_POINTS + 1)
+    def _numbers(self, index: int) -> Iterator[int]:
+        """Yield the points of a call. Later rounds go from a handshake's first point to its last."""
+        number = 1
+        while number <= MOST_POINTS:
+            yield number
+            number += 1 if self._is_early(index) else max(1, self._rest_of_handshake)
         self.has_endless_call = True
 
+    def _is_early(self, index: int) -> bool:
+        """The cases of these rounds have each operation."""
+        return index < len(self._session.declaration.operations)
+
     async def _race(self, index: int, point: Point) -> bool:
-        return await self._held(f"race{index + 1}", index, point, self._second)
+        return await self._pair(f"race{index + 1}", index, point, self._second)
 
     async def _inner(self, index: int, point: Point) -> bool:
         """Race two calls through one adapter, as the tasks of one node do."""
-        return await self._held(f"inner{index + 1}", index, point, self._first)
+        return await self._pair(f"inner{index + 1}", index, point, self._first)
 
-    async def _held(self, name: str, index: int, point: Point, other: str) -> bool:
-        """Hold one call while the other runs. Return whether it may have a later point."""
+    async def _late(self, index: int, point: Point) -> bool:
+        """Let the other call come between a retry and the request that it replaces."""
+        return await self._pair(f"late{index + 1}", index, point, self._second)
+
+    async def _pair(self, name: str, index: int, point: Point, other: str) -> bool:
+        """Keep a part of one call while the other runs. Return whether it may have a later one."""
         session = self._session
         trial, case = await self._prepared(_with_point(name, point), self._plan.races[index])
         calls = [] if case is None else [trial.names.real(call) for call in case.calls]
         if case is None or not (session.allows(*calls) and session.allows(*reversed(calls))):
             await self._end()
             return False
+        is_cut = point.action is Action.DELAY
+        if is_cut:
+            session.expect_failure(self._first)
         started = await self._start(trial, self._first, calls[0], point)
-        is_held = started.trap.sprung.done()
+        has_sprung = started.trap.sprung.done()
         tasks = [started.task]
         try:
-            if is_held:
+            if has_sprung and is_cut:
+                await self._until_blocked(started.task, calls[0])
+            if has_sprung:
                 tasks.append(asyncio.create_task(session.call(trial, other, calls[1])))
                 # Only in the held call's own process can a lock keep the other from the relay.
                 waits = _WAITS // 5 if other == self._first else _WAITS
@@ -276,7 +296,9 @@ class Schedules:
             await _all(tasks)
         if started.trap.has_expired:
             raise give_up(trial, "sequential")
-        has_more = is_held and self._relay.counted[Part.REPLY] > replies
+        has_more = has_sprung and (is_cut or self._relay.counted[Part.REPLY] > replies)
+        if has_sprung and is_cut:
+            await _first_of(started.trap.over, timeout=_CLOSING)
         # A look shows the rows, but not what a call that reads has put into a cache.
         if not self._is_shown or not all(map(self._changes, calls)):
             await self._probe(trial, case)
@@ -298,19 +320,20 @@ class Schedules:
 
     async def _faults(self, index: int) -> None:
         """Lose each reply until a call gets through, and then each of that call's requests."""
-        requests = MOST_POINTS
-        for number in self._numbers():
+        numbers: list[int] = []
+        for number in self._numbers(index):
             trap = await self._fault(index, Point(Action.LOSE, Part.REPLY, number))
             if trap is None:
                 return
             if not trap.sprung.done():
-                requests = trap.counted[Part.REQUEST]
+                numbers += range(number, min(trap.counted[Part.REQUEST], MOST_POINTS) + 1)
                 if trap.counted[Part.REPLY]:
                     self._last_replies[index] = trap.counted[Part.REPLY]
                 break
+            numbers.append(number)
         if self._plan.faults[index].effects[0]:  # otherwise the client cannot tell these apart
-            for number, action in product(range(requests), (Action.LOSE, Action.DELAY)):
-                await self._fault(index, Point(action, Part.REQUEST, number + 1))
+            for number, action in product(numbers, (Action.LOSE, Action.DELAY)):
+                await self._fault(index, Point(action, Part.REQUEST, number))
 
     async def _fault(self, index: int, point: Point) -> Trap | None:
         """Cut a call off, look at what it has left, and repeat it as `until answered` does."""
@@ -335,9 +358,7 @@ class Schedules:
                 self._retried.add(call.operation)
             if case.effects[0]:
                 await session.look()
-                await self._calls(
-                    trial, [self._second], [p for p in case.probes if not self._changes(p)]
-                )
+                await self._calls(trial, [self._second], self._reads(case))
             while may_repeat and session.is_recovering(self._first):
                 await session.call(trial, self._first, call, is_alone=True)
             await self._probe(trial, case)
@@ -345,33 +366,6 @@ class Schedules:
             session.expect_answers(self._first)
         await self._end()
         return started.trap
-
-    async def _overtaken(self, index: int, point: Point) -> bool:
-        """Let the other call of a race come between a retry and the request that it replaces."""
-        session = self._session
-        name = _with_point(f"late{index + 1}", point)
-        trial, case = await self._prepared(name, self._plan.races[index])
-        calls = [] if case is None else [trial.names.real(call) for call in case.calls]
-        if case is None or not session.allows(*calls, calls[0]):
-            await self._end()
-            return False
-        session.expect_failure(self._first)
-        started = await self._start(trial, self._first, calls[0], point)
-        is_cut = started.trap.sprung.done()
-        tasks = [started.task]
-        try:
-            if is_cut:
-                await self._until_blocked(started.task, calls[0])
-                tasks.append(asyncio.create_task(session.call(trial, self._second, calls[1])))
-                await self._until_blocked(tasks[-1], calls[1])
-        finally:
-            self._release(started)
-            await _all(tasks)
-        if is_cut:
-            await _first_of(started.trap.over, timeout=_CLOSING)
-        await self._probe(trial, case)
-        await self._end()
-        return is_cut
 
     async def _stalls(self, points: Sequence[tuple[int, Point]]) -> None:
         """A call that still waits then times out as in a node, and its reply comes too late."""
@@ -426,14 +420,16 @@ class Schedules:
 
     async def _probe(self, trial: Trial, case: Case) -> None:
         """Read what was written. A call that may change it is needed only if no look shows it."""
-        reads = [one for one in case.probes if not self._changes(one)]
-        await self._calls(trial, [self._first], reads)
+        await self._calls(trial, [self._first], self._reads(case))
         if not self._is_shown:
             await self._calls(trial, [self._second], case.probes)
 
     @property
     def _is_shown(self) -> bool:
         return self._session.variables == stored_variables(self._session.declaration)
+
+    def _reads(self, case: Case) -> list[Call]:
+        return [call for call in case.probes if not self._changes(call)]
 
     def _changes(self, call: Call) -> bool:
         return self._session.declaration.operations[call.operation].changes
@@ -456,6 +452,7 @@ class Schedules:
             raise
         finally:
             self._relay.arm(None)
+        self._rest_of_handshake = trap.rest_of_handshake
         if trap.sprung.done():
             self.done[point.action] += 1
             trial.events.append(Event(time, caller, point))
