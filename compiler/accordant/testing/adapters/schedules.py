@@ -246,7 +246,7 @@ class Schedules:
         return done
 
     def _numbers(self, index: int) -> Iterator[int]:
-        """Yield the points of a call. Later rounds go from a handshake's first point to its last."""
+        """Yield the points of a call. Later rounds skip the middle of a handshake."""
         number = 1
         while number <= MOST_POINTS:
             yield number
