@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 from accordant_runtime.contract import clock_drift
 
 from accordant.describe.adapters.schedule import shown_calls, steps_of
@@ -19,7 +21,7 @@ def adapter_check(check: Check, file: str, reason: str | None, seconds: float) -
     finding = run.finding if run else None
     reads_clock = any(one.clock for one in declaration.operations.values())
     is_shown = finding is not None and bool(finding.unexplained.calls or finding.strays)
-    done = run.schedules.done if run else {}
+    done: Counter[Action] = run.schedules.done if run else Counter()
     return AdapterCheck(
         file=file,
         protocol=declaration.module.PROTOCOL,
@@ -40,8 +42,8 @@ def adapter_check(check: Check, file: str, reason: str | None, seconds: float) -
         processes=len(set(run.session.callers.values())) if run else 1,
         schedules=len(run.session.trials) if run else 0,
         relayed=sorted(map(str, run.relayed)) if run else [],
-        held=done.get(Action.HOLD, 0),
-        cut=done.get(Action.LOSE, 0) + done.get(Action.DELAY, 0),
+        held=done[Action.HOLD],
+        cut=done[Action.LOSE] + done[Action.DELAY],
         compared=list(run.session.variables) if run else [],
         schedule=finding.trial.name if finding and is_shown else None,
         steps=steps_of(check, finding) if finding and is_shown else [],

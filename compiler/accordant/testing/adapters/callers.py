@@ -102,8 +102,8 @@ class LocalCallers:
         except TimeoutError:
             raise too_slow("reading the state") from None
         is_whole = is_whole or self._rows is None
-        before = {} if is_whole else self._rows or {}
-        known = Counter() if is_whole else self._outputs
+        before: Rows = {} if is_whole else self._rows or {}
+        known: Counter[Message] = Counter() if is_whole else self._outputs
         self._rows = stored.rows
         self._outputs = known | Counter(outputs)
         return Seen(

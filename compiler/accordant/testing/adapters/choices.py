@@ -81,7 +81,7 @@ def every_run(
     script: list[int] = []
     while True:
         token = _CURRENT.set(choices := Choices(script, reading, passed))
-        results = []
+        results: list[_T] = []
         try:
             with suppress(_Excluded):
                 results.append(run(choices))

@@ -6,11 +6,11 @@ The generated code runs on stand-ins for its maps and sets, like those of a data
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, MutableMapping, MutableSet, Set
+from collections.abc import Hashable, Iterable, Iterator, MutableMapping, MutableSet, Set
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cache
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from accordant_runtime.calls import Values
 from accordant_runtime.contract import Message, Role
@@ -66,7 +66,7 @@ def traced(
     """Run an operation on a copy of some code, and return that copy too. Raises `FAILURES`."""
     code = cloned(before)
     footprint = Footprint()
-    watched: Any = object.__new__(_watched(type(code)))
+    watched: Any = object.__new__(_watched(cast(Hashable, type(code))))
     watched._watch = declaration, code, footprint
     ran = declaration.run(watched, operation, arguments, **options)
     for slot in code.__slots__:
@@ -88,7 +88,7 @@ class _Watched:
     def __getattr__(self, slot: str) -> Any:
         declaration, code, footprint = self._watch
         value = getattr(code, slot)
-        if (name := _variables(type(code)).get(slot)) is not None:
+        if (name := _variables(cast(Hashable, type(code))).get(slot)) is not None:
             layout = layout_of(declaration.variables[name])
             if layout.is_set:
                 value = _Set(value, (name,), footprint)

@@ -378,7 +378,7 @@ def _covering(races: Sequence[_Candidate], operations: Iterable[str]) -> list[_C
         held = races[index].steps[0]
         return held.call.operation != name, not held.footprint.has_effect
 
-    first = set()
+    first: set[int] = set()
     for name in operations:
         own = [index for index, race in enumerate(races) if name in _operations(race)]
         first.update(sorted(own, key=partial(rank, name))[:1])

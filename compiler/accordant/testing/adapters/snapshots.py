@@ -70,7 +70,7 @@ class Snapshot:
 
     def new_values(self) -> list[tuple[Shape, Any]]:
         """Return all values within the changed rows, with their shapes."""
-        values = []
+        values: list[tuple[Shape, Any]] = []
         for row in self.changed:
             values += self.comparison.keys_of(row)
             if row in self.rows:
