@@ -4,9 +4,12 @@ import json
 from pathlib import Path
 
 import pytest
+from accordant.modelcheck.detours import violation_near
+from accordant.modelcheck.scenarios.check import decide
 from accordant.pipeline.proof import mutants
 
 from tests.command.running import run
+from tests.compiling import compile_text
 
 from .specs import covered, written
 
@@ -192,3 +195,31 @@ invariant never_a: not R.a
 @pytest.mark.usefixtures("blind")
 def test_a_lemma_that_depends_on_a_broken_one_is_not_assumed():
     assert verdict(CHAIN, "change `false` to `true`") == ("lemma only", "never_a")
+
+
+SAVINGS = """\
+protocol Savings
+request Deposit(amount: int)
+request Withdraw
+role Bank single never crashes:
+    step: int
+    open: bool
+    paid: bool
+    on request Deposit(amount) when amount = 100 * step + 7: step += 1
+    on request Withdraw when step = 3 and open: paid := true
+safety nothing_is_paid: not Bank.paid
+invariant closed: not Bank.open
+scenario three_deposits:
+    Bank: request Deposit(7)
+    Bank: request Deposit(107)
+    Bank: request Deposit(207)
+    expect Bank.step = 3
+"""
+
+
+def test_the_search_continues_from_the_states_of_a_scenario():
+    model = compile_text(SAVINGS.replace(" and open:", ":")).model
+    trace = decide(model, model.scenarios[0], 10).verdict.trace
+    found = violation_near(model, [trace], ["nothing_is_paid"], 1)
+    assert found.name == "nothing_is_paid"
+    assert violation_near(compile_text(SAVINGS).model, [trace], ["nothing_is_paid"], 0.01) is None
