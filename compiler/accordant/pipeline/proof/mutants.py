@@ -59,13 +59,16 @@ from accordant.prove.obligations import Obligations
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts, usable
 from accordant.verdict import (
+    Cause,
     EditResult,
     EventualityResult,
     LinearizabilityResult,
     PossibilityResult,
+    PropertyResult,
     Reachable,
     Trace,
     Unknown,
+    has_cause,
 )
 
 _DUE: Final = 2.0
@@ -167,7 +170,7 @@ class _Mutant:
                 self._broken = failure.by
         yield from self._liveness(self._edited)
         yield from self._still_due()
-        yield from self._instances()
+        yield from self._instances(proved)
         if proved is None:
             yield from self._deep_violations()
             return
@@ -300,16 +303,20 @@ class _Mutant:
         if report.status in ("unreachable handler", "vacuous"):
             yield EditResult("caught", "the vacuity checks")
 
-    def _instances(self) -> Iterator[EditResult]:
-        """Model check the claims that have no proof, as `verify` does."""
-        model = self._model
+    def _instances(self, proved: Version | None) -> Iterator[EditResult]:
+        """Model check the claims that have no proof, as `verify` does.
+
+        If the mutant is `proved`, its properties may show that a handler is unreachable.
+        """
+        model = self._model if proved is None else proved.model
         claims = tuple(claim for claim in model.eventualities if not claim.proof)
         results: Iterable[PossibilityResult | EventualityResult] = ()
         if claims or model.possibilities:
             options = VerifyOptions(timeout=inf, search_seconds=_INSTANCES)
             unproved = replace(model, eventualities=claims)
             induction = Induction(unproved, options)
-            liveness = Liveness(induction, ())
+            known = () if proved is None else (*model.properties, *assertions_of(model))
+            liveness = Liveness(induction, [PropertyResult(one, "proved", None) for one in known])
             results = chain(liveness.possibilities(), liveness.eventualities((), is_whole=True))
         objects = (
             LinearizabilityResult(
@@ -319,7 +326,8 @@ class _Mutant:
             if one.name not in self._proof.proved
         )
         for result in chain(results, objects):
-            if isinstance(result.verdict, Unknown) and result.verdict.is_at_limit:
+            is_at_limit = isinstance(result.verdict, Unknown) and result.verdict.is_at_limit
+            if is_at_limit or has_cause(result.verdict, Cause.HANDLER_NOT_RUN, Cause.TOO_LARGE):
                 yield EditResult("undecided", name_of(result))
             elif result.status != "holds":  # also if it could no longer have failed
                 yield EditResult("caught", name_of(result))
