@@ -223,3 +223,31 @@ def test_the_search_continues_from_the_states_of_a_scenario():
     found = violation_near(model, [trace], ["nothing_is_paid"], 1)
     assert found.name == "nothing_is_paid"
     assert violation_near(compile_text(SAVINGS).model, [trace], ["nothing_is_paid"], 0.01) is None
+
+
+DEAD_HANDLER = """\
+protocol Docs
+request Submit
+request Reset
+request Delete(is_owner: bool)
+role Forum single never crashes:
+    submitted: bool
+    published: bool
+    deleted: bool
+    timer publish
+    on request Submit when not submitted:
+        submitted := true
+        arm publish
+    on timeout publish when submitted: published := true
+    on request Reset when published and not submitted:
+        disarm publish
+        unreachable
+    on request Delete(is_owner) when is_owner: deleted := true
+safety ordered: Forum.published implies Forum.submitted
+eventually appears: Forum.submitted leads to Forum.published
+"""
+
+
+@pytest.mark.ci
+def test_a_handler_that_is_proved_unreachable_catches_no_edit():
+    assert verdict(DEAD_HANDLER, "treat `is_owner` as true")[0] == "unclaimed"
