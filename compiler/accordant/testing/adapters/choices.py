@@ -8,11 +8,13 @@ cannot cause a false violation.
 
 from __future__ import annotations
 
+import operator
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, is_dataclass
+from functools import partial
 from typing import Any, Final, NoReturn, TypeAlias, TypeVar
 
 from accordant_runtime.calls import fields
@@ -98,31 +100,36 @@ def every_run(
 
 @contextmanager
 def any_tie(module: Module) -> Iterator[None]:
-    """Let `first … by` choose any of the least elements, in the runs of the body.
+    """Let `first … by`, `min` and `max` choose any of the best elements, in the runs of the body.
 
-    The language allows each, but the generated code calls `min`, which takes the first.
+    The language allows each, but the generated code calls Python's functions, which take the first.
     """
     names = vars(module)
     if "min" in names:
         yield
         return
-    names["min"] = _least
+    names["min"] = partial(_best, min, operator.lt)
+    names["max"] = partial(_best, max, operator.gt)
     try:
         yield
     finally:
-        del names["min"]
+        del names["min"], names["max"]
 
 
-def _least(*arguments: Any, **options: Any) -> Any:
+def _best(
+    plain: Callable[..., Any], beats: Callable[[Any, Any], Any], *arguments: Any, **options: Any
+) -> Any:
     choices = _CURRENT.get()
-    if choices is None or options.keys() != {"key"} or len(arguments) != 1:
-        return min(*arguments, **options)
+    if choices is None or "key" not in options or len(arguments) != 1:
+        return plain(*arguments, **options)
     keyed = [(options["key"](element), element) for element in arguments[0]]
-    least = min((key for key, _ in keyed if not has_time(key)), default=None)
-    keyed = [(key, element) for key, element in keyed if has_time(key) or key == least]
-    # Each comparison of times is a choice, so finding the least first would try all their orders.
+    if not keyed:
+        return plain((), **options)
+    best = plain((key for key, _ in keyed if not has_time(key)), default=None)
+    keyed = [(key, element) for key, element in keyed if has_time(key) or key == best]
+    # Each comparison of times is a choice, so finding the best first would try all their orders.
     own, element = choices.pick(keyed)
-    if any(key < own for key, _ in keyed):
+    if any(beats(key, own) for key, _ in keyed):
         raise _Excluded
     return element
 
