@@ -120,7 +120,7 @@ def test_a_result_is_packed_and_may_name_any_node() -> None:
     on = {"module": owners(), "service": "Owners"}
     assert called(place, "take", "k", "stranger", **on) == "stranger"
     assert called(place, "lambda", "k", True, **on) is None
-    with pytest.raises(Unknown, match="returned a `int`"):
+    with pytest.raises(Unknown, match=r"returned an `int`, which is not of the declared type `.+`"):
         called(place, "take", "k", 5, **on)
     place.lambda_ = lambda key, flag: False
     with pytest.raises(Unknown, match="returned a `bool`"):

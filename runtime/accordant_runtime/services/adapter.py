@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import keyword
+import os
 import re
 import sys
 import traceback
@@ -33,7 +34,23 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, stored_variables
 from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.services.state_rows import READ, RowChecker, Stored, fill
-from accordant_runtime.types import NodeShape, Shape, within
+from accordant_runtime.types import (
+    BoolShape,
+    ClassShape,
+    EnumShape,
+    IntegerShape,
+    IntShape,
+    ListShape,
+    MapShape,
+    NodeShape,
+    OpaqueShape,
+    OptionShape,
+    SetShape,
+    Shape,
+    TupleShape,
+    UnionShape,
+    within,
+)
 from accordant_runtime.user_modules import import_user_module
 from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.messages import Checker
@@ -96,11 +113,51 @@ async def read(reading: Reading, place: str) -> Role:
 def _why_not_made(error: Exception, place: object) -> str:
     if isinstance(error, ModuleNotFoundError):
         return f"no module `{error.name}`; it must be in the current directory or on PYTHONPATH"
+    raised = f"making its adapter raised {_described(error, place)}"
+    if _lacks_django_settings(error):
+        return (
+            f"{raised}; Django has no settings: set the environment variable "
+            "DJANGO_SETTINGS_MODULE to the name of your settings module"
+        )
     return (
-        f"making its adapter raised {_described(error, place)}; the exception's text is not "
-        "shown, since it may have a password: see this error's `adapter_error`, or call the "
-        "factory with a node's name in a running event loop"
+        f"{raised}; the exception's text is not shown, since it may have a password. To see it, "
+        "call the factory yourself; a program also has it in this error's `adapter_error`"
     )
+
+
+def _lacks_django_settings(error: Exception) -> bool:
+    conf: Any = sys.modules.get("django.conf")
+    return (
+        type(error).__name__ == "ImproperlyConfigured"
+        and conf is not None
+        and not conf.settings.configured
+        and not os.environ.get("DJANGO_SETTINGS_MODULE")
+    )
+
+
+def _python_type(shape: Shape) -> str:
+    """Return the type that a method must return, as an annotation has it."""
+    match shape:
+        case BoolShape():
+            return "bool"
+        case IntShape() | IntegerShape():
+            return "int"
+        case NodeShape():
+            return "str"
+        case OpaqueShape(name=name) | UnionShape(name=name):
+            return name
+        case EnumShape(enum=class_) | ClassShape(make=class_):
+            return str(class_.__name__)
+        case TupleShape(parts=parts):
+            return f"tuple[{', '.join(map(_python_type, parts))}]"
+        case OptionShape(content=content):
+            return f"{_python_type(content)} | None"
+        case SetShape(element=element):
+            return f"frozenset[{_python_type(element)}]"
+        case ListShape(element=element):
+            return f"tuple[{_python_type(element)}, ...]"
+        case MapShape():
+            return f"FrozenMap[{_python_type(shape.key)}, {_python_type(shape.value)}]"
 
 
 def _report(error: BaseException, caller: Caller) -> None:
@@ -172,8 +229,11 @@ class Adapter:
             if result is None:
                 return None
         kind = type(result).__name__
-        wrong = "which is not of the declared type" if declared.result else "and should return None"
-        raise self._unknown(operation, f"returned a `{kind}`, {wrong}")
+        article = "an" if kind.lower().startswith(tuple("aeio")) else "a"
+        wrong = "and should return None"
+        if declared.result is not None:
+            wrong = f"which is not of the declared type `{_python_type(declared.result)}`"
+        raise self._unknown(operation, f"returned {article} `{kind}`, {wrong}")
 
     async def outputs(self) -> list[Message] | None:
         """Return the real system's record of outputs; None if the adapter offers none."""
