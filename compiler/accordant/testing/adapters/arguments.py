@@ -89,6 +89,10 @@ class Drawing:
         ]
         return Call(operation, tuple(arguments))
 
+    def has_keys(self, operation: str, parameter: str) -> bool:
+        """Whether the numbers in a parameter serve as keys."""
+        return (operation, parameter) in self._keys
+
     def _value(
         self, shape: Shape, drawn: Any, seen: Sequence[Shaped], parameter: tuple[str, str]
     ) -> Any:

@@ -8,11 +8,10 @@ alike, one is kept. The plan follows from the seed alone, so a schedule can be r
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Hashable, Iterable, Sequence
-from dataclasses import dataclass
-from enum import Enum
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
-from itertools import count, product
+from itertools import count, product, zip_longest
 from random import Random
 from typing import Any, Final, NamedTuple
 
@@ -23,10 +22,10 @@ from accordant_runtime.services.state_rows import Row, rows_in
 from accordant_runtime.types import IntegerShape, IntShape, OpaqueShape, Shape, within
 
 from accordant.testing.adapters.arguments import Call, Drawing, Shaped, is_placeholder, mapped
-from accordant.testing.adapters.choices import parts_of
 from accordant.testing.adapters.footprints import ABSENT, Footprint
 from accordant.testing.adapters.rehearsal import Rehearsal, Step
 from accordant.testing.adapters.snapshots import Comparison
+from accordant.testing.adapters.turns import Detour, Limit, Limits, detour, path, rough
 
 _STATES: Final = 20
 """How many states are explored, besides two for each operation."""
@@ -37,18 +36,24 @@ _DRAWS: Final = 16
 _WALK: Final = 6
 """The length of a random sequence of calls."""
 
+_STARTS: Final = 3
+"""From how many starts each kind of limit or detour is looked for."""
+
 
 @dataclass(frozen=True, slots=True)
 class Case:
     """After the calls of `setup`, one of the `calls` is disturbed, or two of them race.
 
-    `effects` says which of them have one. `probes` read what they write.
+    `effects` says which of them have one. `probes` read what they write. A pair may have to be at
+    a `limit`. Three calls are a held one and a `detour`.
     """
 
     setup: tuple[Call, ...]
     calls: tuple[Call, ...]
     effects: tuple[bool, ...]
     probes: tuple[Call, ...]
+    limit: Limit | None = None
+    detour: Detour | None = None
 
 
 class _State(NamedTuple):
@@ -67,8 +72,9 @@ class _Candidate(NamedTuple):
 class Plan:
     """The cases of a service, of which the most telling come first.
 
-    `singles` have each behaviour of an operation, and `faults` each kind of effect. `is_separate`
-    says that every call has touched only rows whose keys have one of its schedule's new values.
+    `singles` have each behaviour of an operation, and `faults` each kind of effect. `turns` are the
+    races at limits and with detours. `is_separate` says that every call has touched only rows whose
+    keys have one of its schedule's new values.
     """
 
     def __init__(self, declaration: Declaration, seed: int) -> None:
@@ -85,7 +91,11 @@ class Plan:
         self.has_outputs = any(one.steps[0].footprint.outputs for one in alone)
         self.singles = self._cases(_spread(_best(alone, self._behaviour)))
         self.faults = self._cases(_spread(_best(alone, _kind_of_effect)))
-        self.races = self._cases(self._races(states))
+        pairs = self._pairs(states)
+        self.races = self._cases(self._races(states, pairs))
+        self.limits = Limits(self.rehearsal, self.drawing)
+        turns = zip_longest(self._at_limits(pairs), self._detours(states))
+        self.turns = [case for pair in turns for case in pair if case is not None]
 
     def walk(self, number: int) -> list[Call]:
         """Return a random sequence of calls."""
@@ -193,13 +203,14 @@ class Plan:
         rows = rows_in(self._declaration, step.after, written)
         return (
             step.call.operation,
-            _rough(step.call.arguments),
-            _rough(step.call.result),
-            frozenset((row[0], _rough(value)) for row, value in step.footprint.read.items()),
-            frozenset((row[0], _rough(rows.get(row, ABSENT))) for row in step.footprint.written),
+            rough(step.call.arguments),
+            rough(step.call.result),
+            frozenset((row[0], rough(value)) for row, value in step.footprint.read.items()),
+            frozenset((row[0], rough(rows.get(row, ABSENT))) for row in step.footprint.written),
         )
 
-    def _races(self, states: Sequence[_State]) -> list[_Candidate]:
+    def _pairs(self, states: Sequence[_State]) -> dict[Hashable, list[_Candidate]]:
+        """Return the pairs of calls of which one affects the other, by their kinds."""
         alike: dict[Hashable, list[_Candidate]] = defaultdict(list)
         for state in states:
             steps = self._distinct(state)
@@ -208,6 +219,11 @@ class Plan:
                 if writer is other or writer.footprint.affects(other.footprint):
                     for pair in ((writer, other), (other, writer)):
                         alike[_kind_of_race(*pair)].append(_Candidate(state, pair))
+        return alike
+
+    def _races(
+        self, states: Sequence[_State], alike: Mapping[Hashable, list[_Candidate]]
+    ) -> list[_Candidate]:
         found: dict[Hashable, _Candidate] = {}
         for kind, candidates in alike.items():
             for one in sorted(candidates, key=_cost_of)[:4]:
@@ -216,6 +232,86 @@ class Plan:
         races = _spread([*found.values(), *self._idle_races(states, found.values())])
         operations = self._declaration.operations
         return _covering(races, (name for name, one in operations.items() if one.changes))
+
+    def _at_limits(self, alike: Mapping[Hashable, list[_Candidate]]) -> list[Case]:
+        """Return a case for each pair of operations with a limit. Equal calls come first."""
+        found: dict[Hashable, Case] = {}
+        # An amount of 0 or less needs the shortest setup, but uses nothing up.
+        races = [
+            race
+            for candidates in alike.values()
+            for race in sorted(candidates, key=lambda one: _cost_of(one)[::-1])[:_STARTS]
+        ]
+        for race in sorted(races, key=lambda race: not _is_twice(race)):
+            kind = _operations(race), _is_twice(race), _written(race.steps[0])
+            if kind in found or _idle(race):
+                continue
+            for limit in self.limits.of(race.state.code, [step.call for step in race.steps]):
+                if limit.renamed is not None and not limit.setup:  # the race is there already
+                    continue
+                if moved := self._moved(race.state, limit):
+                    [case] = self._cases([moved])
+                    found[kind] = replace(case, limit=limit)
+                    break
+        return list(found.values())
+
+    def _moved(self, state: _State, limit: Limit) -> _Candidate | None:
+        setup = self.rehearsal.steps(state.code, limit.setup)
+        if setup is None:
+            return None
+        code = setup[-1].after if setup else state.code
+        first, second = (self.rehearsal.step(code, call) for call in limit.calls)
+        if first is None or second is None:
+            return None
+        return _Candidate(_State((*state.setup, *limit.setup), code, []), (first, second))
+
+    def _detours(self, states: Sequence[_State]) -> list[Case]:
+        """Return a case for each kind of detour. Those that outdate an effect come first."""
+        starts: Counter[Hashable] = Counter()
+        found: dict[tuple[tuple[str, ...], Detour], _Candidate] = {}
+        for state in sorted(states, key=lambda state: _cost(state.setup)):
+            steps = self._distinct(state)
+            writers = [_Candidate(state, (step,)) for step in steps if step.footprint.written]
+            for writer in _best(writers, _kind_of_effect):
+                starts[_kind_of_effect(writer)] += 1
+                if starts[_kind_of_effect(writer)] > _STARTS:
+                    continue
+                [leaving] = writer.steps
+                turned = [
+                    step
+                    for step in steps
+                    if leaving.footprint.affects(step.footprint)
+                    and path(self.rehearsal.step(leaving.after, step.call)) != path(step)
+                ]
+                followers = self._followers(state, leaving) if turned else []
+                for taking, held in product(followers, turned):
+                    one = _Candidate(state, (held, leaving, taking))
+                    if kind := detour(self.rehearsal, state.code, [s.call for s in one.steps]):
+                        found.setdefault((_operations(one), kind), one)
+        turns: Counter[Hashable] = Counter()
+        ranked: list[tuple[tuple[bool, int, bool], Case]] = []
+        for (operations, kind), one in sorted(found.items(), key=lambda item: item[0][1]):
+            [case] = self._cases([one])
+            rank = not kind.has_effect, turns[operations[0], kind.has_effect], kind.is_restored
+            ranked.append((rank, replace(case, detour=kind)))
+            turns[operations[0], kind.has_effect] += 1
+        return [case for _, case in sorted(ranked, key=lambda pair: pair[0])]
+
+    def _followers(self, state: _State, first: Step) -> list[Step]:
+        """Return calls for which another makes way in a row, and which need none of its results."""
+        seen = self.rehearsal.seen(state.code, state.setup)
+        seen += self.rehearsal.argument_values(first.call) * 3
+        changing = [name for name, one in self._declaration.operations.items() if one.changes]
+        calls = [self.drawing.call(name, seen) for name in changing for _ in range(2 * _DRAWS)]
+        steps = filter(None, (self.rehearsal.step(first.after, c) for c in dict.fromkeys(calls)))
+        kept: dict[Hashable, Step] = {}
+        for step in sorted(steps, key=lambda step: _cost([step.call])):
+            if {*step.footprint.written} & {*first.footprint.written}:
+                # Whether the same owner comes back decides what a stale write does.
+                shared = tuple(value in first.call.arguments for value in step.call.arguments)
+                kept.setdefault((step.call.operation, _written(step), shared), step)
+        before = partial(self.rehearsal.step, state.code)
+        return [step for step in kept.values() if path(before(step.call)) != path(step)]
 
     def _distinct(self, state: _State) -> list[Step]:
         """Return two calls for each behaviour on the same rows, which may write other values."""
@@ -286,19 +382,12 @@ def _numbered(number: int, shape: Shape, value: Any) -> Any:
     return number if isinstance(shape, IntShape | IntegerShape) else value
 
 
-def _rough(value: Any) -> Hashable:
-    """Return a value without what seldom decides a path: names, and the sizes of numbers."""
-    if value is None or value is ABSENT or isinstance(value, bool | Enum):
-        return value
-    if isinstance(value, int):
-        return "positive" if value > 0 else "negative" if value else "zero"
-    if isinstance(value, frozenset | dict):
-        return "some" if value else "empty"
-    return type(value), tuple(map(_rough, parts_of(value)[:6]))
-
-
 def _operations(candidate: _Candidate) -> tuple[str, ...]:
     return tuple(step.call.operation for step in candidate.steps)
+
+
+def _is_twice(race: _Candidate) -> bool:
+    return race.steps[0].call == race.steps[1].call
 
 
 def _written(step: Step) -> frozenset[str]:
@@ -310,7 +399,7 @@ def _kind_of_effect(candidate: _Candidate) -> Hashable:
     [step] = candidate.steps
     footprint = step.footprint
     if not footprint.has_effect:
-        return step.call.operation, _rough(step.call.result)
+        return step.call.operation, rough(step.call.result)
     rows = frozenset((row[0], footprint.read.get(row) is ABSENT) for row in footprint.written)
     return step.call.operation, rows, bool(footprint.outputs)
 

@@ -68,6 +68,12 @@ class Rehearsal:
             steps.append(step)
         return steps
 
+    def argument_values(self, call: Call) -> list[Shaped]:
+        """Return all values within a call's arguments."""
+        shapes = self.declaration.operations[call.operation].parameters.values()
+        pairs = zip(shapes, call.arguments, strict=True)
+        return [value for pair in pairs for value in _ordered(*pair)]
+
     def result_values(self, call: Call) -> list[Shaped]:
         """Return all values within a call's result."""
         shape = self.declaration.operations[call.operation].result
@@ -77,9 +83,7 @@ class Rehearsal:
         """Return the values in some answered calls, and in variables such as a version."""
         values: list[Shaped] = []
         for call in calls:
-            shapes = self.declaration.operations[call.operation].parameters.values()
-            for shape, argument in zip(shapes, call.arguments, strict=True):
-                values += _ordered(shape, argument)
+            values += self.argument_values(call)
             values += self.result_values(call)
         for name, shape in self.declaration.variables.items():
             if not layout_of(shape).keys and not isinstance(shape, ListShape):

@@ -7,14 +7,16 @@ planned calls may then do nothing.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
 from accordant_runtime.contract import Role
 
 from accordant.testing.adapters.arguments import Call, Names
-from accordant.testing.adapters.plan import Case
+from accordant.testing.adapters.plan import Case, Plan
 from accordant.testing.adapters.rehearsal import Rehearsal
 from accordant.testing.adapters.session import Session
+from accordant.testing.adapters.turns import detour
 
 _TRIES: Final = 150
 
@@ -30,8 +32,8 @@ def repaired(session: Session, names: Names, case: Case) -> Case | None:
     operations = session.declaration.operations
     changing = [name for name, one in operations.items() if one.changes]
     planned = [names.real(call) for call in case.calls]
-    if _fits(rehearsal, session.guess, planned, case):
-        return Case((), tuple(planned), case.effects, case.probes)
+    if fitted := _fitted(session.plan, session.guess, [], planned, case):
+        return fitted
     for attempt in range(_TRIES):
         state = session.guess
         setup: list[Call] = []
@@ -41,13 +43,30 @@ def repaired(session: Session, names: Names, case: Case) -> Case | None:
                 state = step.after
                 setup.append(step.call)
         seen = rehearsal.seen(state, [*session.recent, *setup] if attempt % 2 else setup)
-        calls = []
+        calls: dict[object, Call] = {}  # equal calls stay equal
         for call in planned:
             drawn = names.real(drawing.call(call.operation, seen))
             pairs = zip(call.arguments, drawn.arguments, strict=True)
-            calls.append(Call(call.operation, tuple(map(random.choice, pairs))))
-        if _fits(rehearsal, state, calls, case):
-            return Case(tuple(setup), tuple(calls), case.effects, case.probes)
+            calls[call[:2]] = Call(call.operation, tuple(map(random.choice, pairs)))
+        if fitted := _fitted(session.plan, state, setup, [calls[c[:2]] for c in planned], case):
+            return fitted
+    return None
+
+
+def _fitted(
+    plan: Plan, state: Role, setup: Sequence[Call], calls: Sequence[Call], case: Case
+) -> Case | None:
+    """Return the case with other calls, if these do in a state what it has planned."""
+    found = replace(case, setup=tuple(setup), calls=tuple(calls))
+    if case.detour is not None:
+        return found if detour(plan.rehearsal, state, calls) == case.detour else None
+    if not _fits(plan.rehearsal, state, calls, case):
+        return None
+    if case.limit is None:
+        return found
+    for limit in plan.limits.of(state, calls):
+        if limit.renamed == case.limit.renamed:
+            return replace(found, setup=(*setup, *limit.setup), calls=limit.calls)
     return None
 
 
