@@ -18,6 +18,7 @@ import accordant
 import psutil
 import psycopg
 import pytest
+import redis
 from accordant_common.processes import python
 
 from examples.jobs.stand_in import payment_server
@@ -35,7 +36,7 @@ HOME = "python:tests.services.checked"
 @pytest.fixture(scope="module")
 def modules(tmp_path_factory):
     folder = tmp_path_factory.mktemp("modules")
-    for name in ("stock", "tickets", "notes"):
+    for name in ("stock", "tickets", "notes", "wallet", "rooms", "seats"):
         write_module(name, folder)
     return folder
 
@@ -184,6 +185,60 @@ def test_a_repeated_write_undoes_a_later_one(modules, redis_port):
     assert check(f"{HOME}.on_redis:SingleSet", **options).ok
 
 
+@pytest.mark.skipif(REDIS_SERVER is None, reason="needs redis-server")
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("spec", "service", "wrong", "right"),
+    [
+        ("wallet", "Ledger", "WalletChecksFirst", "Wallet"),
+        ("rooms", "Lobby", "RoomsChecksFirst", "Rooms"),
+        ("seats", "Holds", "GetThenDelete", "Seats"),
+    ],
+    ids=["amount", "capacity", "detour"],
+)
+def test_a_decision_is_turned_while_its_call_is_held(
+    spec, service, wrong, right, modules, redis_port
+):
+    with redis.Redis(port=redis_port) as client:
+        client.set("balance", 1234)  # as earlier schedules leave it
+    check = partial(accordant.check_adapter, modules / f"{spec}_module.py", service)
+    options = {"relay": f"127.0.0.1:{redis_port}", "rounds": 1, "stall": 0.01, "processes": 1}
+    result = check(f"{HOME}.turns_redis:{wrong}", **options)
+    assert (result.status, result.data["schedule"][:5]) == ("violation", "turn1"), result.text
+    again = check(f"{HOME}.turns_redis:{right}", **options, schedule=result.data["schedule"])
+    assert again.ok, again.text
+
+
+def test_a_stopped_server_is_named():
+    with socket.socket() as stopped:
+        stopped.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{stopped.getsockname()[1]}"
+        with pytest.raises(accordant.UsageError, match=f"^{address} refuses connections.*--relay"):
+            payments("python:never:imported", relay=address)
+
+
+@pytest.mark.ci
+def test_a_stopped_default_server_is_named(modules, monkeypatch):
+    monkeypatch.syspath_prepend(modules)
+    with socket.socket() as stopped:
+        stopped.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{stopped.getsockname()[1]}"
+        monkeypatch.setenv("DATABASE_URL", f"postgresql://{address}/test")
+        place = f"{HOME}.stock_sql:Right"
+        result = run("check-adapter", modules / "stock_module.py", "Store", place)
+    assert (result.code, f"{address} refuses connections" in result.err) == (2, True), result.err
+
+
+@pytest.mark.ci
+def test_missing_django_settings_are_named(modules, tmp_path, monkeypatch):
+    monkeypatch.delenv("DJANGO_SETTINGS_MODULE", raising=False)
+    (tmp_path / "unset.py").write_text("import django\ndjango.setup()")
+    arguments = "check-adapter", str(modules / "seats_module.py"), "Holds", "python:unset:make"
+    command = python("accordant.command.main", *arguments, "--processes", "1")
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+    assert (done.returncode, "DJANGO_SETTINGS_MODULE" in done.stderr) == (2, True), done.stderr
+
+
 DJANGO_TEST = """
 import sys, accordant, django
 from django.db import connection
@@ -261,6 +316,8 @@ def test_a_pass_says_what_was_not_tried(provider):
     last = payments(payments_http.Right, relay=provider).text.splitlines()[-1]
     assert f"separate processes (name the factory by its URL, {HOME}.payments_http:Right)" in last
     assert "faults" not in last
+    assert "Not tried, among other things: " in last
+    assert "error replies, such as HTTP 503 (make the test server fail" in last
 
 
 @pytest.mark.ci
@@ -270,6 +327,8 @@ def test_a_relay_that_no_call_uses_is_no_pass(provider):
         result = payments(payments_http.Right, relay=f"127.0.0.1:{other.getsockname()[1]}")
         assert (result.exit_code, result.data["reason"]) == (3, "relay")
         assert f"add --relay {provider.removeprefix('http://')}" in result.text
+        with other.accept()[0] as probe:
+            assert probe.recv(1) == b""
         with pytest.raises(BlockingIOError):
             other.accept()
 

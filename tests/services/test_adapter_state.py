@@ -4,16 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
+from collections import Counter
 from functools import cache
 from itertools import cycle
 from random import Random
+from types import SimpleNamespace
 
 import accordant
 import pytest
 from accordant.conformance.sequential import cloned
 from accordant.pipeline.files.modules import emitted, module_of
-from accordant.testing.adapters.history import check_calls
+from accordant.testing.adapters.arguments import Names, Supply
+from accordant.testing.adapters.history import Unexplained, check_calls
+from accordant.testing.adapters.judges import Basis, Finding, SharedJudge
 from accordant.testing.adapters.plan import Plan
+from accordant.testing.adapters.snapshots import Comparison
+from accordant.testing.adapters.trials import Look, Made, Trial
+from accordant.testing.adapters.verdicts import why_unknown
 from accordant_runtime.history.operation import Operation
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.services.declaration import Declaration
@@ -192,6 +200,76 @@ def test_first_may_choose_any_of_the_least(answer, is_legal):
     calls = [Operation("c", "add", one, 2 * n, 2 * n + 1) for n, one in enumerate(arguments)]
     calls.append(Operation("c", "peek", (), 10, 11, answer))
     assert (check_calls(declared(QUEUE), calls) is None) == is_legal
+
+
+@pytest.mark.parametrize(
+    ("best", "ranks"),
+    [("max", (2, 2, 1)), ("min", (1, 1, 2))],
+    ids=["max", "min"],
+)
+def test_min_and_max_may_choose_any_of_the_best(best, ranks):
+    peek = f"peek(other: Key): Key = {best}(open, key=lambda key: rank[key], default=other)"
+    text = QUEUE.replace("peek(): option Key = first key in open by rank[key]", peek)
+    declaration = declared(text.replace("S.peek()", "S.peek(key)"))
+    calls = [Operation("c", "peek", ("d",), 0, 1, "d")]
+    for n, one in enumerate(zip("abc", ranks, strict=True), 1):
+        calls.append(Operation("c", "add", one, 2 * n, 2 * n + 1))
+    for answer in "abc":
+        last = Operation("c", "peek", ("d",), 10, 11, answer)
+        assert (check_calls(declaration, [*calls, last]) is None) == (answer != "c")
+
+
+@pytest.mark.parametrize("is_settled", [False, True])
+def test_cut_calls_may_all_land_late_unless_their_connections_have_ended(is_settled):
+    declaration = declared((HERE / "tickets.accord").read_text())
+    comparison = Comparison(declaration, ("issued", "tickets"), {})
+    judge = SharedJudge(Basis(comparison, {("issued",): 0}, False, 100_000))
+
+    def begin(*cut):
+        return Trial("fault1", Names(declaration, Supply({})), cut={*cut}, is_settled=is_settled)
+
+    for time, customer in ((10, "a"), (20, "b")):
+        trial = begin(time)
+        unchanged = Look(trial, "c", time + 1, time + 2, {}, Counter(), True)
+        cut = Made(trial, Operation("c", "issue", (customer,), time))
+        assert judge.take([cut, unchanged]) is None
+    finding = judge.take([Made(begin(), Operation("c", "issue", ("c",), 30, 31, 3))])
+    assert (finding is not None) == is_settled
+
+
+def test_bytes_in_place_of_text_are_named():
+    def shown(variables):
+        return variables | {"seen": {key.encode() for key in variables["seen"]}}
+
+    result = check(SEPARATE, InMemory(declared(SEPARATE), shown))
+    assert re.search(r"read_state has returned b'key-\w+' \(bytes\), .* \(str\)", result.text)
+    assert "outputs" not in result.text
+
+
+def test_a_schedule_that_depends_on_chance_says_so():
+    class Racy(InMemory):
+        async def refill(self, key, amount):
+            before = self.code
+            await asyncio.sleep(0)
+            self.code = cloned(before)
+            self.declaration.run(self.code, "refill", (key, amount))
+
+    result = check(SEPARATE, Racy(declared(SEPARATE)))
+    assert "depends on chance" in result.text.splitlines()[-2]
+    again = check(SEPARATE, InMemory(declared(SEPARATE)), schedule=result.data["schedule"])
+    assert "that chance did not bring" in again.text
+    assert "outputs" not in again.text
+
+
+def test_what_a_failed_opening_has_left_is_no_violation():
+    finding = Finding(None, Unexplained((), ()))
+    declaration = declared((HERE / "tickets.accord").read_text())
+    session = SimpleNamespace(variables=(), declaration=declaration, is_separate=False)
+    ran = SimpleNamespace(finding=finding, session=session, has_opened=True)
+    for has_leftovers, reason in ((False, None), (True, "leftovers")):
+        assert (
+            why_unknown(SimpleNamespace(run=ran, makers={}, has_leftovers=has_leftovers)) == reason
+        )
 
 
 @pytest.mark.ci

@@ -1,6 +1,11 @@
 """The documents of `check-history` and `check-adapter`."""
 
+from typing import Final
+
 from accordant.document.common import Document, Record
+
+BY_CHANCE: Final = ("burst", "crowd")
+"""How the names of an adapter's schedules begin in which chance decides the order."""
 
 
 class ShownOperation(Record, frozen=True):

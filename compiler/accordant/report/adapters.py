@@ -7,7 +7,7 @@ from typing import Final
 
 from accordant_common.text_files import printable
 
-from accordant.document.histories import AdapterCheck
+from accordant.document.histories import BY_CHANCE, AdapterCheck
 from accordant.report.ci.outcome import Outcome, Result
 from accordant.report.text.plurals import plural
 
@@ -15,6 +15,9 @@ _REASONS: Final = {
     "start": "a single caller already got a result that the declaration does not allow. If the "
     "service was empty, the adapter is wrong: it may have lost a write. Otherwise empty the "
     "service, and run this again",
+    "leftovers": "no order was found, but the check had begun again after its first calls failed, "
+    "and those may have left data. Empty the service, and give the adapter the method "
+    "`read_state`, or avoid the failures with --relay or --processes 1",
     "silent": "no operation that the spec calls has a result, and no state or output was compared, "
     "so even an adapter that does nothing would pass; give it the method `read_state`",
     "unanswered": "most calls had an unknown outcome, or no call of some operation was answered",
@@ -47,8 +50,10 @@ def adapter_lines(run: AdapterCheck) -> Iterator[str]:
     yield f"  unknown      {sum(run.unknown.values()):,}"
     for reason, number in list(run.unknown.items())[:3]:
         yield printable(f"    {number:,} times: {reason}")
-    outputs = "compared" if run.outputs_compared else "not compared: there is no record of them"
-    yield f"  outputs      {outputs}"
+    if run.outputs_compared:
+        yield "  outputs      compared"
+    elif "outputs" in run.untried:
+        yield "  outputs      not compared: there is no record of them"
     state = f"compared: {', '.join(run.compared)}" if run.compared else "not compared"
     yield f"  state        {state}"
     yield f"  start        {'read' if run.start_read else 'assumed to be the initial state'}"
@@ -65,7 +70,8 @@ def _verdict(run: AdapterCheck) -> str:
         missed = f". Not tried: {run.untried['faults']}" if "faults" in run.untried else ""
         return printable(f"unknown: {_REASONS[run.reason]}{missed}")
     if run.status != "violation":
-        untried = f". Not tried: {'; '.join(run.untried.values())}" if run.untried else ""
+        listed = "; ".join(run.untried.values())
+        untried = f". Not tried, among other things: {listed}" if listed else ""
         return printable(f"no violation in these calls; that is a test, not a proof{untried}")
     start = "" if run.start_read else " or began with data that they read"
     return f"violation: no order explains these calls, unless the service had other users{start}"
@@ -75,6 +81,8 @@ def _schedule_lines(run: AdapterCheck) -> Iterator[str]:
     for step in run.steps:
         yield printable(f"  {step:.400}")
     if run.repeat is not None:
+        if run.schedule is not None and run.schedule.startswith(BY_CHANCE):
+            yield "this race depends on chance: the command may need several runs to show it again"
         yield printable(f"to repeat it: {run.repeat}")
 
 

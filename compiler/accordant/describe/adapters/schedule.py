@@ -5,17 +5,21 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import is_dataclass
+from itertools import islice
 from typing import Any, Final, cast
 
 from accordant_runtime.calls import fields
 from accordant_runtime.history.operation import Operation
 from accordant_runtime.payloads import unpack
+from accordant_runtime.services.adapter import RECORD
+from accordant_runtime.services.state_rows import READ, layout_of
+from accordant_runtime.types import OpaqueShape, Shape, within
 
 from accordant.document.histories import ShownCall
 from accordant.testing.adapters.check import Check
 from accordant.testing.adapters.choices import Time
 from accordant.testing.adapters.footprints import ABSENT
-from accordant.testing.adapters.history import OPTIONAL, OUTPUTS, STATE
+from accordant.testing.adapters.history import OPTIONAL, OUTPUTS, STATE, values_of
 from accordant.testing.adapters.judges import Finding
 from accordant.testing.adapters.relay import Action, Part
 from accordant.testing.adapters.snapshots import Snapshot
@@ -61,7 +65,7 @@ def steps_of(check: Check, finding: Finding) -> list[str]:
     lines = [f"earlier  {_call(check, one)}{_outcome(check, one)}" for one in earlier[-_EARLIER:]]
     timed = [*_timed(check, calls, finding.trial.events)]
     lines += [line for _, line in sorted(timed, key=lambda pair: pair[0])]
-    return [*lines, *_conclusion(check, finding)]
+    return [*lines, *_conclusion(check, finding), *islice(_other_types(check, finding), 1)]
 
 
 def _timed(
@@ -98,7 +102,7 @@ def _act(event: Event) -> str:
 
 def _conclusion(check: Check, finding: Finding) -> Iterator[str]:
     found = finding.unexplained
-    for row, here, before in finding.strays[:_ROWS]:
+    for row, here, before in () if found.calls else finding.strays[:_ROWS]:
         change = f"from {_text(before)} to {_text(here)}"
         yield f"no call concerns {_row(row)}, yet it has changed {change}"
     for one in found.calls:
@@ -109,6 +113,37 @@ def _conclusion(check: Check, finding: Finding) -> Iterator[str]:
         nearest = min(map(snapshot.differences, found.states), key=len, default=[])
         for row, here, there in sorted(nearest, key=lambda one: _row(one[0]))[:_ROWS]:
             yield f"{_row(row)} is {_text(here)}, where the nearest valid order has {_text(there)}"
+
+
+def _other_types(check: Check, finding: Finding) -> Iterator[str]:
+    """Yield a line for each opaque value that has come back with the same text in another type."""
+    declaration = check.declaration
+    given: dict[str, object] = {}
+    returned: list[tuple[str, Shape, Any]] = []
+    for call in finding.history:
+        arguments, results = values_of(declaration, call)
+        opaque = (unpack(value) for shape, value in arguments if isinstance(shape, OpaqueShape))
+        given.update((_spelling(value), value) for value in opaque)
+        source = {STATE: READ, OUTPUTS: RECORD}.get(call.name, call.name)
+        returned += [(source, *result) for result in results]
+    for row, here, _ in finding.strays:
+        layout = layout_of(declaration.variables[row[0]])
+        parts = [*zip(layout.keys, row[1:], strict=True), (layout.value, here)]
+        shown = (part for part in parts if part[1] is not ABSENT)
+        returned += [(READ, *value) for part in shown for value in within(*part)]
+    for source, shape, packed in returned:
+        if isinstance(shape, OpaqueShape):
+            value = unpack(packed)
+            own = given.get(_spelling(value), value)
+            if type(own) is not type(value):
+                yield (
+                    f"{source} has returned {value!r} ({type(value).__name__}), where the calls "
+                    f"had {own!r} ({type(own).__name__}); these are different values"
+                )
+
+
+def _spelling(value: object) -> str:
+    return value.decode(errors="replace") if isinstance(value, bytes) else str(value)
 
 
 def _is_look(call: Operation) -> bool:

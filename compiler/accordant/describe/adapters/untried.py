@@ -6,9 +6,10 @@ import sys
 from collections.abc import Iterable, Iterator
 from typing import Final
 
+from accordant.document.histories import BY_CHANCE
 from accordant.testing.adapters.check import Check, OneProcess, Run
 from accordant.testing.adapters.redirect import UNIX_SOCKET
-from accordant.testing.adapters.schedules import MOST_POINTS
+from accordant.testing.adapters.schedules import MOST_POINTS, ROUNDS_PER_TURN
 from accordant.testing.adapters.verdicts import is_start_read
 
 _ONE_PROCESS: Final[dict[OneProcess, str]] = {
@@ -20,12 +21,22 @@ _ONE_PROCESS: Final[dict[OneProcess, str]] = {
     "memory": "the adapter keeps its state in memory, which no two nodes share",
 }
 
+_ERRORS: Final = (
+    "error replies, such as HTTP 503 (make the test server fail now and then, before and after it "
+    "has acted)"
+)
+"""The relay parses nothing, so it cannot make up a reply."""
+
 
 def untried(check: Check, run: Run) -> dict[str, str]:
     """Return a phrase for each technique that was missing, by the technique's name."""
     if check.options.schedule is not None:
-        return {"schedules": "any other schedule (leave out --schedule)"}
-    return dict([*_of_arrangement(check, run), *_of_state(check, run), *_of_cases(check, run)])
+        others = "any other schedule (leave out --schedule)"
+        if check.options.schedule.startswith(BY_CHANCE):
+            others += ", and the orders of this one that chance did not bring (run it again)"
+        return {"schedules": others}
+    missing = [*_of_arrangement(check, run), *_of_state(check, run), *_of_cases(check, run)]
+    return dict(missing, errors=_ERRORS)
 
 
 def _of_arrangement(check: Check, run: Run) -> Iterator[tuple[str, str]]:
@@ -74,6 +85,8 @@ def _of_cases(check: Check, run: Run) -> Iterator[tuple[str, str]]:
     plan = run.session.plan
     schedules = run.schedules
     needed = max(len(plan.singles), len(plan.races), len(plan.faults) if run.relayed else 0)
+    if run.relayed:
+        needed = max(needed, (len(plan.turns) - 1) * ROUNDS_PER_TURN + 1)
     if needed > check.options.rounds:
         yield "rounds", f"the cases after round {check.options.rounds} (--rounds {needed})"
     if schedules.unreached:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import math
 import os
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
@@ -24,9 +26,14 @@ from accordant.testing.adapters.plan import Plan
 from accordant.testing.adapters.processes import CallerProcess
 from accordant.testing.adapters.redirect import Redirect
 from accordant.testing.adapters.relay import Relay
-from accordant.testing.adapters.schedules import Schedules
+from accordant.testing.adapters.schedules import ROUNDS_PER_TURN, Schedules
 from accordant.testing.adapters.session import Session, Stop
-from accordant.testing.adapters.systems import Address, default_systems, named_systems
+from accordant.testing.adapters.systems import (
+    DEFAULT_VARIABLE,
+    Address,
+    default_systems,
+    named_systems,
+)
 
 OneProcess: TypeAlias = Literal["asked", "object", "module", "django", "opening", "memory"]
 """Why all callers run in the check's own process."""
@@ -75,7 +82,10 @@ class Run:
 
 
 class Check:
-    """A check, whose latest `run` can be read even if it was cancelled."""
+    """A check, whose latest `run` can be read even if it was cancelled.
+
+    It `has_leftovers` if an earlier run has made calls, whose effects the latest does not know.
+    """
 
     def __init__(
         self,
@@ -91,6 +101,7 @@ class Check:
         self.makers = makers
         self.options = options
         self.run: Run | None = None
+        self.has_leftovers = False
         self._deadline = deadline
         self._progress = progress
         self._plan: Plan | None = None
@@ -108,6 +119,9 @@ class Check:
         while arrangement is not None:
             async with AsyncExitStack() as stack:
                 arrangement = await self._attempt(arrangement, stack)
+            # An adapter's memory has ended with its processes.
+            if arrangement is not None and arrangement.one_process != "memory":
+                self.has_leftovers |= self.run is not None and bool(self.run.session.trials)
 
     async def _refuse_used_place(self) -> None:
         """Even a state without rows may be one on which nodes wait for work."""
@@ -138,6 +152,9 @@ class Check:
         """Run the check. Return a plainer arrangement if this one does not suit the place."""
         relay = Relay(arrangement.systems)
         stack.callback(relay.close)
+        if self.options.relay:  # a default system may be one that the adapter never uses
+            await asyncio.to_thread(relay.probe)
+            self._refuse_stopped(relay)
         groups = await self._groups(arrangement, relay, stack)
         options = self.options
         callers = {f"caller{n + 1}": groups[n % len(groups)] for n in range(options.callers)}
@@ -150,12 +167,12 @@ class Check:
             await session.open(options.search)
             await schedules.open()
             calls = sum(len(trial.calls) for trial in session.trials)
-            if 2 * session.failures.total() > calls and (plainer := self._plainer(run)):
+            if 2 * session.failures.total() > calls and (plainer := self._plainer(run, relay)):
                 return plainer
             run.has_opened = True
             await self._rounds(run)
         except (ServiceError, Unknown):
-            if run.has_opened or (plainer := self._plainer(run)) is None:
+            if run.has_opened or (plainer := self._plainer(run, relay)) is None:
                 raise
             return plainer
         except Stop as stop:
@@ -166,8 +183,16 @@ class Check:
             return replace(arrangement, systems=(), one_process="memory")
         return None
 
-    def _plainer(self, run: Run) -> Arrangement | None:
+    def _refuse_stopped(self, relay: Relay) -> None:
+        """The adapter's own errors would name only the relay's port."""
+        for system, why in sorted(relay.down.items()):
+            named = DEFAULT_VARIABLE if is_adapter(self.place) else "the URL"
+            source = "--relay" if self.options.relay else named
+            raise ServiceError(f"{system} {why}; start the test server, or correct {source}")
+
+    def _plainer(self, run: Run, relay: Relay) -> Arrangement | None:
         """Return what to try after the place could not be opened, or has answered few calls."""
+        self._refuse_stopped(relay)
         arrangement = run.arrangement
         is_default = not self.options.relay
         if run.relayed and is_default:
@@ -213,9 +238,12 @@ class Check:
         if options.schedule is not None:
             await run.schedules.repeat(options.schedule)
             return
+        turns = min(len(run.session.plan.turns), math.ceil(options.rounds / ROUNDS_PER_TURN))
         for index in range(options.rounds):
             self._progress(index, options.rounds, f"{len(run.session.trials):,} schedules")
             await run.schedules.round(index)
+            if index < turns:
+                await run.schedules.turn(index)
         races = min(options.rounds, len(run.session.plan.races))
         for index in range(races):
             self._progress(index, races, "delaying requests that the adapter repeats")

@@ -124,7 +124,7 @@ class SeparateJudge:
             found = part.ordering.extend(part.history[part.judged :], self._basis.steps)
             part.judged = len(part.history)
             if found is not None:
-                return Finding(part.trial, found, part.history)
+                return Finding(part.trial, found, part.history, strays.strays if strays else ())
         return strays
 
     def shows_effect(self, operation: str) -> bool:
@@ -195,10 +195,10 @@ class SharedJudge:
     The search starts again at each look that has shown the whole state. A call without an answer
     may take effect at any later time, also in a later window.
 
-    A search that allows this to all the calls that the relay has cut would never end. Each of them
-    has ended in its caller, and its connection was closed on both sides. So a violation is reported
-    unless the history is explained by letting one more of those calls take effect after its trial.
-    A call for which that was needed keeps this freedom.
+    A search that allows this to all the calls that the relay has cut would never end. So they are
+    first taken to end with their trials, and then all but one of them. A violation rests on that
+    only for trials that have settled, in which the server has closed the connection too. The cut
+    calls of the others get all freedom first. A call for which that was needed keeps it.
     """
 
     def __init__(self, basis: Basis) -> None:
@@ -295,18 +295,27 @@ class SharedJudge:
             and call.invoked not in self._late
         ]
         first: Unexplained | None = None
-        for late in [None, *reversed(cut)]:
-            ended = {call.invoked for call in cut if call is not late}
+        starts = [call.invoked for call in reversed(cut)]
+        for late in self._late_sets(starts):
+            ended = set(starts) - late
             ordering = self._basis.ordering(window.start, passed=window.passed)
             found = ordering.extend(list(self._history(ended)), self._basis.steps)
             if found is None:
                 self._ordering = ordering
-                self._late.update([late.invoked] if late else [])
+                self._late |= late
                 return None
             first = first or found
             if found.reason is not None:
                 return replace(first, reason=found.reason)
         return first
+
+    def _late_sets(self, starts: Sequence[int]) -> Iterator[set[int]]:
+        """Yield the sets of cut calls that may take effect late, the cheapest searches first."""
+        yield set()
+        yield from ({start} for start in starts)
+        if unsettled := {start for start in starts if not self._trials[start].is_settled}:
+            yield unsettled
+            yield from (unsettled | {start} for start in starts if start not in unsettled)
 
     def _history(self, ended: set[int]) -> Iterator[Operation]:
         """Yield the window's calls, of which some have `ended` with their trials."""

@@ -103,12 +103,14 @@ class Relay:
     """Listens for each of the `systems`, and connects to nothing else.
 
     `routes` has its port for each of their addresses. `used` are the systems that were asked for.
-    `counted` has the numbers of all requests and replies.
+    `counted` has the numbers of all requests and replies. `down` says why a system has not accepted
+    its latest connection.
     """
 
     def __init__(self, systems: Iterable[Address]) -> None:
         self.routes: dict[Address, int] = {}
         self.used: set[Address] = set()
+        self.down: dict[Address, str] = {}
         self.counted = Counter(dict.fromkeys(Part, 0))
         self._lock = threading.Lock()
         self._trap: Trap | None = None
@@ -133,6 +135,29 @@ class Relay:
         """How many connections wait for a server, and not for a trap."""
         with self._lock:
             return sum(link.is_asking and link.trap is None for link in self._links)
+
+    @property
+    def is_quiet(self) -> bool:
+        """Whether the servers have answered every request, or closed its connection."""
+        with self._lock:
+            return not any(link.is_busy for link in self._links)
+
+    def probe(self) -> None:
+        """Connect to each system and send nothing, to see which are `down`."""
+        for system in self._listeners.values():
+            with suppress(OSError):
+                self.connected(system).close()
+
+    def connected(self, system: Address) -> socket.socket:
+        """Return a connection to a system, or note that it is `down` and raise `OSError`."""
+        try:
+            server = _connected(system)
+        except (OSError, UnicodeError) as error:  # the latter is for a malformed name
+            is_refused = isinstance(error, ConnectionRefusedError)
+            self.down[system] = "refuses connections" if is_refused else "cannot be reached"
+            raise OSError from None
+        self.down.pop(system, None)
+        return server
 
     def close(self) -> None:
         """Stop listening, and close all connections."""
@@ -202,10 +227,15 @@ class _Link:
         self._is_cut = False
         self._has_replied = threading.Event()
 
+    @property
+    def is_busy(self) -> bool:
+        trap = self.trap
+        return self.is_asking or (trap is not None and not trap.over.done())
+
     def serve(self) -> None:
         try:
             with suppress(OSError):
-                server = _connected(self.system)
+                server = self._relay.connected(self.system)
                 self._sockets.append(server)
                 for one in self._sockets:
                     one.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -284,17 +314,19 @@ class _Link:
 
 def _connected(system: Address) -> socket.socket:
     """Connect with the base class's method, which a `Redirect` in this process leaves alone."""
+    failure = OSError()
     for family, kind, protocol, _, address in socket.getaddrinfo(*system, type=socket.SOCK_STREAM):
         server = socket.socket(family, kind, protocol)
         try:
             server.settimeout(_CONNECTING)
             socket.SocketType.connect(server, address)
-        except OSError:
+        except OSError as error:
             server.close()
+            failure = failure if isinstance(failure, ConnectionRefusedError) else error
         else:
             server.settimeout(None)
             return server
-    raise ConnectionRefusedError
+    raise failure
 
 
 def _shut(one: socket.socket, how: int) -> None:

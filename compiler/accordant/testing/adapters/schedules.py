@@ -36,6 +36,9 @@ _OPENINGS: Final = 3
 _CHANCE: Final = 4
 """Where the relay can do more, only one in so many rounds has schedules that depend on chance."""
 
+ROUNDS_PER_TURN: Final = 5
+"""So many rounds pay for one race at a limit or with a detour."""
+
 _WAITS: Final = 10
 """For how many times its patience a call may go on while another is held."""
 
@@ -46,7 +49,7 @@ _REPEATS: Final = 20
 """How often a schedule that was asked for is run, since it may depend on chance."""
 
 _NAME: Final = re.compile(
-    r"(opening|walk|single|burst|crowd|race|inner|fault|late|stall)([1-9]\d{0,5})"
+    r"(opening|walk|single|burst|crowd|race|turn|inner|fault|late|stall)([1-9]\d{0,5})"
     r"(?:-(hold|lose|delay)-(request|reply)([1-9]\d{0,5}))?"
 )
 
@@ -118,6 +121,12 @@ class Schedules:
         if 2 * self._session.failures.total() > calls:
             raise give_up(self._session.trials[-1], "unanswered")
 
+    async def turn(self, index: int) -> None:
+        """Hold a call at a limit, or during a detour, at each of its replies."""
+        if self._relay.used:
+            await self._each(self._turn, index, Action.HOLD, Part.REPLY, is_brief=True)
+            await self._look()
+
     async def overtake(self, index: int) -> None:
         """Delay each request in a race whose first operation was answered in spite of a cut.
 
@@ -157,13 +166,19 @@ class Schedules:
         }
         disturbed: dict[str, Callable[[int, Point], Awaitable[object]]] = {
             "race": self._race,
+            "turn": self._turn,
             "inner": self._inner,
             "fault": self._fault,
             "late": self._late,
             "stall": lambda index, point: self._stalls([(index, point)]),
         }
         plan = self._plan
-        cases = {"single": plan.singles, "race": plan.races, "inner": plan.races}
+        cases = {
+            "single": plan.singles,
+            "race": plan.races,
+            "inner": plan.races,
+            "turn": plan.turns,
+        }
         cases |= {"fault": plan.faults, "late": plan.races, "stall": plan.faults}
         if found := _NAME.fullmatch(name):
             kind = found[1]
@@ -235,22 +250,28 @@ class Schedules:
     # --- races -----------------------------------------------------------------------------------
 
     async def _each(
-        self, run: Callable[[int, Point], Awaitable[bool]], index: int, action: Action, part: Part
+        self,
+        run: Callable[[int, Point], Awaitable[bool]],
+        index: int,
+        action: Action,
+        part: Part,
+        *,
+        is_brief: bool = False,
     ) -> int:
         """Run a case at each point, while it may have a later one. Return how many there were."""
         done = 0
-        for number in self._numbers(index):
+        for number in self._numbers(self._is_early(index) and not is_brief):
             done += 1
             if not await run(index, Point(action, part, number)):
                 break
         return done
 
-    def _numbers(self, index: int) -> Iterator[int]:
+    def _numbers(self, is_early: bool) -> Iterator[int]:
         """Yield the points of a call. Later rounds skip the middle of a handshake."""
         number = 1
         while number <= MOST_POINTS:
             yield number
-            number += 1 if self._is_early(index) else max(1, self._rest_of_handshake)
+            number += 1 if is_early else max(1, self._rest_of_handshake)
         self.has_endless_call = True
 
     def _is_early(self, index: int) -> bool:
@@ -258,22 +279,25 @@ class Schedules:
         return index < len(self._session.declaration.operations)
 
     async def _race(self, index: int, point: Point) -> bool:
-        return await self._pair(f"race{index + 1}", index, point, self._second)
+        return await self._pair(f"race{index + 1}", self._plan.races[index], point, self._second)
+
+    async def _turn(self, index: int, point: Point) -> bool:
+        return await self._pair(f"turn{index + 1}", self._plan.turns[index], point, self._second)
 
     async def _inner(self, index: int, point: Point) -> bool:
         """Race two calls through one adapter, as the tasks of one node do."""
-        return await self._pair(f"inner{index + 1}", index, point, self._first)
+        return await self._pair(f"inner{index + 1}", self._plan.races[index], point, self._first)
 
     async def _late(self, index: int, point: Point) -> bool:
         """Let the other call come between a retry and the request that it replaces."""
-        return await self._pair(f"late{index + 1}", index, point, self._second)
+        return await self._pair(f"late{index + 1}", self._plan.races[index], point, self._second)
 
-    async def _pair(self, name: str, index: int, point: Point, other: str) -> bool:
-        """Keep a part of one call while the other runs. Return whether it may have a later one."""
+    async def _pair(self, name: str, planned: Case, point: Point, other: str) -> bool:
+        """Keep a part of one call while the others run. Return whether it may have a later one."""
         session = self._session
-        trial, case = await self._prepared(_with_point(name, point), self._plan.races[index])
+        trial, case = await self._prepared(_with_point(name, point), planned)
         calls = [] if case is None else [trial.names.real(call) for call in case.calls]
-        if case is None or not (session.allows(*calls) and session.allows(*reversed(calls))):
+        if case is None or not (session.allows(*calls) and session.allows(*calls[1:], calls[0])):
             await self._end()
             return False
         is_cut = point.action is Action.DELAY
@@ -286,10 +310,10 @@ class Schedules:
             if has_sprung and is_cut:
                 await self._until_blocked(started.task, calls[0])
             if has_sprung:
-                tasks.append(asyncio.create_task(session.call(trial, other, calls[1])))
+                tasks.append(asyncio.create_task(self._in_turn(trial, other, calls[1:])))
                 # Only in the held call's own process can a lock keep the other from the relay.
                 waits = _WAITS // 5 if other == self._first else _WAITS
-                await self._until_blocked(tasks[-1], calls[1], waits)
+                await self._until_blocked(tasks[-1], calls[1], waits * len(calls[1:]))
         finally:
             replies = self._relay.counted[Part.REPLY]
             self._release(started)
@@ -304,6 +328,13 @@ class Schedules:
             await self._probe(trial, case)
         await self._end()
         return has_more
+
+    async def _in_turn(self, trial: Trial, caller: str, calls: Sequence[Call]) -> bool:
+        """Make calls until one has no answer, and return whether all had one."""
+        for call in calls:
+            if not await self._session.call(trial, caller, call):
+                return False
+        return True
 
     async def _until_blocked(
         self, task: asyncio.Task[bool], call: Call, waits: int = _WAITS
@@ -321,7 +352,7 @@ class Schedules:
     async def _faults(self, index: int) -> None:
         """Lose each reply until a call gets through, and then each of that call's requests."""
         numbers: list[int] = []
-        for number in self._numbers(index):
+        for number in self._numbers(self._is_early(index)):
             trap = await self._fault(index, Point(Action.LOSE, Part.REPLY, number))
             if trap is None:
                 return
@@ -391,6 +422,7 @@ class Schedules:
         self.patient |= any(one.trial.abandoned for one in stalled)
         for trial, caller, _, _, afterwards in prepared:
             await self._calls(trial, [caller], afterwards)
+            trial.is_settled = self._relay.is_quiet
         await self._look()
 
     # --- parts of schedules ----------------------------------------------------------------------
@@ -467,6 +499,7 @@ class Schedules:
 
     async def _end(self) -> None:
         """End a trial. If the next one cannot change its rows, it can share a later look."""
+        self._session.trials[-1].is_settled = self._relay.is_quiet
         if not self._session.is_separate:
             await self._look()
 

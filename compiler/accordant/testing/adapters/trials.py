@@ -28,7 +28,8 @@ class Trial:
     """One run of the schedule with some `name`. Times count the events of the whole check.
 
     `cut` has the starts of the calls that the relay has deprived of their answers.
-    `abandoned` has those of the calls that have timed out, and may still be running.
+    `abandoned` has those of the calls that have timed out, and may still be running. It
+    `is_settled` if the servers were seen to answer each request, or close its connection, in time.
     """
 
     name: str
@@ -37,6 +38,7 @@ class Trial:
     events: list[Event] = field(default_factory=list)
     cut: set[int] = field(default_factory=set)
     abandoned: set[int] = field(default_factory=set)
+    is_settled: bool = False
 
 
 class Made(NamedTuple):

@@ -34,6 +34,8 @@ def why_unknown(check: Check) -> str | None:
     if run.finding is not None:
         # The user's own values, and rows that all trials share, may be those of an earlier run.
         may_be_old = not is_start_read(run) and (check.makers or not run.session.is_separate)
+        if may_be_old and check.has_leftovers:
+            return run.finding.unexplained.reason or "leftovers"
         is_early = may_be_old and not run.has_opened
         return run.finding.unexplained.reason or ("start" if is_early else None)
     session = run.session
