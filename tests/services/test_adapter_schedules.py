@@ -209,6 +209,27 @@ def test_a_decision_is_turned_while_its_call_is_held(
     assert again.ok, again.text
 
 
+@pytest.mark.skipif(REDIS_SERVER is None, reason="needs redis-server")
+@pytest.mark.slow
+def test_limits_and_detours_are_reached_in_a_row_that_has_grown(modules, redis_port):
+    with redis.Redis(port=redis_port) as client:
+        client.set("balance", 1234)
+    arguments = modules / "wallet_module.py", "Ledger", f"{HOME}.turns_redis:Wallet"
+    result = accordant.check_adapter(
+        *arguments, relay=f"127.0.0.1:{redis_port}", rounds=21, stall=0.01
+    )
+    assert result.ok, result.text
+    assert not result.data["untried"].keys() & {"unreached", "rounds"}, result.text
+
+
+@pytest.mark.skipif(REDIS_SERVER is None, reason="needs redis-server")
+@pytest.mark.ci
+def test_bytes_are_named_after_several_looks(modules, redis_port):
+    arguments = modules / "seats_module.py", "Holds", f"{HOME}.turns_redis:ShowsBytes"
+    result = accordant.check_adapter(*arguments, relay=f"127.0.0.1:{redis_port}", processes=1)
+    assert "(bytes), where the calls had 'seat-" in result.text
+
+
 def test_a_stopped_server_is_named():
     with socket.socket() as stopped:
         stopped.bind(("127.0.0.1", 0))

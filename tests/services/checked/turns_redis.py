@@ -79,6 +79,12 @@ class Seats(Connected):
         return {"holder": self.redis.hgetall("holds")}
 
 
+class ShowsBytes(Seats):
+    def read_state(self):
+        holds = self.redis.hgetall("holds").items()
+        return {"holder": {seat.encode(): buyer.encode() for seat, buyer in holds}}
+
+
 class GetThenDelete(Seats):
     """Of two overlapping releases, one can delete the hold of the next buyer."""
 

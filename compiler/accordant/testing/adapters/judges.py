@@ -109,14 +109,15 @@ class SeparateJudge:
         if self._supply.has_repeated:
             raise NotSeparate
         parts: dict[_Part, None] = {}
-        strays: Finding | None = None
+        strays: list[Finding] = []
         for entry in entries:
             parts[part := self._part(entry.trial)] = None
             self._unseen[part] = None
             if isinstance(entry, Made):
                 part.history.append(entry.call)
             else:
-                strays = self._distribute(entry) or strays
+                if (stray := self._distribute(entry)) is not None:
+                    strays.append(stray)
                 parts.update(self._unseen)
                 self._unseen = {}
         # The latest trial that has run is to blame for a change to the rows of an earlier one.
@@ -124,8 +125,9 @@ class SeparateJudge:
             found = part.ordering.extend(part.history[part.judged :], self._basis.steps)
             part.judged = len(part.history)
             if found is not None:
-                return Finding(part.trial, found, part.history, strays.strays if strays else ())
-        return strays
+                rows = [row for stray in strays for row in stray.strays]
+                return Finding(part.trial, found, part.history, rows)
+        return strays[-1] if strays else None
 
     def shows_effect(self, operation: str) -> bool:
         """Whether some trial would be unexplained if an operation did nothing."""

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from accordant_runtime.calls import draws
 from accordant_runtime.contract import Role
 
 from accordant.testing.adapters.arguments import Call, Names
@@ -19,6 +20,27 @@ from accordant.testing.adapters.session import Session
 from accordant.testing.adapters.turns import detour
 
 _TRIES: Final = 150
+
+
+def clearing(session: Session, names: Names, case: Case) -> list[Call]:
+    """Return a call that uses up what earlier trials have left, if a detour needs that first."""
+    plan = session.plan
+    # The real names of `fresh` values are known only after the setup has run.
+    if case.detour is None or draws(session.declaration.module):
+        return []
+    setup = [names.real(call) for call in case.setup]
+    calls = [names.real(call) for call in case.calls]
+
+    def suits(state: Role) -> bool:
+        steps = plan.rehearsal.steps(state, setup)
+        if steps is None:
+            return False
+        return detour(plan.rehearsal, steps[-1].after if steps else state, calls) == case.detour
+
+    if suits(session.guess):
+        return []
+    draining = (step for call in calls for step in plan.limits.draining(session.guess, call))
+    return next(([step.call] for step in draining if suits(step.after)), [])
 
 
 def repaired(session: Session, names: Names, case: Case) -> Case | None:

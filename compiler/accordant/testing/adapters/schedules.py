@@ -23,7 +23,7 @@ from accordant_runtime.services.identity import stored_variables
 from accordant.testing.adapters.arguments import Call
 from accordant.testing.adapters.plan import Case
 from accordant.testing.adapters.relay import Action, Part, Point, Relay, Trap
-from accordant.testing.adapters.repairs import repaired
+from accordant.testing.adapters.repairs import clearing, repaired
 from accordant.testing.adapters.session import Session, give_up
 from accordant.testing.adapters.trials import Event, Trial
 
@@ -434,6 +434,8 @@ class Schedules:
         session = self._session
         trial = session.begin(name)
         callers = [caller or self._first]
+        if not session.is_separate:
+            await self._calls(trial, callers, clearing(session, trial.names, case))
         await self._calls(trial, callers, case.setup)
         if session.is_separate:
             return trial, case

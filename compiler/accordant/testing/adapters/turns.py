@@ -113,6 +113,19 @@ class Limits:
             yield from self._by_amount(state, own, calls)
             yield from self._by_repeating(state, own, calls)
 
+    def draining(self, state: Role, call: Call) -> Iterator[Step]:
+        """Yield calls like one with an effect, but with other keys and the greatest amount."""
+        for keys in self._key_sets(call):
+            if not all(isinstance(shape, OpaqueShape) for shape, _ in keys):
+                continue
+            own = self._rehearsal.step(state, self._twin(call, keys))
+            if own is None or not own.footprint.has_effect:
+                continue
+            for amount in self._values(own.call, are_keys=False):
+                if (greatest := self._greatest(state, own, amount)) is not None:
+                    raised = self._replaced(own.call, {amount: greatest})
+                    yield from filter(None, [self._rehearsal.step(state, raised)])
+
     def _by_amount(self, state: Role, own: Step, calls: Sequence[Call]) -> Iterator[Limit]:
         for amount in self._values(own.call, are_keys=False):
             if (greatest := self._greatest(state, own, amount)) is None:
