@@ -122,7 +122,7 @@ def test_all_formats_have_the_same_steps(tmp_path, capsys):
     assert [s["accordant::step"] for s in trace["states"][1:]] == steps(claim["execution"]["text"])
     assert trace["states"][-1]["Valve.is_open"] == {"#map": [["Valve", True]]}
     assert "late effect of Valve.set_open(true)" in page.read_text(encoding="utf-8")
-    assert [one["place"]["line"] for one in document["assumptions"]] == [13, 8, 8]
+    assert [one["place"]["line"] for one in document["assumptions"]] == [13, 8, 8, 8]
 
 
 def calls(*events, cuts=()):

@@ -68,6 +68,17 @@ def of_model(model: Model) -> list[Assumed]:
     return list(dict.fromkeys(found))
 
 
+def of_start(model: Model) -> Iterator[Assumed]:
+    """Yield that each service begins in its initial state, which an audit of its rows can replace.
+
+    Only the report of `verify` has these. The header of a module and a certificate describe a proof
+    from the initial state by definition, and are compared with those that were made earlier.
+    """
+    for name in model.services:
+        meaning = f"{name} begins in its initial state, or with rows that pass `accordant audit`"
+        yield Assumed(_keyword(model, name, "service"), f"service {name}", meaning)
+
+
 def of_claim(model: Model, claim: Eventuality | Possibility, *, proved: bool) -> list[str]:
     """Return what a liveness claim assumes besides, each as `assumes TOPIC: …`."""
     if isinstance(claim, Possibility):

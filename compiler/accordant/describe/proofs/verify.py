@@ -21,7 +21,7 @@ from accordant.describe.proofs.open_claims import undecided
 from accordant.diagnostics import Diagnostic, Span
 from accordant.document import proofs as doc
 from accordant.document.common import Exclusion, Execution, Witness
-from accordant.model.assumptions import Assumed, of_claim, of_model, written
+from accordant.model.assumptions import Assumed, of_claim, of_model, of_start, written
 from accordant.model.claims import assertions_of
 from accordant.model.layout import symbols_in
 from accordant.model.system import Axiom, Eventuality, Linearizability, Model, Possibility
@@ -70,7 +70,7 @@ def verification(
         for result in report.obligations
         if cause_of(result.verdict) in doc.SOLVER_CAUSES
     }
-    assumed = of_model(model)
+    assumed = [*of_model(model), *of_start(model)]
     profile = None
     if report.profile is not None:
         from accordant.describe.proofs.profile import profile_of
