@@ -54,6 +54,7 @@ ARGUMENTS = {
     "python -m benchmarks.atomic_commit": "--rounds 1 --transfers 5",
     "python -m benchmarks.mapreduce": "--files 1",
     "python -m benchmarks.calls": "--rows 5 --rounds 1",
+    "python -m benchmarks.audit": "--rows 100",
     "python -m benchmarks.ledger": "--size 100 --rounds 1",
     "python -m benchmarks.submit": "--rows 5 --rounds 1",
     "python -m benchmarks.kv --profile": "--seconds 0.5",

@@ -2,6 +2,7 @@ from accordant_common.errors import AccordantError
 from accordant_runtime.load import LoadError
 
 from accordant.api.functions import (
+    audit,
     build,
     check_adapter,
     check_history,
@@ -17,6 +18,7 @@ from accordant.api.functions import (
 )
 from accordant.api.results import (
     AdapterResult,
+    AuditResult,
     BuildResult,
     Claim,
     CoverageResult,
@@ -46,6 +48,7 @@ from accordant.validation.result import Check, Difference
 __all__ = [
     "AccordantError",
     "AdapterResult",
+    "AuditResult",
     "BuildResult",
     "Check",
     "Claim",
@@ -72,6 +75,7 @@ __all__ = [
     "UsageError",
     "ValidateResult",
     "VerifyResult",
+    "audit",
     "build",
     "check_adapter",
     "check_history",

@@ -17,6 +17,7 @@ from tests.embedding.tallies import logged
 from tests.features.live_upgrades.versions import build
 from tests.services import changes
 from tests.services.changes import ORDERS
+from tests.services.test_audit import STOCK
 from tests.services.test_change_deployments import PLACES, modules, on_place, order
 from tests.services.test_databases import call, declared
 from tests.services.test_indexes import identity_of
@@ -101,6 +102,19 @@ def test_a_node_checks_the_claims_and_records_the_override(deployed, monkeypatch
     assert "accepted as violated: small" in record(url)
     with start(new, role="Web", services={"Shop": url}):
         assert [entry["upgrades"] for entry in logged(capsys, WARNING)] == [[record(url)]]
+
+
+@pytest.mark.ci
+def test_the_check_includes_derived_lemmas(tmp_path):
+    """The old version has let a negative quantity in, which breaks no claim of the new one."""
+    text = STOCK.read_text()
+    old, new = modules(tmp_path, edited(text, ("quantity <= 0 or ", "")), text, proved=None)
+    url = f"sqlite:///{tmp_path}/s.db"
+    call(declared(old), url, "reserve", "lamp", "return-1", -3)
+    result = run(
+        "node", new.__file__, "--role", "Shop", "--service", f"Store={url}", "--unproved-upgrade"
+    )
+    assert (result.code, "fails at Store.holds[return-1]." in result.err) == (2, True), result.err
 
 
 def test_a_local_cluster_that_is_down_upgrades_its_services(deployed, tmp_path):

@@ -12,6 +12,7 @@ from accordant.api.calls import Callback, calling, run
 from accordant.api.result_cache import ResultCache
 from accordant.api.results import (
     AdapterResult,
+    AuditResult,
     BuildResult,
     CoverageResult,
     ExploreResult,
@@ -27,6 +28,7 @@ from accordant.api.results import (
 from accordant.options.kinds import PathLike, path_of
 from accordant.options.settings import (
     AdapterSettings,
+    AuditSettings,
     BuildSettings,
     CheckProofSettings,
     CoverageSettings,
@@ -433,6 +435,31 @@ def check_adapter(
     source = module if isinstance(module, ModuleType) else _spec(module)
     given = source, service, place, values or {}
     return cast(AdapterResult, run(pipeline, given, settings, progress))
+
+
+def audit(
+    spec: PathLike | ModuleType,
+    services: Mapping[str, object],
+    *,
+    parameters: Mapping[str, int] | str | None = None,
+    constants: PathLike | None = None,
+    timeout: float = AuditSettings.timeout,
+    jobs: int | None = None,
+    cache: bool | PathLike = True,
+    progress: Callback | None = None,
+) -> AuditResult:
+    """Check that the safety proof of a spec applies to the rows that its services have now.
+
+    This proves the spec, reads the rows, and evaluates all claims and lemmas on them. It writes
+    nothing to the services. `spec` may also be a generated module whose spec is unchanged.
+
+    `services` says where each service runs, as for `start`. An adapter needs a method `read_state`.
+    """
+    settings = AuditSettings.of(locals())
+    from accordant.pipeline.audit.command import audit as pipeline
+
+    source = spec if isinstance(spec, ModuleType) else _spec(spec)
+    return cast(AuditResult, run(pipeline, (source, services), settings, progress))
 
 
 def _spec(given: PathLike) -> Path:

@@ -465,6 +465,19 @@ class AdapterResult(Result):
     outputs_compared: bool
 
 
+class AuditResult(Result):
+    """The result of `audit`.
+
+    `rows` has the number of rows that were read, for each service. `properties` has the status of
+    each claim and lemma, and `data` also has the offending keys.
+    """
+
+    command = "audit"
+    status: Literal["holds", "violation", "not covered", "unknown", "nothing checked"]
+    rows: Mapping[str, int]
+    properties: Mapping[str, str]
+
+
 def result_of(document: common.Document, extras: Extras) -> Result:
     """Return a document as the result of its function."""
     kind, attributes = _attributes(document, dict(extras.objects))
@@ -476,7 +489,7 @@ def result_of(document: common.Document, extras: Extras) -> Result:
 
 def _attributes(d: common.Document, own: dict[str, Any]) -> tuple[type[Result], dict[str, Any]]:
     """Return the class of a document's result, and its attributes; `own` are no data."""
-    from accordant.document import coverage, histories, modules, proofs, runs
+    from accordant.document import audit, coverage, histories, modules, proofs, runs
 
     match d:
         case proofs.Verification():
@@ -520,5 +533,8 @@ def _attributes(d: common.Document, own: dict[str, Any]) -> tuple[type[Result], 
             return HistoryResult, dict(own, operations=d.operations, drawing=drawing)
         case histories.AdapterCheck():
             return AdapterResult, dict(own, calls=d.calls, outputs_compared=d.outputs_compared)
+        case audit.Audit():
+            properties = {one.name: one.status for one in d.properties}
+            return AuditResult, dict(own, rows=d.rows, properties=properties)
         case _:
             raise TypeError(f"no function returns a {type(d).__name__}")

@@ -169,6 +169,23 @@ def check_history(options: Namespace) -> int:
     return shown.exit_code
 
 
+def audit(options: Namespace) -> int:
+    """Run `accordant audit`."""
+    from accordant_runtime.groups import is_label
+
+    from accordant.pipeline.audit.command import audit
+
+    names = options.services[::2]
+    urls = options.services[1::2]
+    is_url = without_passwords(str(options.file)) != str(options.file)  # a report would quote it
+    if is_url or len(names) != len(urls) or not all(map(is_label, names)):
+        raise UsageError("the arguments are SPEC SERVICE URL [SERVICE URL …], in this order")
+    if twice := [name for name in names if names.count(name) > 1]:
+        raise UsageError(f"{twice[0]} is given twice")
+    given = options.file, dict(zip(names, urls, strict=True))
+    return _run(options, "audit", audit, given, settings.AuditSettings)
+
+
 def check_adapter(options: Namespace) -> int:
     """Run `accordant check-adapter`."""
     from accordant.pipeline.check_adapter import check_adapter

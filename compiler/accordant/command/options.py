@@ -32,7 +32,7 @@ _GROUPS = {
     "learn": "guide explain library example",
     "write specs": "check fmt step show export",
     "model check and prove": "coverage explore infer check-proof validate",
-    "operate": "cluster members state indexes certs",
+    "operate": "cluster members state audit indexes certs",
     "test real systems": "torture check-trace check-history check-adapter",
 }
 """The commands in the order of the help. The others are listed as tools."""
@@ -247,6 +247,26 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         kinds=[settings.HistorySettings],
         html=True,
     ).add_argument("file", type=Path, metavar="HISTORY")
+    audit = add(
+        "audit",
+        help="check that the proof of a spec applies to the rows that its services have",
+        description=(
+            "Read the rows of services, and evaluate the whole invariant of the spec's safety "
+            "proof on them: the claims, and all written, derived and inferred lemmas. It changes "
+            "nothing. Exit code 0: the proof applies; 1: rows violate a claim, or the proof does "
+            "not cover them; 2: invalid input; 3: unknown; 4: there are no rows, or no claim is "
+            "about them."
+        ),
+        kinds=[settings.AuditSettings],
+        html=False,
+    )
+    audit.add_argument("file", type=library.spec, metavar="SPEC", help="a spec or its module")
+    audit.add_argument(
+        "services",
+        nargs="+",
+        metavar="SERVICE URL",
+        help="a service, and the URL at which the nodes use it; repeat both for further services",
+    )
     adapter = add(
         "check-adapter",
         help="test an adapter of a service for linearizability",

@@ -134,7 +134,7 @@ class SharedRows:
         ]
         for key in product(*choices):
             columns = (0 if column == OTHER else column for column in key)
-            arguments = [_decoded(flat, shape, columns) for flat, shape in self._keys]
+            arguments = [decoded(flat, shape, columns) for flat, shape in self._keys]
             if self._spread:
                 arguments[:1] = arguments[0]
             yield from self._store(self._stored, self._value(*arguments), key).items()
@@ -146,11 +146,11 @@ def initial_integers(model: Model) -> set[int]:
     return {0, *(term.value for term in terms if isinstance(term, Number))}
 
 
-def _decoded(flat: Flat, shape: Shape, columns: Iterator[Any]) -> Any:
+def decoded(flat: Flat, shape: Shape, columns: Iterator[Any]) -> Any:
     """Return the module's value that has these columns."""
     match flat, shape:
         case Product(), TupleShape() | ClassShape():
-            parts = [_decoded(f, s, columns) for f, s in zip(flat.parts, shape.parts, strict=True)]
+            parts = [decoded(f, s, columns) for f, s in zip(flat.parts, shape.parts, strict=True)]
             return shape.make(*parts) if isinstance(shape, ClassShape) else tuple(parts)
         case Variant(), OptionShape() | UnionShape():
             tag, value = next(columns), None
@@ -158,7 +158,7 @@ def _decoded(flat: Flat, shape: Shape, columns: Iterator[Any]) -> Any:
             for label, case, own in zip(flat.labels, flat.cases, shapes, strict=True):
                 payload = list(islice(columns, len(leaves(case))))
                 if label == tag:
-                    value = _decoded(case, own, iter(payload))
+                    value = decoded(case, own, iter(payload))
             return value
         case _, EnumShape(enum=enum):
             return enum(next(columns))

@@ -5,7 +5,7 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from accordant.document import coverage, histories, modules, proofs, runs
+from accordant.document import audit, coverage, histories, modules, proofs, runs
 from accordant.document.common import SCHEMA_VERSION, Error, Record
 
 Printed: TypeAlias = (
@@ -24,6 +24,7 @@ Printed: TypeAlias = (
     | runs.Torture
     | histories.HistoryCheck
     | histories.AdapterCheck
+    | audit.Audit
     | Error
 )
 """The documents that a command can print."""

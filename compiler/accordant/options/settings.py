@@ -476,6 +476,21 @@ class LogSettings(ConformanceSettings):
 
 
 @dataclass(frozen=True, kw_only=True)
+class AuditSettings(Settings):
+    """The options of `audit`."""
+
+    parameters: Mapping[str, int] | str | None = option(
+        unchecked("NAME=N,…"), "the values of parameters, if no service has recorded them"
+    )
+    constants: Path | None = option(
+        FILE, "a TOML file with a table `[constants]`, if no service has recorded the constants"
+    )
+    timeout: float = option(SECONDS, TIME_LIMIT, 3600.0)
+    jobs: int | None = _jobs()
+    cache: bool | Path = _cache()
+
+
+@dataclass(frozen=True, kw_only=True)
 class HistorySettings(Settings):
     """The options of `check-history`."""
 

@@ -6,10 +6,12 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from accordant.document import modules, proofs, runs
+from accordant.document.audit import Audit
 from accordant.document.common import Document
 from accordant.document.coverage import Coverage
 from accordant.document.histories import AdapterCheck, HistoryCheck
 from accordant.report.adapters import adapter_lines, adapter_outcome
+from accordant.report.audit import audit_lines, audit_outcomes
 from accordant.report.ci.outcome import Outcome
 from accordant.report.coverage import coverage_lines, coverage_outcomes, coverage_part
 from accordant.report.histories import history_lines, history_outcome, history_part
@@ -62,6 +64,8 @@ def text(document: Document, details: bool = False, width: int = WIDTH) -> str:
             lines = history_lines(document)
         case AdapterCheck():
             lines = adapter_lines(document)
+        case Audit():
+            lines = audit_lines(document)
         case runs.Running():
             lines = ()
         case _:
@@ -101,6 +105,8 @@ def outcomes(document: Document) -> list[Outcome]:
             return [history_outcome(document)]
         case AdapterCheck():
             return [adapter_outcome(document)]
+        case Audit():
+            return list(audit_outcomes(document))
         case runs.Running():
             return []
         case _:

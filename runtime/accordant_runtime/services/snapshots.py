@@ -80,12 +80,12 @@ class Reading:
         tables = tables_of(declaration, identity).values()
         stored = {table: select(table.name, "key, value", "1 = 1") for table in tables}
         writes: list[Write] = []
-        for table, found in stored.items():
+        for table in tables:
             try:
-                decoded = [table.decode(*row) for row in found]
+                decoded = (table.decode(*row) for row in stored.pop(table))
+                writes += (declaration.module.Write(table.variable, *row) for row in decoded)
             except UNREADABLE as error:
                 raise ServiceError(
                     f"{declaration.name}: a row of {table.name} is damaged ({error}); restore it"
                 ) from None
-            writes += (declaration.module.Write(table.variable, *row) for row in decoded)
         return declaration.code(writes)

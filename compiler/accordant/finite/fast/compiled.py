@@ -168,9 +168,13 @@ class Program:
     """A Python function under construction. `lines` follow its prologue and helper functions."""
 
     def __init__(
-        self, parameters: Sequence[Var], indexes: Indexes, sizes: Mapping[Sort, int]
+        self,
+        parameters: Sequence[Var],
+        indexes: Indexes,
+        sizes: Mapping[Sort, int],
+        planner: Planner | None = None,
     ) -> None:
-        self._planner = Planner(sizes)
+        self._planner = planner or Planner(sizes)
         self.normalizer = Normalizer(counting=True, computed=self._planner.computed)
         self.lines: list[str] = []
         self.namespace: dict[str, object] = {"NOTHING": (), "ONCE": (None,)}

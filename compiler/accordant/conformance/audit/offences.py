@@ -1,0 +1,80 @@
+"""Counterexamples to a clause, as the keys of the rows that it reads."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from itertools import islice
+from typing import Final, NamedTuple, TypeAlias
+
+from accordant_runtime.integers import show
+from accordant_runtime.payloads import unpack
+
+from accordant.conformance.abstraction import Unnamed
+from accordant.conformance.audit.carriers import Further
+from accordant.conformance.audit.clauses import Clause
+from accordant.conformance.audit.tables import Tables
+from accordant.finite.structure import Row, Value
+from accordant.model.layout import flat_text, leaves
+from accordant.model.term import Apply, Element, Number, Term, Var, subterms
+
+MOST: Final = 1000
+"""How many counterexamples a search collects."""
+
+
+class NamedRow(NamedTuple):
+    """A row of a variable, such as `Store.holds`. Without `keys` it is the whole variable."""
+
+    variable: str
+    keys: tuple[str, ...]
+
+
+Offence: TypeAlias = tuple[NamedRow, ...]
+"""Rows that together break a clause."""
+
+
+class RowNames:
+    """Names the rows that a clause reads, given values for the `variables` in their keys."""
+
+    def __init__(self, tables: Tables, clause: Clause) -> None:
+        self._tables = tables
+        reads = [
+            term
+            for term in subterms(clause.body)
+            if isinstance(term, Apply) and term.symbol in tables.of and term.symbol.mutable
+        ]
+        self._whole = tuple(dict.fromkeys(NamedRow(tables.of[r.symbol].label, ()) for r in reads))
+        self._reads = [
+            read
+            for read in reads
+            if all(k in clause.variables or type(k) in (Element, Number) for k in self._keys(read))
+        ]
+        keys = (key for read in self._reads for key in self._keys(read))
+        self.variables = tuple(dict.fromkeys(key for key in keys if isinstance(key, Var)))
+
+    def offence(self, values: Row) -> Offence:
+        """Return the rows, or the variables if the clause is about no particular row."""
+        known = dict(zip(self.variables, values, strict=True))
+        return tuple(dict.fromkeys(self._row(read, known) for read in self._reads)) or self._whole
+
+    def _keys(self, read: Apply) -> tuple[Term, ...]:
+        table = self._tables.of[read.symbol]
+        return read.arguments[table.first : table.end]
+
+    def _row(self, read: Apply, known: Mapping[Var, Value]) -> NamedRow:
+        table = self._tables.of[read.symbol]
+        columns = iter([_column(key, known) for key in self._keys(read)])
+        node = () if table.first else (next(columns),)
+        keys = [flat_text(key, list(islice(columns, len(leaves(key))))) for key in table.keys]
+        return NamedRow(table.label, (*node, *keys))
+
+
+def _column(key: Term, known: Mapping[Var, Value]) -> str:
+    if isinstance(key, Element | Number):
+        return key.name if isinstance(key, Element) else show(key.value)
+    assert isinstance(key, Var)
+    value = known[key]
+    if isinstance(value, Further | Unnamed):
+        return f"<any other {value.sort}>"
+    if isinstance(value, int):
+        return str(value).lower() if isinstance(value, bool) else show(value)
+    return str(unpack(value))

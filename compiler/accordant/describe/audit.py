@@ -1,0 +1,91 @@
+"""The verdicts of an audit as its document."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Final, Literal
+
+from accordant.conformance.audit.verdicts import Verdict
+from accordant.describe import common
+from accordant.document.audit import Audit, AuditedProperty, AuditedRow
+from accordant.model.system import Model, Property
+from accordant.model.text import show_term
+
+_EXAMPLES: Final = 100
+
+
+@dataclass(slots=True)
+class Findings:
+    """What an audit has found. `unreadable` says why it has no verdicts, if it has none."""
+
+    model: Model
+    proof: str
+    lemmas: Mapping[str, str]
+    rows: dict[str, int] = field(default_factory=dict)
+    conditions: list[str] = field(default_factory=list)
+    verdicts: dict[str, Verdict] = field(default_factory=dict)
+    unreadable: str | None = None
+
+
+def audit_document(path: str, findings: Findings, seconds: float) -> Audit:
+    """Return the document."""
+    judged = (one for one in findings.model.properties if one.name in findings.verdicts)
+    properties = [_property(one, findings) for one in judged]
+    status, reason = _status(findings, {one.status for one in properties})
+    return Audit(
+        **common.header(path, findings.model.name, status),
+        proof=findings.proof,
+        rows=findings.rows,
+        properties=properties,
+        reason=reason,
+        conditions=findings.conditions,
+        seconds=round(seconds, 3),
+    )
+
+
+def _status(findings: Findings, statuses: set[str]) -> tuple[str, str | None]:
+    if "violated" in statuses:
+        return "violation", None
+    if "not covered" in statuses:
+        return "not covered", None
+    if findings.unreadable is not None:
+        return "unknown", f"the rows could not be read: {findings.unreadable}"
+    if findings.proof == "nothing claimed":
+        return "nothing checked", "the spec has no safety claim"
+    if findings.proof != "proved":
+        return "unknown", (
+            "the spec is not proved, so its whole invariant is not known; run `accordant verify`"
+        )
+    if "unknown" in statuses:
+        return "unknown", "some of the invariant could not be decided on these rows"
+    if "holds" not in statuses:
+        return "nothing checked", "no claim or lemma is about these rows alone"
+    if not any(findings.rows.values()):
+        return "nothing checked", "there are no rows; if that is right, the proof applies"
+    return "holds", None
+
+
+def _property(claim: Property, findings: Findings) -> AuditedProperty:
+    verdict = findings.verdicts[claim.name]
+    kind: Literal["safety", "invariant", "lemma"]
+    formula = findings.lemmas.get(claim.name)
+    if formula is None:
+        kind = "safety" if claim.kind == "safety" else "invariant"
+    else:
+        kind = "lemma"
+        formula = formula or " ".join(show_term(claim.formula).split())
+    broken: Literal["violated", "not covered"] = "violated" if kind == "safety" else "not covered"
+    return AuditedProperty(
+        name=claim.name,
+        kind=kind,
+        place=common.place(claim.span),
+        formula=formula,
+        status=broken if verdict.status == "broken" else verdict.status,
+        reason=f"it {verdict.reason}" if verdict.status == "unknown" else None,
+        offences=len(verdict.offences),
+        examples=[
+            [AuditedRow(row.variable, list(row.keys)) for row in offence]
+            for offence in verdict.offences[:_EXAMPLES]
+        ],
+    )

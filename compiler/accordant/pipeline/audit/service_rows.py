@@ -1,0 +1,105 @@
+"""Reads the services of an audit into tables, and changes nothing where they are stored."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import Callable, Coroutine, Mapping
+from functools import partial
+from typing import Any, TypeVar
+
+from accordant_runtime.contract import Message, Module, Role
+from accordant_runtime.groups import service_of
+from accordant_runtime.host.monitoring.logger import node_logger
+from accordant_runtime.services import places
+from accordant_runtime.services.adapter import connect
+from accordant_runtime.services.connection import Caller
+from accordant_runtime.services.snapshots import Reading
+
+from accordant.conformance.audit.constants import Constants
+from accordant.conformance.audit.tables import Tables, count_rows
+from accordant.deadline import OutOfTime, limited, time_left
+from accordant.errors import UsageError
+from accordant.model.system import Model
+from accordant.model.term import symbols_of
+
+_Result = TypeVar("_Result")
+
+
+class ServiceRows:
+    """The rows at the `given` places, each from a snapshot of its own.
+
+    `counts` has the number of rows by label, and `recorded` the services whose outputs were read.
+    `constants` are those that the places have recorded, if any. Raises `ServiceError`, `Unknown`,
+    `UsageError` and `OutOfTime`.
+    """
+
+    def __init__(
+        self,
+        model: Model,
+        module: Module,
+        given: Mapping[str, Any],
+        advance: Callable[[int, int, str], None],
+    ) -> None:
+        wanted = {symbol for one in model.properties for symbol in symbols_of(one.formula)}
+        wanted |= {symbol for one in model.initial for symbol in symbols_of(one.value)}
+        self.tables = Tables(model, module, wanted, {})
+        self.counts: dict[str, int] = {}
+        self.recorded: set[str] = set()
+        self.constants: Constants | None = None
+        for done, (label, place) in enumerate(given.items()):
+            advance(done, len(given), f"reading {label}")
+            reading = Reading(module, label)
+            limited(None, partial(self._read, reading, place))
+            # The outputs of one group are not all outputs of its service.
+            if label == service_of(label) and self.tables.histories_of(label):
+                self._read_outputs(reading, place)
+
+    def _read(self, reading: Reading, place: Any) -> None:
+        code = _awaited(places.read(reading, place))
+        service = reading.provisional
+        self.tables.add_node(code, service.variables)
+        layout = next(role for role in self.tables.model.roles if role.name == service.name)
+        self.counts[service.label] = sum(
+            count_rows(one.stored, getattr(code, code.VARIABLES[one.name]))
+            for one in layout.variables
+            if one.name in service.variables and one.kind != "ghost"
+        )
+        self._take_constants(service.label, code)
+
+    def _take_constants(self, label: str, code: Role) -> None:
+        module = self.tables.module
+        cluster = getattr(code, "cluster", None)
+        if not isinstance(cluster, module.Cluster):  # no node has recorded any
+            return
+        found = Constants.of_cluster(module, cluster)
+        known = self.constants or found
+        if (known.parameters, known.shared) != (found.parameters, found.shared):
+            raise UsageError(
+                f"{label} has recorded other parameters or constants than the services before it; "
+                "give the URLs of one deployment"
+            )
+        self.constants = found
+
+    def _read_outputs(self, reading: Reading, place: Any) -> None:
+        outputs = _awaited(_recorded_outputs(reading, place)) if places.is_adapter(place) else None
+        if outputs is not None:
+            self.tables.add_outputs(reading.provisional.name, outputs)
+            self.recorded.add(reading.provisional.name)
+
+
+async def _recorded_outputs(reading: Reading, place: object) -> list[Message] | None:
+    caller = Caller("reader", node_logger("reader", "error"))
+    adapter = await connect(reading.provisional, place, caller)
+    try:
+        return await adapter.outputs()
+    finally:
+        await adapter.close()
+
+
+def _awaited(work: Coroutine[Any, Any, _Result]) -> _Result:
+    seconds = time_left()
+    try:
+        return asyncio.run(asyncio.wait_for(work, None if math.isinf(seconds) else seconds))
+    except TimeoutError:
+        raise OutOfTime from None
