@@ -86,8 +86,15 @@ class Options:
     """
     submission_attempts: int = 20
     """The number of failures after which a submitted request is set aside."""
+    versions: object = field(default=None, repr=False)
+    """The URL of a SQLite or PostgreSQL database that records which versions may call adapters.
+
+    Give it to all nodes if they share no other service or database. Otherwise nothing keeps out a
+    version of the spec that no proof lets run beside theirs.
+    """
 
     def __post_init__(self) -> None:
+        object.__setattr__(self, "versions", as_url(self.versions))
         object.__setattr__(self, "submissions", as_url(self.submissions))
         if isinstance(self.services, Mapping):
             urls = {name: as_url(place) for name, place in self.services.items()}

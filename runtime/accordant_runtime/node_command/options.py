@@ -83,6 +83,12 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         "first service that runs on SQLite or PostgreSQL)",
     )
     flag("--no-submissions", "run no submitted requests, and create no table for them")
+    add(
+        "--versions",
+        metavar="URL",
+        help="the database that records which versions of the spec may call adapters; needed if "
+        "the nodes share no other service or database",
+    )
     flag(
         "--show-keys",
         "show the `by` keys of tasks in logs and metrics; they can contain your users' data",

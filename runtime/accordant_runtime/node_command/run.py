@@ -103,6 +103,7 @@ def _run(
     if options.outbox_limit is not None:
         settings = replace(settings, outbox_limit=options.outbox_limit * 1024 * 1024)
     settings = replace(settings, stop_timeout=options.stop_timeout, show_keys=options.show_keys)
+    settings = replace(settings, versions=options.versions)
     if options.submissions is not None and options.no_submissions:
         raise ConfigError("--submissions cannot be combined with --no-submissions")
     if options.submissions is not None:

@@ -31,6 +31,7 @@ from accordant_runtime.groups import (
     wrong_label,
 )
 from accordant_runtime.host.application import RequestError
+from accordant_runtime.host.calls.adapter_versions import AdapterVersions
 from accordant_runtime.host.calls.large_requests import check_request
 from accordant_runtime.host.calls.seen_states import SeenStates
 from accordant_runtime.host.calls.service_groups import ServiceGroups
@@ -60,6 +61,7 @@ from accordant_runtime.services.connection import (
 )
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.deployment import Deployment
+from accordant_runtime.services.places import is_adapter
 from accordant_runtime.services.spellings.compared import Spellings
 from accordant_runtime.services.spellings.of_service import Registers, ServiceSpellings
 from accordant_runtime.services.sql.database_urls import as_url
@@ -135,8 +137,26 @@ class ServiceCalls:
         plain = [one for one in wanted if not group_of(one.label)]
         await open_services(plain, deployment, self._connections, host.logger)
         await self._groups.open()
+        if any(is_adapter(one.place) for one in wanted):
+            await self._check_versions(wanted, named, config, data)
         self._save_seen()
         self._log_rebinding(deployment.replaced | self._groups.replaced)
+
+    async def _check_versions(
+        self, wanted: list[Wanted], named: Mapping[str, object], config: ClusterConfig, data: Path
+    ) -> None:
+        """Do for adapters what opening does for other services. It precedes the first call."""
+        host = self._host
+        others = []
+        for name in sorted(named):
+            if name not in self.places and named[name] is not None:
+                place, directory, _ = locate(
+                    host.module, name, config, host.options, data, host.working_directory
+                )
+                caller = Caller(host.id, host.logger, directory)
+                others.append(Wanted(self._declare(name, self._agreed), place, caller, None))
+        directory = host.working_directory or Path.cwd()
+        await AdapterVersions(wanted, others, host.options, directory, host.logger).check()
 
     def _wanted(
         self, label: str, place: object, directory: Path, stand_in: Path | None = None

@@ -1,0 +1,114 @@
+"""Which versions of a spec may call a service behind an adapter (docs/adapters.md#versions).
+
+Two versions that are each proved may still break a claim together, as when they use different
+idempotency keys. Every other place stores an identity, which refuses such a version
+(services/identity.py). An adapter stores none, so the version is recorded in a place that the nodes
+share: another service, even one that this node's role does not call, or else a database.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from copy import copy
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from accordant_runtime import threads
+from accordant_runtime.host.calls.service_opening import Wanted
+from accordant_runtime.host.config import ConfigError
+from accordant_runtime.host.options import Options
+from accordant_runtime.host.upgrades.data import TYPES_ONLY
+from accordant_runtime.services import places
+from accordant_runtime.services.connection import ServiceError, Unknown, Unreachable
+from accordant_runtime.services.group_records import common_services
+from accordant_runtime.services.identity import admit, needs_override
+from accordant_runtime.services.sql.submission_table import is_database
+from accordant_runtime.services.sql.transaction import Failure
+from accordant_runtime.services.sql.version_table import record_version, version_table
+
+
+@dataclass(frozen=True, slots=True)
+class AdapterVersions:
+    """The check of a starting node, whose role calls the `wanted` services.
+
+    `others` are the plain services that it has been given places for, and does not call. Relative
+    paths in the `options` start from `directory`.
+    """
+
+    wanted: Sequence[Wanted]
+    others: Sequence[Wanted]
+    options: Options
+    directory: Path
+    logger: Any
+
+    async def check(self) -> None:
+        """Record the node's version, or warn. Raises `ServiceError` and `ConfigError`."""
+        url = self.options.versions
+        if url is not None and not is_database(url):  # it is not shown: it may have a password
+            raise ConfigError("versions: give the URL of a SQLite or PostgreSQL database")
+        adapters = [one for one in self.wanted if places.is_adapter(one.place)]
+        stored = {one.name for one in self.wanted if not places.is_adapter(one.place)}
+        is_recorded = bool(stored)
+        # Opening a service checks the version. That suffices if all callers open the same one.
+        if any(stored.isdisjoint(common_services(a.declaration.module, a.name)) for a in adapters):
+            for other in self.others:
+                if not places.is_adapter(other.place):
+                    is_recorded |= await self._record_in_service(other)
+        if url is None and not is_recorded and is_database(self.options.submissions):
+            url = self.options.submissions
+        for one in adapters:
+            if url is not None:
+                await self._record_in_table(one, str(url))
+            elif not is_recorded:
+                self.logger.warning(
+                    "versions are not checked",
+                    service=one.label,
+                    advice="an adapter stores no version, so this node could run beside one that "
+                    "no proof covers; give all nodes one database with `--versions URL` or "
+                    "`HostOptions(versions=URL)`",
+                )
+
+    async def _record_in_service(self, other: Wanted) -> bool:
+        """Return whether the version is recorded. The node may have no access to this service."""
+        declaration = other.declaration
+        caller = replace(other.caller, instance=None, is_patient=False)
+        try:
+            identity = await places.stored_identity(declaration, other.place, caller)
+        except (ServiceError, Unknown) as error:
+            return self._skip(other, str(error))
+        if identity and self.options.unproved_upgrade and needs_override(declaration, identity):
+            return self._skip(other, "only a node that calls it checks its state for an override")
+        _, is_new = admit(declaration, identity.text if identity else None, None)
+        if is_new:
+            try:
+                connection = await places.connect(declaration, other.place, caller)
+            except Unreachable as error:
+                return self._skip(other, str(error))
+            await connection.close()
+        return True
+
+    def _skip(self, other: Wanted, reason: str) -> bool:
+        self.logger.warning("version not recorded", service=other.label, reason=reason)
+        return False
+
+    async def _record_in_table(self, adapter: Wanted, url: str) -> None:
+        declaration = copy(adapter.declaration)
+        declaration.founding = {}  # the nodes of a role may change behind an adapter
+        declaration.override = TYPES_ONLY if self.options.unproved_upgrade else None
+        done = threads.Future[None]()
+        work = partial(record_version, declaration, url, self.directory)
+        threads.start(partial(threads.settle, done, work), "versions")
+        table = version_table(declaration)
+        try:
+            await asyncio.wrap_future(done)
+        except Failure as error:
+            problem = f"{adapter.label}: its version could not be recorded in {table}: {error}"
+            raise ServiceError(problem) from None
+        except ServiceError as error:
+            raise ServiceError(
+                f"{error}. This is recorded in the table {table}; drop that only if the system "
+                "behind the adapter starts again from nothing"
+            ) from None

@@ -1,0 +1,68 @@
+"""The table that stores the identity of a service behind an adapter, in some other database.
+
+It is named like `shop__payments___versions`, and has the text columns `id` and `value`. Each row
+has the label of the service or of a group, and its identity (stored_identity.py).
+"""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+from typing import Final
+
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.identity import admit
+from accordant_runtime.services.sql.database_urls import scheme
+from accordant_runtime.services.sql.outcomes import Committed, Draft, commit
+from accordant_runtime.services.sql.tables import owned_table_name
+from accordant_runtime.services.sql.transaction import Database, Result
+
+_PATIENCE: Final = 15.0
+"""Seconds for which a transaction is repeated while the database is locked."""
+
+
+def version_table(declaration: Declaration) -> str:
+    """Return the name of a service's table."""
+    return owned_table_name(declaration.module.PROTOCOL, declaration.name, "_versions")
+
+
+def record_version(declaration: Declaration, url: str, directory: Path) -> None:
+    """Atomically admit a module's version, and record it. Raises `ServiceError` and `Failure`."""
+    name = version_table(declaration)
+    database: Database
+    is_sqlite = scheme(url) == "sqlite"
+    if is_sqlite:
+        from accordant_runtime.services.engines import sqlite
+
+        database = sqlite.open_database(url, directory)
+        table = f'"{name}"'
+        mark = "?"
+    else:
+        from accordant_runtime.services.engines import postgresql
+
+        database = postgresql.open_database(url, [name])
+        table = f'$schema."{name}"'
+        mark = "$"
+
+    def query(text: str, *values: str) -> Result:
+        return database.run([(text, values)])[0]
+
+    def draft(is_repeated: bool) -> Draft[None]:
+        query(database.sql["setup"])
+        query(database.sql["alone"].format(name))
+        if not query(database.sql["exists"], name):
+            query(f"CREATE TABLE {table} (id text PRIMARY KEY, value text NOT NULL)")
+        rows = query(f"SELECT value FROM {table} WHERE id = {mark}1", declaration.label)
+        identity, is_new = admit(declaration, rows[0][0] if rows else None, None)
+        if is_new:
+            upsert = "ON CONFLICT (id) DO UPDATE SET value = excluded.value"
+            insert = f"INSERT INTO {table} (id, value) VALUES ({mark}1, {mark}2) {upsert}"
+            row = declaration.label, identity.text
+            # Our SQLite connection inserts a list of values for each column.
+            database.run([(insert, [[value] for value in row] if is_sqlite else row)])
+        return Draft(None)
+
+    with closing(database):
+        outcome = commit(database, draft, _PATIENCE)
+    if not isinstance(outcome, Committed):
+        raise outcome.cause
