@@ -3,6 +3,7 @@
 import json
 from functools import cache
 from pathlib import Path
+from types import SimpleNamespace
 
 import accordant
 import pytest
@@ -52,6 +53,17 @@ role Web:
         invariant key in First.keys
         await Second.add(key)
 safety copied: forall k: Key: k in Second.keys implies k in First.keys
+"""
+
+
+FILING = """protocol Filing
+request Add(key: int)
+service Files: Bucket of int to int
+role Web:
+    async on request Add(key) by key:
+        let next = await Files.next_key(some key)
+        if next is none: await Files.put(key, 1)
+safety listed: forall k: int: k in Files.objects implies k in Files.keys
 """
 
 
@@ -258,6 +270,14 @@ def test_groups_that_were_not_read_are_not_taken_as_empty_in_silence(groups, tmp
     assert "violated\n    at Db.count[East][b]" in audit(path, Db={"East": url}).text
 
 
+def test_a_bucket_has_the_keys_that_no_place_stores(tmp_path):
+    path = spec(tmp_path, FILING)
+    url = f"file:{tmp_path}/bucket"
+    call(declared(module(path), "Files"), url, "put", 7, 1)
+    result = audit(path, Files=url)
+    assert (result.status, result.properties["listed"]) == ("holds", "holds"), result.text
+
+
 @pytest.mark.ci
 def test_the_starter_passes_with_its_tasks_outputs_and_counter(tmp_path):
     path = spec(tmp_path, (Path(library.__file__).parent / "starters/jobs.accord").read_text())
@@ -291,3 +311,57 @@ def test_bad_input_gets_advice_and_creates_nothing(arguments, advice, tmp_path, 
     assert (result.code, advice in result.err) == (2, True), result.err
     assert "secret" not in result.out + result.err
     assert list(files(tmp_path)) == [path]
+
+
+def adapter(state, outputs=None):
+    """Return an adapter of `Db` whose `read_state` calls a function."""
+    methods = {"add": lambda key: pytest.fail("the audit made a call"), "read_state": state}
+    if outputs is not None:
+        methods["recorded_outputs"] = outputs
+    return SimpleNamespace(**methods)
+
+
+def test_an_adapter_is_read_with_its_outputs(tmp_path):
+    text = COUNTING.replace("+= 1\n", "+= 1\n        output Added(key)\n")
+    text += "safety reported: forall k: Key: Db.count[k] > 0 implies output Added(k)\n"
+    path = spec(tmp_path, text)
+    added = module(path).Added
+
+    def state():
+        return {"count": {"a": 1, "b": 2}}
+
+    assert audit(path, Db=adapter(state)).status == "unknown"
+    assert audit(path, Db=adapter(state, lambda: [added("a"), added("b")])).status == "holds"
+    result = audit(path, Db=adapter(state, lambda: [added("a")]))
+    assert "violated\n    at Db.count[b], output Added[b]" in result.text
+
+
+def test_an_adapter_that_cannot_be_read_does_not_pass(tmp_path):
+    def failing():
+        raise OSError("password=secret")
+
+    path = spec(tmp_path, COUNTING)
+    result = audit(path, Db=adapter(failing))
+    assert (result.exit_code, "raised OSError" in result.text) == (3, True)
+    assert "secret" not in json.dumps(result.data)
+    with pytest.raises(accordant.UsageError, match="give it a method `read_state"):
+        audit(path, Db=adapter(None))
+
+
+def test_constants_are_recorded_or_given_and_never_guessed(tmp_path):
+    text = COUNTING.replace("opaque Key", "opaque Key\nconst most: int\nassume most >= 0")
+    text = text.replace("count[key] += 1", "if count[key] < most: count[key] += 1")
+    path = spec(tmp_path, text.replace("count[k] >= 0", "count[k] <= most"))
+    place = adapter(lambda: {"count": {"a": 2}})
+    assert "give it with --constants" in reason(audit(path, Db=place), "positive")
+    for most, status in ((1, "violation"), (2, "holds")):
+        file = tmp_path / "constants.toml"
+        file.write_text(f"[constants]\nmost = {most}\n")
+        assert accordant.audit(path, {"Db": place}, constants=file, jobs=1).status == status
+
+    service = Declaration(module(path), "Db", make_cluster(module(path), {}, {"most": 1}))
+    url = f"sqlite:///{tmp_path}/db.db"
+    call(service, url, "add", "a")
+    assert audit(path, Db=url).status == "holds"
+    plant(service, url, "count", ("a",), 2)
+    assert audit(path, Db=url).status == "violation"

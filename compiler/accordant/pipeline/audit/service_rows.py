@@ -11,10 +11,13 @@ from typing import Any, TypeVar
 from accordant_runtime.contract import Message, Module, Role
 from accordant_runtime.groups import service_of
 from accordant_runtime.host.monitoring.logger import node_logger
+from accordant_runtime.host.upgrades.service_overrides import with_keys
 from accordant_runtime.services import places
 from accordant_runtime.services.adapter import connect
 from accordant_runtime.services.connection import Caller
+from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.snapshots import Reading
+from accordant_runtime.versions import rows_of
 
 from accordant.conformance.audit.constants import Constants
 from accordant.conformance.audit.tables import Tables, count_rows
@@ -56,8 +59,11 @@ class ServiceRows:
                 self._read_outputs(reading, place)
 
     def _read(self, reading: Reading, place: Any) -> None:
-        code = _awaited(places.read(reading, place))
+        code: Any = _awaited(places.read(reading, place))
         service = reading.provisional
+        if service.is_bucket and not places.is_adapter(place):
+            rows = with_keys(service, rows_of(service.module, code))
+            code = Declaration(service.module, service.label, code.cluster).code(rows)
         self.tables.add_node(code, service.variables)
         layout = next(role for role in self.tables.model.roles if role.name == service.name)
         self.counts[service.label] = sum(

@@ -109,7 +109,8 @@ def _start(model: Model, module: Module, nodes: Mapping[NodeId, Preview]) -> Sta
         for role in model.roles
         if role.name not in model.services
     }
-    tables = Tables(model, module, set(model.symbols), {Sort(r): n for r, n in members.items()})
+    known = {Sort(role): ids for role, ids in members.items() if ids}
+    tables = Tables(model, module, set(model.symbols), known)
     layouts = {role.name: role.variables for role in model.roles}
     for id, node in config.everyone.items():
         code = module.ROLES[node.role](id, cluster, (), **config.constants(module, id))

@@ -170,10 +170,10 @@ async def _upgraded(
             rows = upgrade.migrate(name, name, declaration.cluster, {}, rows, (code.cluster, {}))
     except (MigrationError, Unknown) as error:
         raise ServiceError(f"{name}: {error}. Its state is unchanged") from None
-    return rows_of(declaration.module, declaration.code(_with_keys(declaration, rows)))
+    return rows_of(declaration.module, declaration.code(with_keys(declaration, rows)))
 
 
-def _with_keys(declaration: Declaration, rows: list[Write]) -> list[Write]:
+def with_keys(declaration: Declaration, rows: list[Write]) -> list[Write]:
     """Add a bucket's keys, which no place stores."""
     if not declaration.is_bucket or "keys" not in declaration.variables:
         return rows
