@@ -349,7 +349,7 @@ def test_an_adapter_that_cannot_be_read_does_not_pass(tmp_path):
 
 
 def test_constants_are_recorded_or_given_and_never_guessed(tmp_path):
-    text = COUNTING.replace("opaque Key", "opaque Key\nconst most: int\nassume most >= 0")
+    text = COUNTING.replace("opaque Key", "opaque Key\nconst most: int\nassume natural: most >= 0")
     text = text.replace("count[key] += 1", "if count[key] < most: count[key] += 1")
     path = spec(tmp_path, text.replace("count[k] >= 0", "count[k] <= most"))
     place = adapter(lambda: {"count": {"a": 2}})
