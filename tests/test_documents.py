@@ -92,6 +92,11 @@ CLAIMS = {
     "tests/history/test_command.py": {"docs/existing-code.md#client-histories": "console"},
     "tests/conformance/test_etcd.py": {"docs/etcd.md": "console sh=1"},
     "tests/testing/test_javascript.py": {"docs/existing-code.md#model-based-testing": "sh=1"},
+    "tests/services/test_mapping_pages.py": {
+        "README.md": "python=1",
+        "docs/guide/own-tables.md": "console python=6",
+        "docs/mapped-tables.md": "python=1",
+    },
     "tests/services/test_raft.py": {"docs/raft-services.md": "python=1 sh=2"},
     "tests/replicated/test_documentation.py": {"docs/embedding.md#replicated-classes": "python=2"},
     "tests/services/test_check_adapter.py": {"docs/adapters.md": "python=2"},

@@ -230,6 +230,7 @@ def follow_the_earlier_pages(document: str) -> None:
 
 def test_the_contents_list_the_guide_in_the_order_that_is_tested() -> None:
     listed = re.findall(r"\]\((guide/.*?)\)", read("docs/index.md"))
+    listed.remove("guide/own-tables.md")  # it needs no other page, and Django in its own process
     assert [f"docs/{page}" for page in listed] == GUIDE
 
 

@@ -35,6 +35,7 @@ from accordant_runtime.schedule import Schedule
 from accordant_runtime.schedule import dumps as dump_schedule
 from accordant_runtime.schedule import loads as load_schedule
 from accordant_runtime.services.connection import ServiceError, Unknown
+from accordant_runtime.services.mapping.declared import Converted, Rows, Tables
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, NO_FAULTS, Faults
 from accordant_runtime.simulation.observer import Observer
 from accordant_runtime.simulation.replay import replay as replay_schedule
@@ -66,6 +67,7 @@ __all__ = [
     "ClusterError",
     "ClusterFailure",
     "ConfigError",
+    "Converted",
     "Disconnected",
     "Driver",
     "EmbeddedNode",
@@ -90,12 +92,14 @@ __all__ = [
     "Recorder",
     "RequestError",
     "RequestIgnored",
+    "Rows",
     "Run",
     "RunningTask",
     "Schedule",
     "ServiceError",
     "SimulatedCluster",
     "StorageError",
+    "Tables",
     "TaskEnded",
     "Told",
     "Unavailable",

@@ -23,6 +23,7 @@ _PAGES: Final = {
     "guide/progress.md": r"# .*",
     "guide/testing.md": r"# .*",
     "guide/running.md": r"# .*",
+    "guide/own-tables.md": r"# .*",
 }
 """The pages that pyproject.toml installs, and their headings that are topics."""
 

@@ -68,9 +68,9 @@ def start(
     `constants` here. If it has no durable state either, you can leave out `node` and `data`. Any
     number of processes can then run it.
 
-    - `services` has the URL or the adapter of each service. SQLAlchemy's `URL` and Django's
-      settings of a database count as URLs. If a service is split into groups, each in its own
-      database, give a URL for each, as in `{"Store": {"a": url}}`. See
+    - `services` has the URL, the `Tables` or the adapter of each service. SQLAlchemy's `URL` and
+      Django's settings of a database count as URLs. If a service is split into groups, each in its
+      own database, give a URL for each, as in `{"Store": {"a": url}}`. See
       docs/running-services.md#groups.
     - `settings` has values for the spec's settings. The others keep their defaults.
     - `answers` has the answer to each question, under its name or class. An answer is a value, or a

@@ -23,7 +23,6 @@ from typing import Any, Final, cast
 
 from prometheus_client import CollectorRegistry
 
-from accordant_runtime.calls import services
 from accordant_runtime.contexts import await_in, call_in_copy
 from accordant_runtime.contract import (
     Message,
@@ -344,8 +343,7 @@ class Host:
             self.running_tasks.resume()
         incarnation = store.incarnation + 1
         await self.service_calls.connect(self._cluster_config, self._data, notes, owners)
-        places = self.service_calls.places
-        await self.submissions.open([places[name] for name in services(module) if name in places])
+        await self.submissions.open(self.service_calls.databases())
         clock = await self._open_clock(notes)
         if options.trace is not None:
             read = None if clock is None else clock.read

@@ -31,6 +31,7 @@ from accordant_runtime.payloads import pack, unpack
 from accordant_runtime.services.connection import ADAPTED, Caller, ServiceError, State, Unknown
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, stored_variables
+from accordant_runtime.services.mapping.declared import SCHEME, Tables
 from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.services.state_rows import READ, RowChecker, Stored, fill
 from accordant_runtime.types import NodeShape, Shape, within
@@ -120,6 +121,10 @@ async def _made(service: str, place: Any, node: str, stack: AsyncExitStack) -> o
             raise ServiceError(f"{service}: an adapter's URL is python:package.module:factory")
         home: Any = import_user_module(named[1])
         place = reduce(lambda found, name: getattr(found, name, None), named[2].split("."), home)
+        if isinstance(place, Tables):
+            raise ServiceError(
+                f"{service}: the URL of a `Tables` is {SCHEME}:{named[1]}:{named[2]}"
+            )
         if not callable(place):
             raise ServiceError(f"{service}: {named[1]} has no callable `{named[2]}`")
     elif not (inspect.isroutine(place) or isinstance(place, type | partial)):

@@ -51,6 +51,15 @@ class CallTooLarge(ServiceError):
     """A call has not run and never can, since it exceeds a limit of the place. Other calls can."""
 
 
+class CallRefused(ServiceError):
+    """A call has not run, since the data rules it out, as by a constraint. Other calls can run.
+
+    The message has none of the user's values. The `detail` may have some, so it is never logged.
+    """
+
+    detail: str = ""
+
+
 def _ignore(reason: str) -> None:
     """Do nothing."""
 
@@ -122,7 +131,8 @@ class Connection(Protocol):
         """Run an operation at most once, and return its result.
 
         Calls may overlap, and may be cancelled. Raises `Unknown` for any doubt or failure, and
-        `ServiceError` if no later call can succeed either. Neither message has a password.
+        `ServiceError` if no later call can succeed either, unless that is `CallTooLarge` or
+        `CallRefused`. No message has a password.
         """
 
     async def state(self) -> State | None:

@@ -18,7 +18,7 @@ from accordant_runtime.codec import CodecError
 from accordant_runtime.services import stored_values
 from accordant_runtime.services.connection import ADAPTED, BrokenPlace, ServiceError
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.stored_identity import PREFIXED_FORMAT, Fields
+from accordant_runtime.services.stored_identity import MAPPED_FORMAT, Fields
 from accordant_runtime.services.stored_identity import Identity as Identity
 from accordant_runtime.versions import Upgrade, upgrade_from
 
@@ -151,6 +151,16 @@ def check_group(declaration: Declaration, stored: Identity) -> None:
         )
 
 
+def check_unmapped(stored: Identity) -> None:
+    """Raise `ServiceError` if a database's URL alone does not lead to the whole state."""
+    if stored.is_mapped:
+        names = ", ".join(f"`{name}`" for name in stored.mapped_variables)
+        raise ServiceError(
+            f"{stored.service}: it keeps {names} in the application's tables; in place of the "
+            "database's URL, give the `Tables` that its nodes use, or tables:MODULE:NAME"
+        )
+
+
 def needs_override(declaration: Declaration, stored: Identity) -> bool:
     """Whether a module may use a place only with an override. Raises `ServiceError` if never."""
     overriding = copy(declaration)
@@ -253,13 +263,13 @@ def _founding(declaration: Declaration, old: Identity) -> dict[str, str]:
 def parse_identity(name: str, stored: str | bytes) -> Identity:
     """Return the identity that the service `name` has stored. Raises `ServiceError`."""
     try:
-        if (found := json.loads(stored)["format"]) in range(FORMAT, PREFIXED_FORMAT + 1):
+        if (found := json.loads(stored)["format"]) in range(FORMAT, MAPPED_FORMAT + 1):
             return msgspec.json.decode(stored, type=Identity)
     except (ValueError, TypeError, KeyError, msgspec.DecodeError):
         raise ServiceError(f"{name}: its stored identity is damaged; restore a backup") from None
     raise ServiceError(
         f"{name}: its state has the format {found}, and this version of Accordant supports only "
-        f"{FORMAT} to {PREFIXED_FORMAT}; install a newer one"
+        f"{FORMAT} to {MAPPED_FORMAT}; install a newer one"
     )
 
 

@@ -11,6 +11,7 @@ from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import ADAPTED, Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, OtherState, described
+from accordant_runtime.services.mapping.declared import SCHEME, Tables, is_mapped
 from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.services.sql.database_urls import scheme
 
@@ -23,13 +24,14 @@ _MODULES: Final = {
     "s3": "accordant_runtime.services.buckets.s3",
     "raft": "accordant_runtime.replicated.spec_services.client",
     "python": _ADAPTER,
+    SCHEME: "accordant_runtime.services.mapping.place",
 }
 """Each has a `connect` and a `read` as below. They are imported on use."""
 
 _EXTRAS: Final = {"psycopg": "postgresql", "boto3": "s3", "botocore": "s3"}
 _FORMS: Final = (
     "sqlite:///FILE, postgresql://USER@HOST/DATABASE, file:DIRECTORY, s3://BUCKET/PREFIX, "
-    "raft:CLUSTER_FILE or python:MODULE:FACTORY"
+    "raft:CLUSTER_FILE, tables:MODULE:NAME or python:MODULE:FACTORY"
 )
 _NO_INSTANCE: Final = "none"
 """An instance that no state has."""
@@ -37,7 +39,18 @@ _NO_INSTANCE: Final = "none"
 
 def is_adapter(place: object) -> bool:
     """Whether a place is an adapter, its factory, or the URL of that."""
-    return not isinstance(place, str) or _MODULES.get(scheme(place)) == _ADAPTER
+    return not isinstance(place, str | Tables) or _MODULES.get(_scheme(place)) == _ADAPTER
+
+
+def _scheme(place: str | Tables) -> str:
+    return SCHEME if isinstance(place, Tables) else scheme(place)
+
+
+def database_of(service: str, place: object) -> object:
+    """Return the URL of mapped tables, and any other place as it is. Raises `ServiceError`."""
+    if not is_mapped(place):
+        return place
+    return import_module(_MODULES[SCHEME]).url_of(service, place)
 
 
 def check_kind(declaration: Declaration, place: object, caller: Caller) -> None:
@@ -74,7 +87,7 @@ async def connect(declaration: Declaration, place: object, caller: Caller) -> Co
     return connection
 
 
-async def read(reading: Reading, place: str) -> Role:
+async def read(reading: Reading, place: object) -> Role:
     """Return a service's code in its present state, and change nothing at its place.
 
     Raises `ServiceError`, and `Unknown` if another attempt may succeed.
@@ -86,7 +99,7 @@ async def read(reading: Reading, place: str) -> Role:
 
 
 def _module(declaration: Declaration, place: object) -> ModuleType:
-    name = _MODULES[scheme(place)] if isinstance(place, str) else _ADAPTER
+    name = _MODULES[_scheme(place)] if isinstance(place, str | Tables) else _ADAPTER
     try:
         return import_module(name)
     except ModuleNotFoundError as error:

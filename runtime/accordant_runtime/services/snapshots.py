@@ -9,21 +9,35 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 from accordant_runtime.codec import CodecError
 from accordant_runtime.contract import Module, NodeId, Role, Write
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.declaration import Declaration, declared_with
-from accordant_runtime.services.identity import NODES_OF, Identity, check_group, parse_identity
+from accordant_runtime.services.identity import (
+    NODES_OF,
+    Identity,
+    check_group,
+    check_unmapped,
+    parse_identity,
+)
 from accordant_runtime.services.sql.tables import table_name, tables_of
-from accordant_runtime.services.sql.transaction import Result
+from accordant_runtime.services.sql.transaction import Result, Statement
 
 UNREADABLE: Final = (CodecError, ValueError, TypeError)
 """What decoding a damaged row raises."""
 
 Select: TypeAlias = Callable[[str, str, str], Result]
 """Returns the rows for a table, some columns and a condition. Its calls share a transaction."""
+
+
+class Snapshot(NamedTuple):
+    """A transaction that only reads. `is_used` is whether it finds the service's own table."""
+
+    run: Callable[[Sequence[Statement]], list[Result]]
+    select: Select
+    is_used: bool
 
 
 class Reading:
@@ -71,8 +85,14 @@ class Reading:
 
     def of_tables(self, select: Select, *, is_used: bool) -> Role:
         """Return the state in a database, which `is_used` if it has the service's own table."""
-        rows = select(table_name(self.provisional), "value", "id = 'identity'") if is_used else []
-        return self.of_variables(select, *self.declared(rows[0][0] if rows else None))
+        declaration, identity = self.declared(self.stored_identity(select) if is_used else None)
+        check_unmapped(identity)
+        return self.of_variables(select, declaration, identity)
+
+    def stored_identity(self, select: Select) -> str | None:
+        """Return the text of the identity in the service's own table."""
+        rows = select(table_name(self.provisional), "value", "id = 'identity'")
+        return rows[0][0] if rows else None
 
     def of_variables(self, select: Select, declaration: Declaration, identity: Identity) -> Role:
         """Return the state in the tables of the variables."""

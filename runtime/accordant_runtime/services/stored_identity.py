@@ -3,7 +3,8 @@
 The identity is a JSON object with these fields:
 
 - `format`: 1, or 2 once a stored type has changed, or 3 with indexes or compared transactions. It
-  is 4, with all that those have, once a name with a hash has the prefix. Any other is refused.
+  is 4, with all that those have, once a name with a hash has the prefix. It is 5 if some variables
+  are in the application's tables. Any other is refused.
 - `protocol`, `service`: whose state it is.
 - `instance`: a random name, which nodes record.
 - `versions`: the `SPEC_SHA256` of each version that it has had, the newest last.
@@ -15,6 +16,7 @@ The identity is a JSON object with these fields:
 - `indexes`: from format 3 on: for each digest of a module's indexes, the newest `version` that has
   them and the `variables` that they read.
 - `timed`: from format 3 on: whether operations that read `now` overlap others.
+- `mapped`: in format 5: the variables of all versions that are in the application's tables.
 - `founding`: the nodes of each role that cannot grow, and the owners of `zero`, from the first
   cluster that used it. Its entries `service NAME` and `URL given for NAME` record the services that
   belong together. `unproved upgrade N` records the override by which the version at that position
@@ -31,6 +33,10 @@ import msgspec
 PREFIXED_FORMAT: Final = 4
 """The format once an SQL database has a table whose name has a hash after the service's prefix
 (table_names.py). It keeps out runtimes that would look for another name."""
+
+MAPPED_FORMAT: Final = 5
+"""The format of a service with mapped variables. It keeps out runtimes that would look for those in
+tables of their own."""
 
 
 class Fields(msgspec.Struct, frozen=True):
@@ -56,7 +62,7 @@ class Identity(msgspec.Struct, frozen=True):
     and the record of the services that it belongs with. `records` exists from format 2 on, and has
     the changed records of each variable (stored_values.py). The format 3 has `indexes` by their
     names (index_upkeep.py), and is `timed` once transactions that read `now` overlap others. The
-    format 4 may have any of these.
+    format 4 may have any of these, and the format 5 also lists the `mapped` variables.
     """
 
     format: int
@@ -71,6 +77,7 @@ class Identity(msgspec.Struct, frozen=True):
     records: dict[str, dict[str, Fields]] | msgspec.UnsetType = msgspec.UNSET
     indexes: dict[str, StoredIndexes] | msgspec.UnsetType = msgspec.UNSET
     timed: bool | msgspec.UnsetType = msgspec.UNSET
+    mapped: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
 
     def records_of(self, variable: str) -> dict[str, Fields]:
         """Return the changed records of a variable, by their paths."""
@@ -85,6 +92,16 @@ class Identity(msgspec.Struct, frozen=True):
     def is_prefixed(self) -> bool:
         """Whether names with a hash begin with the service's prefix too."""
         return self.format >= PREFIXED_FORMAT
+
+    @property
+    def is_mapped(self) -> bool:
+        """Whether the service runs on the application's tables."""
+        return self.mapped is not msgspec.UNSET
+
+    @property
+    def mapped_variables(self) -> tuple[str, ...]:
+        """The `mapped` variables, in any format."""
+        return () if self.mapped is msgspec.UNSET else self.mapped
 
     @property
     def listed_indexes(self) -> dict[str, StoredIndexes]:

@@ -50,6 +50,7 @@ from accordant_runtime.host.upgrades.service_overrides import find_unproved
 from accordant_runtime.services.connection import (
     BrokenPlace,
     Caller,
+    CallRefused,
     CallTooLarge,
     Connection,
     LastAnswer,
@@ -60,6 +61,7 @@ from accordant_runtime.services.connection import (
 )
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.deployment import Deployment
+from accordant_runtime.services.places import database_of
 from accordant_runtime.services.spellings.compared import Spellings
 from accordant_runtime.services.spellings.of_service import Registers, ServiceSpellings
 from accordant_runtime.services.sql.database_urls import as_url
@@ -71,7 +73,7 @@ _FIRST_WAIT: Final = 0.005
 _LONGEST_WAIT: Final = 1.0
 _LOG_EVERY: Final = 1.0
 _SAVE_EVERY: Final = 5.0
-_TOO_LARGE_WAIT: Final = 60.0
+_REFUSED_WAIT: Final = 60.0
 _FAILING_AFTER: Final = 10.0
 
 
@@ -137,6 +139,11 @@ class ServiceCalls:
         await self._groups.open()
         self._save_seen()
         self._log_rebinding(deployment.replaced | self._groups.replaced)
+
+    def databases(self) -> list[tuple[object, Path]]:
+        """Return the `places` of the plain services in order, with a URL for mapped tables."""
+        found = ((name, self.places.get(name)) for name in services(self._host.module))
+        return [(database_of(name, one[0]), one[1]) for name, one in found if one is not None]
 
     def _wanted(
         self, label: str, place: object, directory: Path, stand_in: Path | None = None
@@ -361,7 +368,7 @@ class ServiceCalls:
                 request, outcome = call.unknown(), "unknown"
                 self._log(call, str(error))
                 self._note_outage(call, error.adapter_error)
-            except CallTooLarge as error:
+            except (CallTooLarge, CallRefused) as error:
                 request, outcome = call.unknown(), "unknown"
                 await self._refuse(call, error)
             self._counts[label, site.operation, outcome] += 1
@@ -419,25 +426,32 @@ class ServiceCalls:
                 raise Unknown(f"the answer names an unknown node: {error}") from None
         return request
 
-    async def _refuse(self, call: Call, error: CallTooLarge) -> None:
-        """Report a call that can never run. Its task is told `unknown`, which it may handle.
+    async def _refuse(self, call: Call, error: CallTooLarge | CallRefused) -> None:
+        """Report a call that cannot run. Its task is told `unknown`, which it may handle.
 
         If the task repeats the call instead, its callers get the error, and the outcome comes late.
         """
         host = self._host
         name = f"{call.site.service}.{call.site.operation}"
-        host.logger.error("call too large", call=name, reason=str(error))
+        problem = str(error)
+        if isinstance(error, CallRefused):
+            host.logger.error("call refused", call=name, reason=problem)
+            problem += f" ({error.detail})" if error.detail else ""
+            kind = "is refused, once a minute"
+        else:
+            host.logger.error("call too large", call=name, reason=problem)
+            kind = "can never run, until the node restarts"
         run = host.callers.tasks.waiting_for(call)
         if run is None:
             is_repeated = call.task in self._refused
             self._refused.add(call.task)
         else:
             is_repeated = run.problem is not None
-            run.problem = str(error)
+            run.problem = problem
         if is_repeated:
             if run is not None:
-                host.callers.give_up(run)
-            await asyncio.sleep(_TOO_LARGE_WAIT)
+                host.callers.give_up(run, kind)
+            await asyncio.sleep(_REFUSED_WAIT)
 
     def _log(self, call: Call, reason: str) -> None:
         service = self._label(call)

@@ -278,15 +278,14 @@ class Callers:
             return True
         return _values(self._as_keyed(request), names) == _values(self._as_keyed(output), names)
 
-    def give_up(self, run: Origin) -> None:
-        """Fail the callers of a run that cannot get past its `problem`."""
+    def give_up(self, run: Origin, kind: str) -> None:
+        """Fail the callers of a run that cannot get past its `problem`, a call of some `kind`."""
         for waiting in run.at_end:
             if isinstance(waiting, Waiting) and not waiting.answer.done():
                 waiting.answer.set_exception(
                     ClientError(
                         f"{self._node}: the task for {type(waiting.request).__name__} repeats a "
-                        f"call that can never run, until the node restarts. {run.problem}. Its "
-                        "earlier calls may have taken effect"
+                        f"call that {kind}. {run.problem}. Its earlier calls may have taken effect"
                     )
                 )
 

@@ -45,7 +45,7 @@ class Unproved:
     """
 
     declaration: Declaration
-    place: str
+    place: object
     caller: Caller
     code: Role
 
@@ -54,7 +54,7 @@ class _Stored(NamedTuple):
     """A service or a group, and the identity that its place has."""
 
     declaration: Declaration
-    place: str
+    place: object
     caller: Caller
     identity: Identity | None
 
@@ -110,7 +110,7 @@ async def _inspected(
     """Return what all places but adapters have, by label."""
     stored = {}
     for label, (place, directory) in located.items():
-        if isinstance(place, str) and not places.is_adapter(place):
+        if not places.is_adapter(place):
             declaration = Declaration(module, label, cluster)
             caller = Caller("upgrade", logger, directory)
             identity = await places.stored_identity(declaration, place, caller)
@@ -157,7 +157,7 @@ async def _state(service: Declaration, stored: Mapping[str, _Stored]) -> Role:
 
 
 async def _upgraded(
-    declaration: Declaration, identity: Identity, place: str, directory: Path
+    declaration: Declaration, identity: Identity, place: object, directory: Path
 ) -> list[Write]:
     """Read the rows at a place, and upgrade them in memory if they are of the previous version."""
     name = declaration.name

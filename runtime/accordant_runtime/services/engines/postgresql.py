@@ -22,8 +22,8 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any, Final, Protocol
 
@@ -38,7 +38,7 @@ from accordant_runtime.services.engines import postgresql_session
 from accordant_runtime.services.engines.postgresql_link import RIGHTS, Link, one_line
 from accordant_runtime.services.engines.postgresql_script import CHECK, END_PAUSED, TURN, UNLOCK
 from accordant_runtime.services.engines.postgresql_standbys import HAS_STANDBYS
-from accordant_runtime.services.snapshots import Reading
+from accordant_runtime.services.snapshots import Reading, Snapshot
 from accordant_runtime.services.sql import database
 from accordant_runtime.services.sql.database_urls import RefusedOption, postgresql_address
 from accordant_runtime.services.sql.table_names import table_names
@@ -51,6 +51,7 @@ from accordant_runtime.services.sql.transaction import (
     Result,
     Statement,
     Unusable,
+    Violation,
 )
 from accordant_runtime.services.sql_views.view_dialects import PostgreSQLViews
 
@@ -225,18 +226,34 @@ _CONNECTION_ADVICE: Final = {
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
     """Open `postgresql://USER:PASSWORD@HOST:PORT/DATABASE?OPTIONS`. Raises `ServiceError`."""
+    server = of_service(declaration, place)
+    return await database.DatabaseConnection(declaration, server, caller).opened(PostgreSQLViews())
+
+
+def of_service(
+    declaration: Declaration, place: str, settings: Mapping[str, str] | None = None
+) -> Server:
+    """Return a service's database, whose sessions also get `settings`. Raises `ServiceError`."""
     both = [table_names(declaration, prefixed=prefixed) for prefixed in (False, True)]
     tables = [table for names in both for table in (*names.basic, names.indexes)]
-    server = _PostgreSQL(_options(declaration, place), tables)
-    return await database.DatabaseConnection(declaration, server, caller).opened(PostgreSQLViews())
+    return _PostgreSQL(_options(declaration, place), tables, settings=settings)
 
 
 async def read(reading: Reading, place: str) -> Role:
     """Return the state in a database, from a snapshot of it. Raises `ServiceError`."""
+    with snapshot(reading, place) as (found, _):
+        return reading.of_tables(found.select, is_used=found.is_used)
+
+
+@contextmanager
+def snapshot(
+    reading: Reading, place: str, settings: Mapping[str, str] | None = None
+) -> Iterator[tuple[Snapshot, Server]]:
+    """Yield a snapshot, and the server that has it. Raises `ServiceError`."""
     declaration = reading.provisional
     own = table_name(declaration)
     options = _options(declaration, place)
-    server = _PostgreSQL(options, [own], session="primary")
+    server = _PostgreSQL(options, [own], session="primary", settings=settings)
 
     def select(table: str, columns: str, condition: str) -> Result:
         return server.run([(f'SELECT {columns} FROM $schema."{table}" WHERE {condition}', ())])[0]
@@ -245,13 +262,13 @@ async def read(reading: Reading, place: str) -> Role:
         try:
             server.run([("BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY DEFERRABLE", ())])
         except Failure as error:
-            server = _PostgreSQL(options, [own], session="standby")
+            server = _PostgreSQL(options, [own], session="standby", settings=settings)
             try:  # a standby has no serializable transactions
                 server.run([("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", ())])
             except Failure as other:
                 raise other if isinstance(other, Unusable) else error from None
         [exists] = server.run([(_SQL["exists"], [own])])
-        return reading.of_tables(select, is_used=bool(exists))
+        yield Snapshot(server.run, select, bool(exists)), server
     except Failure as error:
         reason = str(error).replace(RIGHTS, "the user needs SELECT on the service's tables")
         raise ServiceError(f"{declaration.name}: {reason}") from None
@@ -268,7 +285,9 @@ def _options(declaration: Declaration, place: str) -> dict[str, Any]:
 
 
 class Server(Database, Protocol):
-    """A database of PostgreSQL."""
+    """A database of PostgreSQL. Once it has connected, `path` is its search path."""
+
+    path: Sequence[str]
 
     def is_pooled(self) -> bool:
         """Whether the latest connection has led through a pooler."""
@@ -303,8 +322,14 @@ class _PostgreSQL:
     sql: Mapping[str, str] = _SQL
 
     def __init__(
-        self, options: dict[str, Any], tables: list[str], session: str = "read-write"
+        self,
+        options: dict[str, Any],
+        tables: list[str],
+        session: str = "read-write",
+        settings: Mapping[str, str] | None = None,
     ) -> None:
+        self.path: Sequence[str] = ()
+        self._more_settings = settings or {}
         defaults = {"connect_timeout": 10, "fallback_application_name": "accordant"}
         fixed = {"client_encoding": "UTF8", "target_session_attrs": session}
         self._options: dict[str, Any] = defaults | options | fixed
@@ -320,7 +345,7 @@ class _PostgreSQL:
     def run(self, statements: Sequence[Statement]) -> list[Result]:
         try:
             return self._run(self._link or self._connect(), statements)
-        except Conflict:
+        except (Conflict, Violation):
             raise
         except Exception as error:
             was_connected = self._link is not None
@@ -347,6 +372,8 @@ class _PostgreSQL:
             if self._given_schema:  # statements name their schema, so the server need not know
                 path = [self._given_schema]
                 session = replace(session, path=path, found_path=path, url_has_path=True)
+            session = replace(session, settings={**session.settings, **self._more_settings})
+            self.path = session.path
             self._pooled = session.pooled
             self._settings = session.statements()
             if not session.pooled:

@@ -22,7 +22,10 @@ from accordant_runtime.services.engines.postgresql_script import (
     CHECK,
     CONFLICTS,
     LOCK_TIMEOUT,
+    NOT_AS_WRITTEN,
     OVERLAPPED,
+    REFUSED,
+    VERIFY,
     Command,
     Form,
     Request,
@@ -32,9 +35,11 @@ from accordant_runtime.services.sql import database
 from accordant_runtime.services.sql.transaction import (
     Conflict,
     Failure,
+    Locked,
     Result,
     Statement,
     Unusable,
+    Violation,
 )
 
 RIGHTS: Final = (
@@ -49,6 +54,7 @@ _ADVICE: Final = {
     "42P01": "correct the URL, or restore the service's tables",
     "42P07": "it does not belong to this state; drop it, or use another schema or database",
 }
+_CONSTRAINTS: Final = ("23001", "23502", "23503", "23505", "23514", "23P01")
 _KEPT_SCRIPTS: Final = 256
 _CANCEL_WAITS: Final = (0.1, 0.5)
 """Seconds to wait after each request to cancel. One that overtakes its statement has no effect."""
@@ -65,7 +71,7 @@ class _Answers:
 
 
 class Link:
-    """Runs statements. After any error but `Conflict`, close it.
+    """Runs statements. After any error but `Conflict` and `Violation`, close it.
 
     Whoever acts on `has_missed_lock` resets it.
     """
@@ -135,7 +141,12 @@ class Link:
             if guarded:
                 self._run_pipeline([script.upload(statements)], answers)
             self._server.send_query(script.message)
-            self._receive(script.commands, answers)
+            try:
+                self._receive(script.commands, answers)
+            except Conflict as error:
+                if LOCK_TIMEOUT in str(error) and any(t.startswith(VERIFY) for t, _ in statements):
+                    raise Locked("a row is locked by another transaction") from None
+                raise
         else:
             for requests in postgresql_script.pipelines(statements, self._schema, self._prepared):
                 self._run_pipeline(requests, answers)
@@ -196,7 +207,7 @@ class Link:
             self._wait()
             self._selector.modify(server.socket, selectors.EVENT_READ)
         received = 0
-        conflict: Conflict | None = None
+        conflict: Conflict | Violation | None = None
         while (result := self._next_result(is_pipeline=is_pipeline)) is not None:
             status = result.status
             if status in _SUCCESS:
@@ -209,7 +220,9 @@ class Link:
                     answers.done = position + 1
                 if reports and (reason := _rows(result)[0][0]):
                     self.has_missed_lock |= LOCK_TIMEOUT in reason
-                    conflict = Conflict(reason)
+                    conflict = (
+                        _violation(reason) if reason.startswith(REFUSED) else Conflict(reason)
+                    )
             elif status != ExecStatus.PIPELINE_ABORTED:
                 failure = self._failure(result)
                 if not isinstance(failure, Conflict):
@@ -278,6 +291,16 @@ class Link:
         """Disconnect."""
         self._selector.close()
         self._connection.close()
+
+
+def _violation(report: str) -> Violation:
+    """The server's own messages about constraints have no values. Any other may have some."""
+    code, _, message = report.removeprefix(REFUSED).partition(" ")
+    if code == NOT_AS_WRITTEN or code in _CONSTRAINTS:
+        return Violation(one_line(message))
+    return Violation(
+        f"a column or a trigger has refused a row (SQLSTATE {code})", one_line(message)
+    )
 
 
 def one_line(text: str) -> str:

@@ -42,6 +42,18 @@ UNLOCK: Final = "SET LOCAL synchronous_commit = off"
 CHECK: Final = "SELECT /* whether it conflicts */"
 """The beginning of a query whose one value says that the transaction must be repeated."""
 
+VERIFY: Final = "SELECT /* what is not as written */"
+"""The beginning of a query whose row, if it has any, says why the transaction must be given up.
+
+A commit with such a query writes to the application's tables. Its block also catches what their
+constraints and triggers raise, since the server would log that with the row's values."""
+
+REFUSED: Final = "refused "
+"""The beginning of the report of such an error. Its code, a space and its message follow."""
+
+NOT_AS_WRITTEN: Final = "23Z00"
+"""The code for the row of a `VERIFY`."""
+
 OVERLAPPED: Final = "the transaction has overlapped another one"
 
 TURN: Final = "DO $turn$"
@@ -96,6 +108,25 @@ _BLOCK: Final = f"DO $commit$ {_STEPS} END $commit$"
 _CATCHING_BLOCK: Final = f"""DO $commit$ {_STEPS}
     EXCEPTION WHEN {" OR ".join(f"SQLSTATE '{code}'" for code in CONFLICTS)} THEN
         PERFORM set_config('{_OUTCOME}', SQLERRM || ' (' || SQLSTATE || ')', true);
+    END $commit$"""
+_IS_VERIFY: Final = "/* verify */"
+_REFUSING_BLOCK: Final = f"""DO $commit$ DECLARE step text; problem text; BEGIN
+    PERFORM set_config('{_OUTCOME}', '', true);
+    FOREACH step IN ARRAY current_setting('accordant.value_1')::text[] LOOP
+        IF starts_with(step, '{_IS_VERIFY}') THEN
+            EXECUTE step INTO problem;
+            IF problem IS NOT NULL THEN
+                RAISE SQLSTATE '{NOT_AS_WRITTEN}' USING MESSAGE = problem;
+            END IF;
+        ELSE
+            EXECUTE step;
+        END IF;
+    END LOOP;
+    EXCEPTION WHEN {" OR ".join(f"SQLSTATE '{code}'" for code in CONFLICTS)} THEN
+        PERFORM set_config('{_OUTCOME}', SQLERRM || ' (' || SQLSTATE || ')', true);
+    WHEN integrity_constraint_violation OR data_exception OR program_limit_exceeded
+        OR plpgsql_error THEN
+        PERFORM set_config('{_OUTCOME}', '{REFUSED}' || SQLSTATE || ' ' || SQLERRM, true);
     END $commit$"""
 
 
@@ -180,7 +211,7 @@ class Script:
         self._prepared = prepared
         self._steps = self._steps_of(forms[:guarded])
         if guarded:
-            self._add(_BLOCK if has_written else _CATCHING_BLOCK, Command())
+            self._add(_block(forms, has_written=has_written), Command())
             self._add(_REPORT, Command(reports=True))
         for position in range(guarded, len(forms)):
             text, types = forms[position]
@@ -208,6 +239,8 @@ class Script:
         for text, types in forms:
             settings = [(next(numbers), "text[]" if one is list else "text") for one in types]
             step = self._running(text, settings).replace("\\", "\\\\").replace('"', '\\"')
+            if text.startswith(VERIFY):
+                step = f"{_IS_VERIFY} {step}"
             steps.append(f'"{_IS_CHECK} {step}"' if text.startswith(CHECK) else f'"{step}"')
         return f"{{{','.join(steps)}}}".encode()
 
@@ -228,6 +261,14 @@ class Script:
             prepare = f'PREPARE "{name}"{_listed(types)} AS {_with_schema(text, self._schema)}'
             self._add(prepare, Command(prepares=name.encode()))
         return f'EXECUTE "{name}"{_listed(values)}'
+
+
+def _block(forms: Sequence[Form], *, has_written: bool) -> str:
+    if not any(text.startswith(VERIFY) for text, _ in forms):
+        return _BLOCK if has_written else _CATCHING_BLOCK
+    if has_written:
+        raise ValueError("the block could not undo the writes of an earlier round trip")
+    return _REFUSING_BLOCK
 
 
 def forms_of(statements: Sequence[Statement]) -> tuple[Form, ...]:

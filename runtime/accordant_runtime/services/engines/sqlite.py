@@ -7,8 +7,8 @@ import json
 import re
 import sqlite3
 import time
-from collections.abc import Mapping, Sequence
-from contextlib import closing
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Final
 
@@ -19,7 +19,7 @@ from accordant_runtime.services.engines.fork_guard import ForkGuard
 from accordant_runtime.services.engines.sqlite_file import SharedFile, create, other_name
 from accordant_runtime.services.engines.sqlite_schema import note
 from accordant_runtime.services.identity import admit
-from accordant_runtime.services.snapshots import Reading
+from accordant_runtime.services.snapshots import Reading, Snapshot
 from accordant_runtime.services.sql.database import DatabaseConnection
 from accordant_runtime.services.sql.database_urls import sqlite_file
 from accordant_runtime.services.sql.tables import table_name
@@ -31,6 +31,7 @@ from accordant_runtime.services.sql.transaction import (
     Result,
     Statement,
     Unusable,
+    Violation,
 )
 from accordant_runtime.services.sql_views.view_dialects import SQLiteViews
 from accordant_runtime.storage.locations import Locations
@@ -108,17 +109,31 @@ _PERMANENT: Final = (
 
 async def connect(declaration: Declaration, place: str, caller: Caller) -> Connection:
     """Open `sqlite:///FILE`. Raises `ServiceError`."""
+    database = of_service(declaration, place, caller)
+    return await DatabaseConnection(declaration, database, caller).opened(SQLiteViews())
+
+
+def of_service(
+    declaration: Declaration, place: str, caller: Caller, pragmas: Sequence[str] = ()
+) -> Database:
+    """Return a service's database, whose connections also get `pragmas`. Raises `ServiceError`."""
     try:
         if caller.instance is not None and not _exists(sqlite_file(place, caller.directory)):
             admit(declaration, None, caller.instance)  # refuses, before the file is created
-        database = open_database(place, caller.directory)
+        return open_database(place, caller.directory, pragmas)
     except Unusable as error:
         raise ServiceError(f"{declaration.name}: {error}") from None
-    return await DatabaseConnection(declaration, database, caller).opened(SQLiteViews())
 
 
 async def read(reading: Reading, place: str) -> Role:
     """Return the state in a file, without the write lock. Raises `ServiceError`."""
+    with snapshot(reading, place) as found:
+        return reading.of_tables(found.select, is_used=found.is_used)
+
+
+@contextmanager
+def snapshot(reading: Reading, place: str) -> Iterator[Snapshot]:
+    """Yield a snapshot of a file. Raises `ServiceError`."""
     declaration = reading.provisional
     try:
         path = sqlite_file(place, reading.directory).resolve()
@@ -137,7 +152,10 @@ async def read(reading: Reading, place: str) -> Role:
                 query = f'SELECT {columns} FROM "{table}" WHERE {condition}'
                 return file.execute(query).fetchall()
 
-            return reading.of_tables(select, is_used=is_used)
+            def run(statements: Sequence[Statement]) -> list[Result]:
+                return [file.execute(text, values).fetchall() for text, values in statements]
+
+            yield Snapshot(run, select, is_used)
     except Unusable as error:
         raise ServiceError(f"{declaration.name}: {error}") from None
     except (sqlite3.Error, OSError) as error:
@@ -147,14 +165,14 @@ async def read(reading: Reading, place: str) -> Role:
         ) from None
 
 
-def open_database(url: str, directory: Path) -> Database:
+def open_database(url: str, directory: Path, pragmas: Sequence[str] = ()) -> Database:
     """Return the database at a URL, whose file is created if necessary. Raises `Unusable`."""
     path = sqlite_file(url, directory)
     try:
         create(path)
         if problem := other_name(path):
             raise Unusable(f"{path}: {problem}")
-        return _SQLite(path)
+        return _SQLite(path, pragmas)
     except OSError as error:
         raise _unusable(path, error) from None
 
@@ -183,8 +201,9 @@ def _without_triggers(
 class _SQLite:
     sql: Mapping[str, str] = _SQL
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, pragmas: Sequence[str] = ()) -> None:
         self._path = path
+        self._pragmas = pragmas
         self._location = Locations(path)
         self._file: SharedFile | None = None
         self._moved: str | None = None
@@ -201,6 +220,10 @@ class _SQLite:
             code, text = getattr(error, "sqlite_errorcode", 0) & 0xFF, f"{self._path}: {error}"
             if code == sqlite3.SQLITE_BUSY:
                 raise Conflict(f"{text}; is a process that uses it paused?") from None
+            if getattr(error, "sqlite_errorcode", 0) == sqlite3.SQLITE_CONSTRAINT_TRIGGER:
+                raise Violation("a trigger has refused a row", str(error)) from None
+            if code == sqlite3.SQLITE_CONSTRAINT:
+                raise Violation(str(error)) from None
             if code in _PERMANENT:
                 raise Unusable(f"{text}; {_INTACT}") from None
             raise Failure(text) from None
@@ -210,6 +233,8 @@ class _SQLite:
         self._file = file = SharedFile(self._path)
         file.connection.create_function("microseconds", 0, lambda: time.time_ns() // 1000)
         file.connection.set_authorizer(_without_triggers)
+        for pragma in self._pragmas:
+            file.connection.execute(f"PRAGMA {pragma}")
         return file
 
     def _execute(self, file: SharedFile, text: str, values: Sequence[str | list[str]]) -> Result:
@@ -223,7 +248,7 @@ class _SQLite:
         elif text.startswith("INSERT"):
             file.connection.executemany(text, zip(*values, strict=True))
         else:
-            given = [one if isinstance(one, str) else json.dumps(one) for one in values]
+            given = [json.dumps(one) if isinstance(one, list) else one for one in values]
             return file.connection.execute(text, given).fetchall()
         return []
 

@@ -21,7 +21,7 @@ differs, all indexes are dropped and built again.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
@@ -86,9 +86,11 @@ class _Unlisted(Searcher):
 class IndexUpkeep:
     """The indexes of one connection's module, and what the identity says about all."""
 
-    def __init__(self, database: Database, declaration: Declaration) -> None:
+    def __init__(
+        self, database: Database, declaration: Declaration, mapped: Collection[str] = ()
+    ) -> None:
         self._declaration = declaration
-        self.indexes = Indexes(declaration, stored_name(declaration))
+        self.indexes = Indexes(declaration, stored_name(declaration), mapped)
         self.layout = Layout(database, "", self.indexes, {})
         read = {self.indexes.stored(r.variable) for one in self.indexes for r in one.reads}
         self._read = tuple(sorted(read))

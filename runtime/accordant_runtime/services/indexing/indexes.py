@@ -35,7 +35,7 @@ from accordant_runtime.services.sql.transaction import Failure, Unreadable
 Change: TypeAlias = tuple[str, Keys]
 """The variable and keys of a row that was written."""
 
-_Query: TypeAlias = tuple[int, list[Any], int, list[tuple[str, Any]]]
+Query: TypeAlias = tuple[int, list[Any], int, list[tuple[str, Any]]]
 """An index, a group, how many parts of the key precede the bounds, and those."""
 
 _MIRRORED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<=", "!=": "!="}
@@ -102,9 +102,15 @@ class Store(Protocol):
 
 
 class Indexes(Sequence[Index]):
-    """The indexes of a module's service. Their positions begin with `name` (index_names.py)."""
+    """The indexes of a module's service. Their positions begin with `name` (index_names.py).
 
-    def __init__(self, declaration: Declaration, name: str = "") -> None:
+    Those that read a `mapped` variable are left out, since other code writes to it unnoticed. They
+    can still be looked up by their numbers.
+    """
+
+    def __init__(
+        self, declaration: Declaration, name: str = "", mapped: Collection[str] = ()
+    ) -> None:
         module = declaration.module
         table = getattr(module.ROLES[declaration.name], "_INDEXES", None)
         self.are_described = table is not None
@@ -117,10 +123,16 @@ class Indexes(Sequence[Index]):
         self._codec = declaration.codec
         self._ties = {"repr": repr, "_order": getattr(module, "_order", repr)}
         self._is_bucket = declaration.is_bucket
-        self.helpers_first = sorted(self._all, key=lambda one: bool(self.helpers(one)))
+        self._kept = [
+            one for one in self._all if not any(read.variable in mapped for read in one.reads)
+        ]
+        self.helpers_first = sorted(self._kept, key=lambda one: bool(self.helpers(one)))
 
     def __len__(self) -> int:
-        return len(self._all)
+        return len(self._kept)
+
+    def __iter__(self) -> Iterator[Index]:
+        return iter(self._kept)
 
     def __getitem__(self, number: Any) -> Any:
         return self._all[number]
@@ -216,7 +228,7 @@ class Searcher:
         if self.failed:
             return False
         try:
-            wanted: list[_Query] = [one for one in queries() if one is not None]
+            wanted: list[Query] = [one for one in queries() if one is not None]
         except Exception as error:
             _reraise_if_fatal(error)
             return False  # a scan may not evaluate the term that has raised

@@ -8,4 +8,7 @@ if it compared the values themselves. The proof holds for those, as for any opaq
 No spelling is ever invented. A program that always spells a value alike thus has the same rows,
 messages and arguments of adapters as under releases up to 0.6.0, and can run beside those. If they
 have stored several spellings of a value, these remain different values, and a warning says so.
+
+The exception is a service on the application's tables, whose columns choose their own spellings. It
+gives every value that it compares a canonical one (mapping/connection.py).
 """

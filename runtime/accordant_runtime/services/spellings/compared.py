@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, TypeAlias
 
 from accordant_runtime.contract import Module, optional_table
 from accordant_runtime.payload_boundary import converter
-from accordant_runtime.services.spellings.splitting import joined, may_vary, split
+from accordant_runtime.services.spellings.splitting import canonical, joined, may_vary, split
 from accordant_runtime.shared import shared_constants
 from accordant_runtime.types import (
     MapShape,
@@ -126,6 +126,16 @@ class Compared:
             if not spellings or found.spelling in spellings:
                 return None
             return joined(found.value, spellings[0])
+
+        return self._replaced(shape, value, choose)
+
+    def canonical(self, shape: Shape, value: Any, known: Spellings) -> Any:
+        """Return an equal value that has the first `known` spellings, or else canonical ones."""
+
+        def choose(found: Found) -> bytes:
+            if spellings := known.get(found.digest):
+                return joined(found.value, spellings[0])
+            return bytes(canonical(joined(found.value, found.spelling)))
 
         return self._replaced(shape, value, choose)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
-from datetime import UTC, date, datetime, time, timedelta
+from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from typing import Any, Final, NamedTuple
 
@@ -14,6 +14,8 @@ from msgspec.msgpack import Ext, decode, encode
 from accordant_runtime.payloads import PREFIX, UNORDERED, extension_of
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_MOST_DIGITS: Final = 100
+"""A longer decimal keeps its exponent."""
 
 
 class Split(NamedTuple):
@@ -75,6 +77,35 @@ def joined(value: bytes, spelling: str) -> bytes:
         return next(texts) if code == extension_of(Decimal) or text.startswith("@") else None
 
     return PREFIX + encode(_replaced(decode(value), spelled)[0])
+
+
+def canonical(packed: Any) -> Any:
+    """Return the same one of all spellings of a payload: without trailing zeros, and in UTC."""
+    if not may_vary(packed):
+        return packed
+    try:
+        return PREFIX + encode(_replaced(decode(packed[len(PREFIX) :]), _canonical_text)[0])
+    except (msgspec.DecodeError, ValueError, TypeError, ArithmeticError, RecursionError):
+        return packed
+
+
+def _canonical_text(code: int, text: str) -> str | None:
+    if code == extension_of(Decimal):
+        number = Decimal(_decimal(text))
+        return f"{number:f}" if 0 < number.adjusted() < _MOST_DIGITS else str(number)
+    if code == extension_of(datetime):
+        moment = datetime.fromisoformat(text)
+        return None if moment.tzinfo is None else moment.astimezone(UTC).isoformat()
+    moment = datetime.combine(_EPOCH.date(), time.fromisoformat(text))
+    if moment.tzinfo is None:
+        return None
+    universal = moment.astimezone(UTC)
+    # Python's times do not wrap at midnight, so one of another day is written with an offset.
+    days = universal.date() - _EPOCH.date()
+    if not days:
+        return universal.timetz().isoformat()
+    edge = _EPOCH if days.days < 0 else _EPOCH + timedelta(days=1) - timedelta.resolution
+    return edge.time().replace(tzinfo=timezone(edge - universal)).isoformat()
 
 
 def _replaced(

@@ -14,6 +14,7 @@ uses the server's serializable transactions until `_with_overlaps` changes that,
 
 outcomes.py decides when a transaction is repeated, restore_marks.py notices a state that has gone
 back, index_upkeep.py keeps the indexes right, and call_records.py keeps the calls of traced nodes.
+mapping/connection.py extends all this to variables in the application's tables.
 """
 
 from __future__ import annotations
@@ -21,7 +22,15 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import Counter, defaultdict
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Collection,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from contextlib import suppress
 from functools import partial
 from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
@@ -32,7 +41,7 @@ import msgspec
 from accordant_runtime import threads
 from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError, Json
-from accordant_runtime.contract import clock_drift
+from accordant_runtime.contract import Role, clock_drift
 from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.services import watching
 from accordant_runtime.services.connection import (
@@ -47,11 +56,11 @@ from accordant_runtime.services.connection import (
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines import overlaps
 from accordant_runtime.services.engines.overlaps import Footprint, SlowOperations, Turns, Way
-from accordant_runtime.services.identity import INDEXED_FORMAT, Identity, admit
+from accordant_runtime.services.identity import INDEXED_FORMAT, Identity, admit, check_unmapped
 from accordant_runtime.services.indexing.index_building import IndexBuilder
 from accordant_runtime.services.indexing.index_rows import Behind, IndexRows, columns
 from accordant_runtime.services.indexing.index_upkeep import IndexChanges, IndexUpkeep
-from accordant_runtime.services.indexing.indexes import Change
+from accordant_runtime.services.indexing.indexes import Change, Searcher
 from accordant_runtime.services.lazy_variables import Loader
 from accordant_runtime.services.progress_log import ProgressLog
 from accordant_runtime.services.spellings.compared import Compared, Spellings, Typed
@@ -92,18 +101,18 @@ PATIENCE = 15.0
 _BATCH: Final = 128
 _WORK_LOCKS: Final = {Way.SHARING_WORK: "share_work", Way.FINISHING_WORK: "finish_work"}
 
-_Answers: TypeAlias = Sequence[tuple[asyncio.Future[Any], object]]
+Answers: TypeAlias = Sequence[tuple[asyncio.Future[Any], object]]
 """Futures, each with its result or exception."""
 
 
 T = TypeVar("T")
 
-_Draft: TypeAlias = Draft[tuple[T, Seen]]
+SeenDraft: TypeAlias = Draft[tuple[T, Seen]]
 """A transaction's value, and what the connection has seen once it commits. If it has statements,
 one of them stores a row."""
 
 
-class _Call(NamedTuple):
+class QueuedCall(NamedTuple):
     """A call of an operation, which may share its transaction with others."""
 
     future: asyncio.Future[Any]
@@ -118,7 +127,7 @@ class _Task(NamedTuple):
     function: Callable[[], object]
 
 
-class _Begun(NamedTuple):
+class Begun(NamedTuple):
     """An open transaction, with rows of the service's `own` table and the database's `clock` in µs.
 
     `marks` are all of them, and `work` is what remains for the indexes, if it has read these. If it
@@ -138,7 +147,7 @@ class _Begun(NamedTuple):
     seconds: float
 
 
-class _Effects(NamedTuple):
+class Effects(NamedTuple):
     """What calls have returned and written, and their outputs and records if these are kept.
 
     `entries` has the changes of the module's indexes, unless it could not keep them right.
@@ -162,7 +171,13 @@ class DatabaseConnection:
     instance: str | None
     _views: Dialect
 
-    def __init__(self, declaration: Declaration, database: Database, caller: Caller) -> None:
+    def __init__(
+        self,
+        declaration: Declaration,
+        database: Database,
+        caller: Caller,
+        mapped: Collection[str] = (),
+    ) -> None:
         self.instance, self._keeps_outputs = caller.instance, caller.keep_outputs
         self._declaration, self._database = declaration, database
         self._logger = caller.logger
@@ -176,7 +191,7 @@ class DatabaseConnection:
         timed = clock_drift(declaration.module) is not None
         self._timed = {name for name, one in declaration.operations.items() if timed and one.clock}
         self._identity = ""
-        self._upkeep = IndexUpkeep(database, declaration)
+        self._upkeep = IndexUpkeep(database, declaration, mapped)
         self._searching: set[str] = set()  # the operations that have searched an index
         self._builder = IndexBuilder(
             partial(self._ask, self._index_step),
@@ -191,7 +206,7 @@ class DatabaseConnection:
         self._overlaps_timed = False
         # What each operation has read last time, with the positions of its arguments as keys.
         self._habits: dict[str, set[Read]] = {}
-        self._queue: threads.SimpleQueue[_Call | _Task] = threads.SimpleQueue()
+        self._queue: threads.SimpleQueue[QueuedCall | _Task] = threads.SimpleQueue()
         self._open: set[asyncio.Future[Any]] = set()
         self._loop, self._closed = asyncio.get_running_loop(), False
         threads.start(self._serve, declaration.name)
@@ -221,7 +236,7 @@ class DatabaseConnection:
         """
 
         def run() -> Awaitable[object]:
-            return self._submit(_Call(self._loop.create_future(), operation, arguments))
+            return self._submit(QueuedCall(self._loop.create_future(), operation, arguments))
 
         for _ in range(2):
             with suppress(Behind):
@@ -249,7 +264,7 @@ class DatabaseConnection:
     async def register(self, offers: Spellings, *, are_stored: bool) -> Spellings:
         """Offer spellings, and return their entries; see spellings/of_service.py."""
 
-        def offer(_: bool) -> _Draft[Spellings]:
+        def offer(_: bool) -> SeenDraft[Spellings]:
             entries, changes = spelling_rows.register(
                 self._database, self._own, offers, are_stored=are_stored
             )
@@ -261,7 +276,7 @@ class DatabaseConnection:
     async def stored_values(self, compared: Compared) -> AsyncIterator[list[Typed]]:
         """Yield the keys and values that can contain some types."""
 
-        def read(table: Table, start: str, _: bool) -> _Draft[tuple[list[Typed], str | None]]:
+        def read(table: Table, start: str, _: bool) -> SeenDraft[tuple[list[Typed], str | None]]:
             return Draft((spelling_rows.page(self._database, table, start), self._marks.seen))
 
         for name, table in self._stored.items():
@@ -294,7 +309,7 @@ class DatabaseConnection:
     async def _ask(self, function: Callable[[], object]) -> Any:
         return await self._submit(_Task(self._loop.create_future(), function))
 
-    async def _submit(self, job: _Call | _Task) -> Any:
+    async def _submit(self, job: QueuedCall | _Task) -> Any:
         if self._closed:
             raise Unknown(f"{self._declaration.name} is closed")
         self._open.add(job.future)
@@ -327,7 +342,7 @@ class DatabaseConnection:
     def _follow(self, identity: Identity, text: str) -> None:
         self._identity = text
         self._name_tables(identity)
-        self._compares = identity.is_indexed and not self._takes_turns
+        self._compares = identity.is_indexed and not (self._takes_turns or identity.is_mapped)
         self._overlaps_timed = self._compares and identity.timed is True
 
     def _name_tables(self, identity: Identity) -> None:
@@ -344,7 +359,7 @@ class DatabaseConnection:
         self._upkeep.after_step(is_last=not goes_on)
         return goes_on
 
-    def _index_work(self, way: Way, again: bool) -> _Draft[bool]:
+    def _index_work(self, way: Way, again: bool) -> SeenDraft[bool]:
         """Begin one transaction of an `_index_step`.
 
         What others leave meanwhile is done by calls, since there may always be some.
@@ -360,7 +375,7 @@ class DatabaseConnection:
         return Draft((is_behind, self._marks.seen), [*work.entries, *compare, *work.counters])
 
     def _drop_abandoned_indexes(self) -> None:
-        def find(_: bool) -> _Draft[list[str]]:
+        def find(_: bool) -> SeenDraft[list[str]]:
             self._database.run([self._sql("setup")])
             return Draft((self._upkeep.abandoned(), self._marks.seen))
 
@@ -373,7 +388,7 @@ class DatabaseConnection:
         return bool(self._database.run([self._sql("maintained")])[0])
 
     def _sweep_indexes(self) -> None:
-        def sweep(_: bool) -> _Draft[None]:
+        def sweep(_: bool) -> SeenDraft[None]:
             self._database.run([self._sql("setup"), self._sql("shared")])
             self._admit(self._stored_identity())  # which cannot change under that lock
             return Draft((None, self._marks.seen), self._upkeep.sweep(shares=self._compares))
@@ -389,7 +404,7 @@ class DatabaseConnection:
             jobs, began = [self._queue.get()], time.thread_time()
             while len(jobs) < limit and not self._queue.empty():
                 jobs.append(self._queue.get())
-            if calls := [job for job in jobs if isinstance(job, _Call)]:
+            if calls := [job for job in jobs if isinstance(job, QueuedCall)]:
                 self._answer(self._run_calls(calls))
                 if self._upkeep.is_check_due():
                     self._drop_abandoned_indexes()
@@ -405,7 +420,7 @@ class DatabaseConnection:
                     if job.function == self._database.close:
                         return
 
-    def _run_calls(self, calls: Sequence[_Call]) -> _Answers:
+    def _run_calls(self, calls: Sequence[QueuedCall]) -> Answers:
         try:
             return self._commit(partial(self._transact, calls))
         except Exception as error:
@@ -417,14 +432,14 @@ class DatabaseConnection:
         except Exception as error:
             return self._public(error)
 
-    def _answer(self, answers: _Answers) -> None:
+    def _answer(self, answers: Answers) -> None:
         with suppress(RuntimeError):  # the loop is closed
             self._loop.call_soon_threadsafe(_settle, answers)
 
-    def _commit(self, body: Callable[[bool], _Draft[T]]) -> T:
+    def _commit(self, body: Callable[[bool], SeenDraft[T]]) -> T:
         """Return the value of a transaction that has committed, or raise the cause of the doubt."""
 
-        def durable(again: bool) -> _Draft[T]:
+        def durable(again: bool) -> SeenDraft[T]:
             if self._closed:
                 raise Unknown("it is closed")
             draft = body(again)
@@ -451,7 +466,7 @@ class DatabaseConnection:
     def _sql(self, kind: str, table: str = "", *values: str | list[str]) -> Statement:
         return statement(self._database, kind, table or self._own, *values)
 
-    def _start(self, *, searching: bool, afresh: bool) -> _Draft[tuple[Identity, bool]]:
+    def _start(self, *, searching: bool, afresh: bool) -> SeenDraft[tuple[Identity, bool]]:
         """Return the identity, and whether the indexes are behind. Only a change holds up calls."""
         run = self._database.run
         sql = self._sql
@@ -467,6 +482,7 @@ class DatabaseConnection:
         identity, _ = admit(declaration, stored, self.instance)
         before = msgspec.json.decode(stored, type=Identity) if stored else None
         seen = self._marks.check(run([self._marks.query()])[0]) if exists else {}
+        identity = self._with_mapping(before, identity)
         identity = self._with_overlaps(before, identity, is_asked=afresh)
         is_damaged = before is not None and self._has_damaged_indexes(before)
         afresh |= is_damaged or (
@@ -485,6 +501,11 @@ class DatabaseConnection:
         finally:
             if before is not None:  # the transaction may yet fail
                 self._name_tables(before)
+
+    def _with_mapping(self, before: Identity | None, after: Identity) -> Identity:
+        """Return the identity `after`, with this connection's mapped variables."""
+        check_unmapped(after)
+        return after
 
     def _has_damaged_indexes(self, identity: Identity) -> bool:
         """Whether a table of the stored indexes is missing, or they were built for other rows."""
@@ -513,7 +534,7 @@ class DatabaseConnection:
         run = self._database.run
         sql = self._sql
         declaration = self._declaration
-        names = table_names(declaration, prefixed=after.is_prefixed)
+        names = table_names(declaration, prefixed=after.is_prefixed, mapped=after.mapped_variables)
         added = names.basic
         if before is not None:
             run([sql("changing"), sql("exclusive")])
@@ -541,7 +562,8 @@ class DatabaseConnection:
         """Run statements that change nothing, but fail if a table or a right is missing."""
         run = self._database.run
         sql = self._sql
-        names = table_names(self._declaration, prefixed=identity.is_prefixed).basic
+        mapped = identity.mapped_variables
+        names = table_names(self._declaration, prefixed=identity.is_prefixed, mapped=mapped).basic
         if identity.is_indexed:
             names.append(self._upkeep.layout.table)
             run([] if self._takes_turns else [sql("check_commits", self._commits)])
@@ -557,7 +579,7 @@ class DatabaseConnection:
         rights on the new tables. So a mere restart makes it only if the module needs it for `now`.
         """
         is_old_module = bool(self._timed) and not self._upkeep.indexes.are_described
-        if self._takes_turns or is_old_module:
+        if self._takes_turns or is_old_module or after.is_mapped:
             return after
         format_ = max(after.format, INDEXED_FORMAT)
         compared = msgspec.structs.replace(after, format=format_, indexes=after.listed_indexes)
@@ -573,7 +595,7 @@ class DatabaseConnection:
         [rows] = self._database.run([self._sql("rows", "", ["identity"])])
         return rows[0][1] if rows else ""
 
-    def _change_identity(self, change: Callable[[Identity], Identity]) -> _Draft[None]:
+    def _change_identity(self, change: Callable[[Identity], Identity]) -> SeenDraft[None]:
         # Whoever changes the identity holds `alone` from before reading it.
         run = self._database.run
         sql = self._sql
@@ -603,7 +625,7 @@ class DatabaseConnection:
         changes: bool,
         compared: bool = False,
         searches: bool = False,
-    ) -> _Begun:
+    ) -> Begun:
         """Begin a transaction, which `changes` variables or not; check the identity and the marks.
 
         It is serializable unless it is `compared` with others (overlaps.py). It reads only the rows
@@ -631,7 +653,7 @@ class DatabaseConnection:
         first += filter(None, (since, work))  # `since` must precede all other reads
         first += [marks.query()] if all_inside else []
         first += [sql("rows", "", ["identity", marks.row, *own])]
-        transaction = Transaction(self._database)
+        transaction = self._transaction()
         began = time.monotonic()
         results = transaction.read(reads, first)
         if has_turn and results[first.index(has_turn)] != [("t",)]:
@@ -646,7 +668,7 @@ class DatabaseConnection:
             marks.check(results[1])
         found = marks.check(results[-2]) if all_inside else None
         marks.check_own(rows.get(marks.row))
-        return _Begun(
+        return Begun(
             transaction,
             rows,
             int(results[-1][0][2]),
@@ -658,7 +680,15 @@ class DatabaseConnection:
             time.monotonic() - began,
         )
 
-    def _transact(self, calls: Sequence[_Call], again: bool) -> _Draft[_Answers]:
+    def _transaction(self) -> Transaction:
+        return Transaction(self._database)
+
+    def _code(self, rows: Transaction, entries: IndexRows) -> tuple[Role, Searcher]:
+        """Return the code on the rows of a transaction, and what answers its searches."""
+        code = Loader(self._declaration, self._tables, rows).code
+        return code, self._upkeep.searcher(entries, code)
+
+    def _transact(self, calls: Sequence[QueuedCall], again: bool) -> SeenDraft[Answers]:
         calls = [call for call in calls if not call.future.done()]
         if not calls:
             raise Unknown("all calls were cancelled")
@@ -717,7 +747,7 @@ class DatabaseConnection:
         answers = [(call.future, one) for call, one in zip(calls, effects.results, strict=True)]
         return Draft((answers, seen), [*stores, *entries, *compare, *last])
 
-    def _usual_reads(self, calls: Sequence[_Call]) -> Iterator[Read]:
+    def _usual_reads(self, calls: Sequence[QueuedCall]) -> Iterator[Read]:
         for call in calls:
             parts = ArgumentParts(call.arguments)
             for table, positions, along, ends in self._habits.get(call.operation, ()):
@@ -726,7 +756,7 @@ class DatabaseConnection:
                 except IndexError:  # an option or a union has fewer fields this time
                     continue
 
-    def _notification(self, begun: _Begun) -> list[Statement]:
+    def _notification(self, begun: Begun) -> list[Statement]:
         """Return the statement that wakes idle nodes, if this connection's changes have paused."""
         last_change = self._marks.seen.get(self._marks.row, 0)
         has_paused = begun.clock - last_change >= watching.PAUSE * 1_000_000
@@ -755,7 +785,7 @@ class DatabaseConnection:
             self._database.rollback()
 
     def _comparison(
-        self, begun: _Begun, footprint: Footprint, changes: Changes, *, timed: bool
+        self, begun: Begun, footprint: Footprint, changes: Changes, *, timed: bool
     ) -> list[Statement]:
         if begun.since is None:
             return []
@@ -769,7 +799,7 @@ class DatabaseConnection:
             announced=self._overlaps_timed,
         )
 
-    def _skips_commit_lock(self, begun: _Begun) -> bool:
+    def _skips_commit_lock(self, begun: Begun) -> bool:
         """Whether a transaction, whose footprint is complete, is compared without that lock."""
         takes_lock = overlaps.takes_lock(begun.footprint, announced=self._overlaps_timed)
         return begun.since is not None and not takes_lock
@@ -781,7 +811,7 @@ class DatabaseConnection:
             return self._turns.next(again=again, changing=changing)
         return Way.ALONE if again else Way.FREELY
 
-    def _index_changes(self, effects: _Effects, footprint: Footprint) -> IndexChanges:
+    def _index_changes(self, effects: Effects, footprint: Footprint) -> IndexChanges:
         own = effects.entries
         entries, counters = own.statements() if own else ([], [])
         if work := self._upkeep.work_for(effects.written, self._stored, also_own=own is None):
@@ -789,7 +819,7 @@ class DatabaseConnection:
             footprint.writes.update(row[0] for row in work)
         return IndexChanges(entries, counters, footprint)
 
-    def _mark(self, begun: _Begun, changes: Changes) -> Seen:
+    def _mark(self, begun: Begun, changes: Changes) -> Seen:
         """Add marks to the changes of the variables; return what is seen after the commit."""
         marks = self._marks
         has_changed = bool(changes)
@@ -804,7 +834,7 @@ class DatabaseConnection:
         return begun.marks
 
     def _keep(
-        self, begun: _Begun, effects: _Effects, changes: Changes, *, timed: bool
+        self, begun: Begun, effects: Effects, changes: Changes, *, timed: bool
     ) -> list[Statement]:
         """Add outputs and records to the changes; return other statements that store them."""
         for number, row in enumerate(effects.outputs):
@@ -833,23 +863,22 @@ class DatabaseConnection:
 
     def _run(
         self,
-        begun: _Begun,
-        calls: Sequence[_Call],
+        begun: Begun,
+        calls: Sequence[QueuedCall],
         now: int,
         failed: dict[int, Exception],
         *,
         reserves: bool,
-    ) -> _Effects | None:
+    ) -> Effects | None:
         """Run the calls that have not `failed`. If another one does, all must start again."""
         declaration = self._declaration
         plain = self._plain
         habits = dict[str, set[Read]]()
         rows = begun.rows
         upkeep = self._upkeep
-        code = Loader(declaration, self._tables, rows).code
         entries = IndexRows(upkeep.layout, rows, begun.work, begun.footprint, reserves=reserves)
-        searcher = upkeep.searcher(entries, code)
-        effects = _Effects([], defaultdict(dict), [], [], [])
+        code, searcher = self._code(rows, entries)
+        effects = Effects([], defaultdict(dict), [], [], [])
         left = Counter(call.operation for call in calls)
         seconds = defaultdict[str, float](float)
         for number, (_, name, arguments) in enumerate(calls):
@@ -896,7 +925,7 @@ class DatabaseConnection:
         entries.learn()
         return effects if searcher.failed else effects._replace(entries=entries)
 
-    def _state(self, again: bool) -> _Draft[State]:
+    def _state(self, again: bool) -> SeenDraft[State]:
         module, tables = self._declaration.module, self._tables
         reads = (Read(table, ()) for table in tables.values())
         begun = self._begin(reads, (), Way.ALONE if again else Way.FREELY, changes=False)
@@ -920,7 +949,7 @@ class DatabaseConnection:
         return Draft((State(code, outputs, records.ordered(*recorded)), begun.marks or {}))
 
 
-def _settle(answers: _Answers) -> None:
+def _settle(answers: Answers) -> None:
     for future, outcome in answers:
         if future.done():
             continue

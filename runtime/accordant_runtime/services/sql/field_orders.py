@@ -61,8 +61,8 @@ def check_ids(
         return
     tables = tables_of(declaration, after)
     for variable, _ in _missing(declaration, before):
-        table = tables[variable]
-        if stored_values.unrecorded(TupleShape(table.keys), {}):
+        table = tables.get(variable)  # a mapped variable has none
+        if table and stored_values.unrecorded(TupleShape(table.keys), {}):
             _check_table(database, declaration, table)
 
 

@@ -11,7 +11,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
-from accordant_runtime.services.sql.transaction import Conflict, Database, Failure, Statement
+from accordant_runtime.services.sql.transaction import (
+    Conflict,
+    Database,
+    Failure,
+    Statement,
+    Violation,
+)
 
 T = TypeVar("T")
 
@@ -56,7 +62,7 @@ def attempt(
         return NotCommitted(error)
     try:
         database.run([*draft.statements, (database.sql["commit"], ())])
-    except Conflict as error:
+    except (Conflict, Violation) as error:
         database.rollback()
         return NotCommitted(error)
     except Exception as error:

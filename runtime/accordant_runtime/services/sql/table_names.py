@@ -7,6 +7,7 @@ use. Any other gets that format as soon as it makes a difference.
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import NamedTuple
 
 import msgspec
@@ -33,14 +34,17 @@ class TableNames(NamedTuple):
         return [self.own, self.outputs, *self.variables.values()]
 
 
-def table_names(declaration: Declaration, *, prefixed: bool) -> TableNames:
-    """Return the names in a place that is `prefixed` or not."""
+def table_names(
+    declaration: Declaration, *, prefixed: bool, mapped: Collection[str] = ()
+) -> TableNames:
+    """Return the names in a place that is `prefixed` or not. `mapped` variables have no table."""
     return TableNames(
         table_name(declaration),
         table_name(declaration, "_outputs", prefixed=prefixed),
         {
             variable: variable_table(declaration, variable, prefixed=prefixed)
             for variable in stored_variables(declaration)
+            if variable not in mapped
         },
         table_name(declaration, "indexes$", prefixed=prefixed),
         table_name(declaration, "commits$", prefixed=prefixed),
@@ -53,7 +57,7 @@ def with_prefix(declaration: Declaration, before: Identity | None, after: Identi
         return after
     if not _depends_on_prefix(declaration, after):
         return after
-    return msgspec.structs.replace(after, format=PREFIXED_FORMAT)
+    return msgspec.structs.replace(after, format=max(after.format, PREFIXED_FORMAT))
 
 
 def _depends_on_prefix(declaration: Declaration, identity: Identity) -> bool:

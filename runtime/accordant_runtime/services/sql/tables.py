@@ -228,11 +228,15 @@ def _id_part(text: str) -> str:
 
 def tables_of(declaration: Declaration, identity: Identity | None = None) -> dict[str, Table]:
     """Return the tables of the stored variables, for the place that has an `identity`."""
-    return {name: Table(declaration, name, identity) for name in stored_variables(declaration)}
+    mapped = identity.mapped_variables if identity else ()
+    names = (name for name in stored_variables(declaration) if name not in mapped)
+    return {name: Table(declaration, name, identity) for name in names}
 
 
 def by_variable(declaration: Declaration, stored: Mapping[str, Table]) -> dict[str, Table]:
     """Return the table that each variable is read from. A bucket's keys are its objects'."""
+    if not declaration.is_bucket:
+        return dict(stored)
     return {name: stored.get(name) or stored["objects"] for name in declaration.variables}
 
 

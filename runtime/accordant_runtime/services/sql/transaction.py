@@ -62,6 +62,21 @@ class Unreadable(Unusable):
     """A row cannot be decoded. The transaction is intact."""
 
 
+class Violation(Failure):
+    """The data rules a transaction out, as by a constraint. It has had no effect.
+
+    The message has none of the user's values, so it can be logged. The `detail` may have some.
+    """
+
+    def __init__(self, message: str, detail: str = "") -> None:
+        super().__init__(message)
+        self.detail = detail
+
+
+class Locked(Violation):
+    """A row of the application's stays locked by another transaction, to which we give way."""
+
+
 class Database(Protocol):
     """A connection that one thread uses. `sql` has its dialect, as templates for tables' names."""
 

@@ -1,0 +1,181 @@
+"""Turns the writes of calls into changes of the application's rows.
+
+After each call, the rows must stand for exactly the variables that the code has. layout.py says
+what a missing row means. So a row is created for the first value that needs one, and is deleted
+only by its table's owner. A call whose variables no row can express is refused.
+
+Only columns whose values have changed are written. Statements follow the order in which the calls
+have first changed their rows, which is how an operation can respect a foreign key.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from typing import Any
+
+from accordant_runtime.contract import Write
+from accordant_runtime.services.mapping.columns import Column
+from accordant_runtime.services.mapping.conversions import Unfit
+from accordant_runtime.services.mapping.dialect import Action, Batch, Expected, Row, Wire
+from accordant_runtime.services.mapping.layout import (
+    MappedTable,
+    RowId,
+    Unstated,
+    Variable,
+    spread,
+)
+from accordant_runtime.services.mapping.models import Field
+from accordant_runtime.services.mapping.transaction import MappedTransaction
+from accordant_runtime.services.sql.tables import Keys
+from accordant_runtime.services.sql.transaction import Violation
+
+
+class RowChanges:
+    """The rows that the calls of a transaction have changed so far, and the `written` entries."""
+
+    def __init__(self, variables: Mapping[str, Variable], rows: MappedTransaction) -> None:
+        self.written: list[tuple[str, Keys]] = []
+        self._variables = variables
+        self._rows = rows
+        self._changed: dict[tuple[MappedTable, RowId], Row | None] = {}
+
+    def changed_in(self, table: MappedTable) -> Iterator[RowId]:
+        """Yield the rows of a table that may differ from the stored ones."""
+        return (row_id for own, row_id in self._changed if own is table)
+
+    def apply(self, writes: Iterable[Write]) -> None:
+        """Follow the writes of one call. Raises `Violation`."""
+        by_row: dict[tuple[MappedTable, RowId], dict[Variable, Write]] = defaultdict(dict)
+        for write in writes:
+            if variable := self._variables.get(write.variable):
+                by_row[variable.table, variable.row_id(write.keys)][variable] = write
+                self.written.append((write.variable, write.keys))
+        for (table, row_id), own in by_row.items():
+            stored = self._rows.row(table, row_id)
+            before = self._changed.get((table, row_id), stored)
+            after = _row_after(table, row_id, before, own)
+            if stored is not None and before is None and after is not None:
+                # An update would keep the other columns. The calls are run one by one instead.
+                raise Violation("one transaction cannot delete a row and create it again")
+            self._changed[table, row_id] = after
+
+    def plan(self) -> tuple[list[Batch], list[Expected]]:
+        """Return the writes, and what the tables must have afterwards. Raises `Violation`."""
+        batches: dict[tuple[MappedTable, Action, tuple[Column, ...]], Batch] = {}
+        expected: dict[MappedTable, Expected] = {}
+        for (table, row_id), after in self._changed.items():
+            before = self._rows.row(table, row_id)
+            if before == after:
+                continue
+            action, columns, values = _difference(table, before, after)
+            key = [column.stored for column in table.key]
+            if (table, action, columns) not in batches:
+                batches[table, action, columns] = _batch(table, action, columns)
+            batches[table, action, columns].rows.append(values)
+            if table not in expected:
+                everything = [column.stored for column in table.values]
+                expected[table] = Expected(table.stored, key, everything, [], [])
+            if after is None:
+                expected[table].gone.append(values)
+            else:
+                expected[table].rows.append(after)
+        return [*batches.values()], [*expected.values()]
+
+
+def _row_after(
+    table: MappedTable, row_id: RowId, row: Row | None, writes: Mapping[Variable, Write]
+) -> Row | None:
+    owner = table.owner
+    exists = row is not None
+    if owner in writes:
+        value = writes[owner].value
+        exists = value is not None if owner.value is not None else bool(value)
+    if not exists:
+        others = (one for one in table.variables if one is not owner)
+        unsaved = [one.name for one in others if not _is_initial(one, row, writes.get(one))]
+        if unsaved and owner is not None:
+            raise Violation(
+                f"`{unsaved[0]}` has a value for a key that `{owner.name}` lacks, but they share "
+                f"the rows of {table.stored.name}; let the operation change both together",
+                table.described(row_id),
+            )
+        if not unsaved:
+            if row is not None and table.no_delete:
+                raise Violation(table.no_delete, table.described(row_id))
+            return None
+    if row is None:
+        return _new_row(table, row_id, writes)
+    after = list(row)
+    for variable, write in writes.items():
+        for column, share in spread(variable.value, write.value) if variable.value else ():
+            position = table.positions[column]
+            if not _holds(column, row[position], share):
+                after[position] = column.encode_to_store(share)
+    return tuple(after)
+
+
+def _is_initial(variable: Variable, row: Row | None, write: Write | None) -> bool:
+    if write is not None:
+        return bool(write.initial or write.value == variable.initial)
+    return row is None or bool(variable.read(row) == variable.initial)
+
+
+def _holds(column: Column, wire: Wire, value: Any) -> bool:
+    with suppress(Unfit):  # an operation may overwrite what it could not read
+        return bool(column.decode(wire) == value)
+    return False
+
+
+def _new_row(table: MappedTable, row_id: RowId, writes: Mapping[Variable, Write]) -> Row:
+    if table.no_insert:
+        raise Violation(table.no_insert, table.described(row_id))
+    shares = dict(zip(table.key, row_id, strict=True))
+    for variable in table.variables:
+        value = writes[variable].value if variable in writes else variable.initial
+        if variable.value is None:
+            continue
+        if value is Unstated.VALUE:
+            raise Violation(
+                f"a new row of {table.stored.name} needs a value for `{variable.name}`, which no "
+                "operation reads; assign it in the operation that creates the row"
+            )
+        shares.update(spread(variable.value, value))
+    return tuple([column.encode_to_store(shares[column]) for column in table.positions])
+
+
+def _difference(
+    table: MappedTable, before: Row | None, after: Row | None
+) -> tuple[Action, tuple[Column, ...], Row]:
+    """Return what a statement must do with which columns, and its values for one row."""
+    if before is None:
+        assert after is not None
+        defaults = [_default(table, field) for field in table.others if field.default]
+        return Action.INSERT, tuple(table.values), (*after, *defaults)
+    key = before[: len(table.key)]
+    if after is None:
+        return Action.DELETE, (), key
+    at = table.positions
+    changed = tuple(one for one in table.values if before[at[one]] != after[at[one]])
+    return Action.UPDATE, changed, (*key, *(after[at[one]] for one in changed))
+
+
+def _default(table: MappedTable, field: Field) -> Wire:
+    assert field.default is not None
+    try:
+        value = field.default()
+        return None if value is None else table.dialect.wire(value)
+    except Exception as error:  # the application's code may raise anything
+        raise Violation(
+            f"the default of {table.stored.columns[field.column].label} has raised "
+            f"{type(error).__name__}; give it one that needs no other value, or map the column"
+        ) from None
+
+
+def _batch(table: MappedTable, action: Action, columns: Iterable[Column]) -> Batch:
+    others = table.others if action is Action.INSERT else []
+    stored = [column.stored for column in columns]
+    stored += [table.stored.columns[field.column] for field in others if field.default]
+    expressions = {field.column: field.default_sql for field in others if field.default_sql}
+    return Batch(action, table.stored, [one.stored for one in table.key], stored, expressions, [])

@@ -1,0 +1,112 @@
+"""One mapped column: how a value of the spec gets into it and back, exactly or not at all.
+
+A value passes three conversions: to the application's value (conversions.py), through the library's
+field, and to the database's form. Before it is used, it is converted all the way back. So two
+values that differ in the spec never have one form, whatever the field's own code does.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from accordant_runtime.services.mapping.conversions import Unfit, conversion
+from accordant_runtime.services.mapping.declared import Converted
+from accordant_runtime.services.mapping.dialect import Dialect, StoredColumn, Wire
+from accordant_runtime.services.mapping.models import Convert, Field, Model
+from accordant_runtime.services.spellings.splitting import canonical
+from accordant_runtime.services.sql.transaction import Violation
+from accordant_runtime.types import OptionShape, Shape
+
+
+class Column:
+    """A `stored` column with values of a `shape`. If it `is_optional`, NULL is `none`.
+
+    `respell` gives a value that was read the spelling by which the service compares it. Raises
+    `Misfit`.
+    """
+
+    def __init__(
+        self,
+        shape: Shape,
+        model: Model,
+        field: Field,
+        stored: StoredColumn,
+        options: Converted,
+        dialect: Dialect,
+        respell: Convert,
+    ) -> None:
+        self.is_optional = isinstance(shape, OptionShape)
+        self.shape = shape.content if isinstance(shape, OptionShape) else shape
+        self.field = field
+        self.stored = stored
+        self.options = options
+        self._dialect = dialect
+        self._respell = respell
+        self._load = dialect.loader(stored, model)
+        self._from_driver = field.from_driver(stored.type_code)
+        self._conversion = conversion(self.shape, field, options, self._survives)
+
+    def encode(self, value: Any) -> Wire:
+        """Return a value's form in a statement. Raises `Violation`."""
+        if value is None:
+            return None
+        reason = "would not be read back as it is"
+        try:
+            wire = self._dialect.wire(self.field.to_driver(self._conversion.outwards(value)))
+            if wire is not None and canonical(self._value_of(wire)) == canonical(value):
+                return wire
+        except Unfit as error:
+            reason = str(error)
+        except Exception as error:  # a field may raise anything, and quote the value
+            reason = f"cannot be converted ({type(error).__name__})"
+        raise self._refusal(reason)
+
+    def encode_to_store(self, value: Any) -> Wire:
+        """Like `encode`, within the limits of the column's type."""
+        wire = self.encode(value)
+        if wire is not None and self._dialect.exceeds(self.stored, wire):
+            raise self._refusal("is too large")
+        return wire
+
+    def decode(self, wire: Wire) -> Any:
+        """Return the value of a form. Raises `Unfit`."""
+        if wire is None:
+            if self.is_optional:
+                return None
+            raise Unfit("is NULL; make the spec's type an `option`, or fill the column")
+        try:
+            value = self._value_of(wire)
+        except Unfit:
+            raise
+        except Exception as error:  # as above
+            raise Unfit(f"cannot be converted ({type(error).__name__})") from None
+        return self._respell(value) if type(value) is bytes else value
+
+    def is_found_by(self, value: Any, wire: Wire) -> bool:
+        """Whether the database finds a form equal to that of its value.
+
+        SQLite may have a UUID or a time in several forms, and a custom field may read many as one.
+        """
+        try:
+            own = self.encode(value)
+        except Violation:
+            return False
+        return bool(own == wire or self._load(own) == self._load(wire))
+
+    def _value_of(self, wire: Wire) -> Any:
+        found = self._from_driver(self._load(wire))
+        if found is None or found != found:  # JSON's null, or NaN
+            raise Unfit("is None or NaN, which no value of the spec is")
+        return self._conversion.inwards(found)
+
+    def _survives(self, value: object) -> bool:
+        """Whether a value of the application comes back as it is."""
+        try:
+            wire = self._dialect.wire(self.field.to_driver(value))
+            is_same = self._from_driver(self._load(wire)) == value
+            return bool(is_same) and not self._dialect.exceeds(self.stored, wire)
+        except Exception:  # as above
+            return False
+
+    def _refusal(self, reason: str) -> Violation:
+        return Violation(f"a value for {self.stored.label} ({self.stored.type}) {reason}")

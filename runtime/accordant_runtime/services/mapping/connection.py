@@ -1,0 +1,304 @@
+"""A service with mapped variables: a `DatabaseConnection` whose transactions include their rows.
+
+So the identity, the clock, the marks, unknown outcomes and repetitions are those of any service in
+a database. These things differ:
+
+- In PostgreSQL, transactions are SERIALIZABLE. Comparing them ourselves (overlaps.py) would miss
+  the application's. After a conflict they take turns for a while: each locks the service before it
+  takes its snapshot, so calls that want one row wait for each other instead of failing.
+- A `Violation` ends a whole transaction, which has then had no effect. Its calls are run one by
+  one, so that only the call which causes it is refused.
+- A column chooses the spelling of a decimal or a time, so a register of spellings could not tell
+  the code how a row will be read. All compared values get a canonical spelling instead.
+- Other code writes without leaving a mark, so an idle node cannot skip its calls (watching.py).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from typing import Any, Final, cast
+
+import msgspec
+
+from accordant_runtime.calls import Values
+from accordant_runtime.contract import Role
+from accordant_runtime.services.connection import Caller, CallRefused, ServiceError, State, Unknown
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.engines.overlaps import Way
+from accordant_runtime.services.indexing.index_rows import IndexRows
+from accordant_runtime.services.indexing.indexes import Indexes, Searcher
+from accordant_runtime.services.lazy_variables import Loader
+from accordant_runtime.services.mapping.changes import RowChanges
+from accordant_runtime.services.mapping.declared import Tables
+from accordant_runtime.services.mapping.dialect import Dialect
+from accordant_runtime.services.mapping.fitting import apply_usage, fit
+from accordant_runtime.services.mapping.layout import Variable
+from accordant_runtime.services.mapping.models import Library, Misfit
+from accordant_runtime.services.mapping.notices import log_notices
+from accordant_runtime.services.mapping.search_queries import Translator, translator
+from accordant_runtime.services.mapping.searches import MappedSearcher
+from accordant_runtime.services.mapping.transaction import MappedTransaction
+from accordant_runtime.services.mapping.usage import usage_of
+from accordant_runtime.services.mapping.whole_state import read_variables
+from accordant_runtime.services.spellings.compared import Compared, Spellings
+from accordant_runtime.services.sql.database import (
+    Answers,
+    Begun,
+    DatabaseConnection,
+    Effects,
+    QueuedCall,
+    SeenDraft,
+)
+from accordant_runtime.services.sql.migration import has_migration
+from accordant_runtime.services.sql.outcomes import Draft
+from accordant_runtime.services.sql.tables import Table, table_name
+from accordant_runtime.services.sql.transaction import (
+    Changes,
+    Database,
+    Locked,
+    Statement,
+    Transaction,
+    Violation,
+)
+from accordant_runtime.services.sql_views.view_dialects import Dialect as Views
+from accordant_runtime.services.stored_identity import MAPPED_FORMAT, Identity
+from accordant_runtime.types import TupleShape
+
+LOCK_PATIENCE = 3.0
+"""For so many seconds a call is tried again while the application has locked one of its rows."""
+
+_FIRST_PAUSE: Final = 0.02
+_LONGEST_PAUSE: Final = 0.5
+
+
+class _RowLocked(Unknown):
+    """A call has not run, and can be tried again."""
+
+
+class MappedConnection:
+    """A `Connection`, once it is `opened`. It offers no register of spellings, and no hints."""
+
+    instance: str | None
+
+    def __init__(
+        self,
+        declaration: Declaration,
+        tables: Tables,
+        library: Library,
+        database: Database,
+        dialect: Dialect,
+        caller: Caller,
+    ) -> None:
+        self.instance = caller.instance
+        self._compared = compared = Compared(declaration.module, [declaration.name])
+        self._spellings = compared.spellings(compared.held_by(declaration.code()))
+        operations = declaration.operations.items()
+        self._shapes = {name: TupleShape((*one.parameters.values(),)) for name, one in operations}
+        self._may_vary = {name: compared.detector(shape) for name, shape in self._shapes.items()}
+        self._inner = _Transactions(
+            declaration, tables, library, database, dialect, self._spellings, caller
+        )
+
+    @property
+    def seen(self) -> str:
+        """A mark of the latest state that this connection has seen."""
+        return self._inner.seen
+
+    async def opened(self, views: Views) -> MappedConnection:
+        """Check the mapping, and create or check the other tables. Raises `ServiceError`."""
+        await self._inner.opened(views)
+        self.instance = self._inner.instance
+        self._inner.log_notices()
+        return self
+
+    async def call(self, operation: str, arguments: Values) -> object:
+        """Run an operation at most once. While one of its rows is locked, other calls go on."""
+        if self._may_vary[operation](arguments):
+            arguments = self._compared.canonical(
+                self._shapes[operation], arguments, self._spellings
+            )
+        deadline = time.monotonic() + LOCK_PATIENCE
+        pause = _FIRST_PAUSE
+        while True:
+            try:
+                return await self._inner.call(operation, arguments)
+            except _RowLocked:
+                if time.monotonic() >= deadline:
+                    raise
+            await asyncio.sleep(pause)
+            pause = min(2 * pause, _LONGEST_PAUSE)
+
+    async def update_identity(self, change: Callable[[Identity], Identity]) -> None:
+        """Replace the stored identity atomically; see `Connection`."""
+        await self._inner.update_identity(change)
+
+    async def state(self) -> State:
+        """Read the whole state from one snapshot."""
+        return await self._inner.state()
+
+    async def close(self) -> None:
+        """Make the open calls unknown, and disconnect."""
+        await self._inner.close()
+
+
+class _Transactions(DatabaseConnection):
+    """`_entries` has a `Table` for each mapped variable, which only describes its entries."""
+
+    def __init__(
+        self,
+        declaration: Declaration,
+        tables: Tables,
+        library: Library,
+        database: Database,
+        dialect: Dialect,
+        spellings: Spellings,
+        caller: Caller,
+    ) -> None:
+        self._given = tables.variables
+        self._dialect = dialect
+        self._fit = partial(fit, declaration, tables.variables, library, dialect, spellings)
+        self._variables: dict[str, Variable] = {}
+        self._entries: dict[str, Table] = {}
+        self._translators: dict[int, Translator] = {}
+        self._changes: RowChanges | None = None
+        super().__init__(declaration, database, caller, tables.variables)
+
+    def log_notices(self) -> None:
+        name = self._declaration.name
+        log_notices(self._logger, name, self._variables, self._translators, self._usage)
+
+    def _with_mapping(self, before: Identity | None, after: Identity) -> Identity:
+        try:
+            if not self._variables:
+                self._prepare()
+            if before is not None:
+                self._check_history(before, after)
+        except Misfit as error:
+            raise ServiceError(f"{self._declaration.name}: {error}") from None
+        mapped = tuple(sorted({*after.mapped_variables, *self._given}))
+        return msgspec.structs.replace(
+            after, format=max(after.format, MAPPED_FORMAT), mapped=mapped
+        )
+
+    def _prepare(self) -> None:
+        declaration = self._declaration
+        variables = self._fit()
+        self._usage = usage_of(declaration)
+        sets = getattr(declaration.code(), "_sets", None)
+        apply_usage(variables, self._usage, sets.initial if sets else {})
+        for index in Indexes(declaration):
+            if (found := translator(declaration, index, variables)) is not None:
+                self._translators[index.number] = found
+        self._entries = {name: Table(declaration, name, None) for name in variables}
+        self._variables = variables
+
+    def _check_history(self, before: Identity, after: Identity) -> None:
+        """A variable stays where it was first stored, or its rows would seem to be gone."""
+        declaration = self._declaration
+        again = (
+            "To start again without the state in the service's own tables, drop all tables whose "
+            f"names begin with {table_name(declaration)}"
+        )
+        if not before.is_mapped:
+            raise Misfit(f"it has run in this database without `Tables`. {again}")
+        for name in sorted({*before.variables, *before.removed} & declaration.variables.keys()):
+            if name in before.mapped_variables and name not in self._given:
+                raise Misfit(f"its nodes have mapped `{name}`; add it to `Tables` again. {again}")
+            if name in self._given and name not in before.mapped_variables:
+                raise Misfit(f"`{name}` has a table of its own; take it out of `Tables`. {again}")
+        if has_migration(declaration, before, after):
+            raise Misfit(
+                "its `on upgrade` cannot run on the application's tables; take that out of the "
+                "spec, and change those tables with the application's migrations"
+            )
+
+    def _transaction(self) -> Transaction:
+        return MappedTransaction(self._database, self._variables)
+
+    def _code(self, rows: Transaction, entries: IndexRows) -> tuple[Role, Searcher]:
+        assert isinstance(rows, MappedTransaction)
+        tables = self._tables | self._entries
+
+        def stored() -> Role:
+            return Loader(self._declaration, tables, rows).code
+
+        code = stored()
+        upkeep = self._upkeep
+        own = upkeep.searcher(entries, code)
+        self._changes = RowChanges(self._variables, rows)
+        searcher = MappedSearcher(
+            code, own, upkeep.indexes, self._translators, tables, rows, self._changes, stored
+        )
+        return code, cast(Searcher, searcher)
+
+    def _way(self, changing: set[str], *, again: bool, timed: bool) -> Way:
+        way = self._turns.next(again=again, changing=changing)
+        return Way.FREELY if way is Way.FREELY and not timed else Way.ALONE
+
+    def _run(
+        self,
+        begun: Begun,
+        calls: Sequence[QueuedCall],
+        now: int,
+        failed: dict[int, Exception],
+        *,
+        reserves: bool,
+    ) -> Effects | None:
+        """List the mapped entries among the changes, for the marks and the order of a trace."""
+        effects = super()._run(begun, calls, now, failed, reserves=reserves)
+        if effects is not None and self._changes is not None:
+            for name, keys in self._changes.written:
+                table = self._entries[name]
+                effects.changes[table.name][table.id(keys)] = "", ""
+        return effects
+
+    def _statements(self, changes: Changes) -> Iterator[Statement]:
+        listed = {table.name for table in self._entries.values()}
+        return super()._statements({n: rows for n, rows in changes.items() if n not in listed})
+
+    def _transact(self, calls: Sequence[QueuedCall], again: bool) -> SeenDraft[Answers]:
+        draft = super()._transact(calls, again)
+        assert self._changes is not None
+        batches, expected = self._changes.plan()
+        self._changes = None  # which would keep all rows that were read
+        if not batches:
+            return draft
+        return Draft(draft.value, [*self._dialect.store(batches, expected), *draft.statements])
+
+    def _run_calls(self, calls: Sequence[QueuedCall]) -> Answers:
+        """A single call is tried again too, since a race can violate a unique index once."""
+        try:
+            return self._commit(partial(self._transact, calls))
+        except Violation:
+            for call in calls:
+                self._answer(self._run_alone(call))
+            return []
+        except Exception as error:
+            return [(call.future, self._public(error)) for call in calls]
+
+    def _run_alone(self, call: QueuedCall) -> Answers:
+        name = f"{self._declaration.name}.{call.operation}"
+        outcome: Exception
+        try:
+            return self._commit(lambda _: self._transact([call], again=True))
+        except Locked as error:
+            outcome = _RowLocked(
+                f"{name}: {error}. If that is the caller's own, as under Django's "
+                "ATOMIC_REQUESTS, make the call outside it"
+            )
+        except Violation as error:
+            outcome = CallRefused(f"{name} was refused, and has changed nothing: {error}")
+            outcome.detail = error.detail
+        except Exception as error:
+            outcome = self._public(error)
+        return [(call.future, outcome)]
+
+    def _state(self, again: bool) -> SeenDraft[State]:
+        draft = super()._state(again)
+        code: Any = draft.value[0].code
+        for name, value in read_variables(self._declaration, self._variables).items():
+            setattr(code, code.VARIABLES[name], value)
+        return draft

@@ -1,0 +1,126 @@
+"""The models of Django, as a `Library`."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Callable, Sequence
+from importlib import import_module
+from typing import Any, Final
+
+from accordant_runtime.django_connections import call_and_close
+from accordant_runtime.services.mapping.models import Choice, Field, Kind, Misfit, Model
+from accordant_runtime.services.sql.database_urls import as_url
+
+_db: Final[Any] = import_module("django.db")
+_models: Final[Any] = import_module("django.db.models")
+_timezone: Final[Any] = import_module("django.utils.timezone")
+_translation: Final[Any] = import_module("django.utils.translation")
+
+_KINDS: Final = (
+    (_models.BooleanField, Kind.BOOLEAN),
+    (_models.IntegerField, Kind.INTEGER),
+    (_models.DecimalField, Kind.DECIMAL),
+    (_models.DateTimeField, Kind.TIMESTAMP),
+    (_models.UUIDField, Kind.UUID),
+    (_models.CharField | _models.TextField, Kind.TEXT),
+)
+_CONVERSIONS: Final = frozenset(
+    {"from_db_value", "get_prep_value", "get_db_prep_value", "get_db_prep_save"}
+)
+
+
+class Django:
+    """The `models` in the database of an alias, or in the one that the routers choose."""
+
+    def __init__(self, alias: object, models: Sequence[Any]) -> None:
+        aliases = {_db.router.db_for_write(one) for one in models} if alias is None else [alias]
+        chosen, *others = aliases
+        if others:
+            raise Misfit(
+                f"its models are in the databases {', '.join(sorted(map(str, aliases)))}, and one "
+                "transaction cannot span those; use a service for each"
+            )
+        if not isinstance(chosen, str) or chosen not in _db.connections:
+            raise Misfit(
+                "with Django's models, the first argument of `Tables` is left out, or is one of "
+                f"the aliases in DATABASES: {', '.join(_db.connections)}"
+            )
+        # It only converts values, and never connects.
+        self._connection = _db.connections.create_connection(chosen)
+        self.url = str(as_url(_db.connections[chosen].settings_dict))
+
+    def describe(self, model: Any) -> Model:
+        """Return what a model says about its table. Raises `Misfit`."""
+        options = model._meta.concrete_model._meta
+        if options.abstract:
+            raise Misfit(f"{model.__name__} is abstract; give a model that has a table")
+        fields: dict[str, Field] = {}
+        for field in options.local_concrete_fields:
+            fields[field.name] = fields[field.attname] = self._field(field)
+        schema, _, table = options.db_table.strip('"').rpartition('"."')
+        return Model(
+            name=model.__name__,
+            schema=schema or None,
+            table=table,
+            fields=fields,
+            primary_key=[field.name for field in getattr(options, "pk_fields", [options.pk])],
+            decodes_json=False,
+        )
+
+    def field_name(self, model: Any, attribute: object) -> str | None:
+        """Return the name of an attribute such as `Product.sku`; None if it is not the model's."""
+        field: Any = getattr(attribute, "field", attribute)
+        return field.name if any(field is one for one in model._meta.concrete_fields) else None
+
+    def _field(self, field: Any) -> Field:
+        connection = self._connection
+        column = field.get_col(field.model._meta.db_table)
+        converters = connection.ops.get_db_converters(column) + column.get_db_converters(connection)
+
+        def to_driver(value: object) -> object:
+            return field.get_db_prep_save(value, connection)
+
+        def from_driver(value: object) -> object:
+            for convert in converters:
+                value = convert(value, column, connection)
+            return value
+
+        target = field
+        while target.is_relation:
+            target = target.target_field
+        default = _default(field)
+        return Field(
+            column=field.column,
+            kind=next((kind for class_, kind in _KINDS if isinstance(target, class_)), Kind.OTHER),
+            to_driver=to_driver,
+            from_driver=lambda _: from_driver,
+            is_custom=any(_converts(class_) for class_ in type(target).__mro__),
+            is_automatic=isinstance(field, _models.AutoField),
+            choices=_choices(field),
+            default=None if default is None else lambda: to_driver(default()),
+        )
+
+
+def _converts(class_: type) -> bool:
+    return not class_.__module__.startswith("django.") and not _CONVERSIONS.isdisjoint(vars(class_))
+
+
+def _choices(field: Any) -> list[Choice]:
+    with _translation.override(None):
+        return [Choice(value, [str(value), str(label)]) for value, label in field.flatchoices]
+
+
+def _default(field: Any) -> Callable[[], object] | None:
+    """Return what `save` would store in a field that was given no value."""
+    if getattr(field, "auto_now", False) or getattr(field, "auto_now_add", False):
+        if isinstance(field, _models.DateTimeField):
+            return lambda: _timezone.now()
+        if isinstance(field, _models.DateField):
+            return datetime.date.today
+        return lambda: datetime.datetime.now().time()
+    if field.has_default():
+        return lambda: call_and_close(field.get_default)
+    is_left_to_database = getattr(field, "generated", False) or field.db_returning
+    if is_left_to_database or field.get_default() is None:
+        return None
+    return lambda: field.get_default()  # the empty text

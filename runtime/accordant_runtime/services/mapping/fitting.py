@@ -1,0 +1,375 @@
+"""Fits the user's declaration to the spec and to the database, or says what to change."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.mapping.columns import Column
+from accordant_runtime.services.mapping.declared import Converted, Rows
+from accordant_runtime.services.mapping.dialect import Dialect, Reference
+from accordant_runtime.services.mapping.layout import (
+    Group,
+    MappedTable,
+    Part,
+    Unstated,
+    Variable,
+    columns_of,
+)
+from accordant_runtime.services.mapping.models import Kind, Library, Misfit, Model
+from accordant_runtime.services.mapping.usage import Usage
+from accordant_runtime.services.spellings.compared import Compared, Spellings
+from accordant_runtime.services.stored_values import field_names
+from accordant_runtime.types import (
+    ClassShape,
+    ListShape,
+    MapShape,
+    OpaqueShape,
+    OptionShape,
+    SetShape,
+    Shape,
+    TupleShape,
+    UnionShape,
+)
+
+
+def fit(
+    declaration: Declaration,
+    given: Mapping[str, Rows],
+    library: Library,
+    dialect: Dialect,
+    spellings: Spellings,
+) -> dict[str, Variable]:
+    """Return the mapped variables, given the `spellings` of constants. Raises `Misfit`."""
+    fitter = _Fitter(declaration, library, dialect, spellings)
+    variables = {}
+    for name, rows in given.items():
+        if name not in declaration.variables:
+            known = ", ".join(declaration.variables)
+            raise Misfit(f"it has no variable `{name}`; there are: {known}")
+        with _about(f"`{name}`"):
+            variables[name] = fitter.variable(name, rows)
+    tables = [*fitter.tables.values()]
+    _check_opaque_types(tables)
+    references = dialect.references()
+    for table in tables:
+        table.no_delete = _cascade(table, tables, references)
+        _check_updates(table, references)
+    # These fail if the user lacks a right, or if a policy would hide rows.
+    dialect.run([(f"{table.select} LIMIT 0", ()) for table in tables])
+    return variables
+
+
+def apply_usage(variables: Mapping[str, Variable], usage: Usage, sets: Mapping[str, Any]) -> None:
+    """Give variables their initial values, and refuse code that cannot run. Raises `Misfit`."""
+    for name, variable in variables.items():
+        table = variable.table
+        variable.initial = usage.initial.get(name, Unstated.VALUE)
+        if not variable.is_owner:
+            continue
+        if sets.get(name) or variable.initial not in (None, Unstated.VALUE):
+            raise Misfit(
+                f"`{name}` is not empty at first, so a missing row cannot stand for a missing "
+                "entry; take its initial value out of the spec"
+            )
+        if name in usage.adds and table.no_insert:
+            raise Misfit(f"`{usage.adds[name]}` adds to `{name}`, but {table.no_insert}")
+        if name in usage.removes and table.no_delete:
+            raise Misfit(f"`{usage.removes[name]}` removes from `{name}`, but {table.no_delete}")
+
+
+@contextmanager
+def _about(subject: str) -> Iterator[None]:
+    try:
+        yield
+    except Misfit as error:
+        raise Misfit(f"{subject}: {error}") from None
+
+
+class _Fitter:
+    """Adds one variable after another to the `tables`, which it keeps by their names in SQL."""
+
+    def __init__(
+        self, declaration: Declaration, library: Library, dialect: Dialect, spellings: Spellings
+    ) -> None:
+        self.tables: dict[str, MappedTable] = {}
+        self._declaration = declaration
+        self._library = library
+        self._dialect = dialect
+        self._compared = Compared(declaration.module, [declaration.name])
+        self._spellings = spellings
+
+    def variable(self, name: str, rows: Rows) -> Variable:
+        key_shapes, shape = _entries(self._declaration.variables[name])
+        model = self._library.describe(rows.model)
+        stored = self._dialect.describe(model)
+        table = self.tables.setdefault(stored.sql, MappedTable(stored, self._dialect))
+        keys = self._keys(table, model, rows, key_shapes)
+        if shape is None and rows.value is not None:
+            raise Misfit("a set has no values; give its elements' columns as `key`, and no `value`")
+        is_owner = shape is None
+        value = None
+        if shape is not None:
+            is_owner, value = self._value(table, model, rows, name, shape)
+            for column in columns_of(value):
+                if any(column.stored is one.stored for one in (*table.key, *table.values)):
+                    raise Misfit(
+                        f"{column.stored.label} is mapped twice; give each key, field and variable "
+                        "a column of its own"
+                    )
+                table.values.append(column)
+        if is_owner and (others := [one.name for one in table.variables if one.is_owner]):
+            raise Misfit(
+                f"both it and `{others[0]}` would decide which rows {stored.name} has; make them "
+                "one map to a record, or give this one a column that can be NULL"
+            )
+        variable = Variable(name, table, keys, value, is_owner)
+        table.variables.append(variable)
+        _plan_inserts(table, model)
+        return variable
+
+    def _keys(
+        self, table: MappedTable, model: Model, rows: Rows, shapes: Sequence[Shape]
+    ) -> list[Part]:
+        given = model.primary_key if rows.key is None else rows.key
+        names = [*given] if isinstance(given, tuple | list) else [given]
+        leaves = [leaf for shape in shapes for _, leaf in _leaves(shape, "")]
+        if len(names) != len(leaves):
+            raise Misfit(
+                f"its key has {len(leaves)} parts, and {len(names)} columns of {model.name} are "
+                "given for it; name one for each, in order, as in key=('site', 'sku')"
+            )
+        if any(isinstance(leaf, OptionShape) for leaf in leaves):
+            raise Misfit("its key has an option, and NULL cannot be a key; leave it unmapped")
+        pairs = zip(leaves, names, strict=True)
+        columns = [self._column(table, model, rows, *pair) for pair in pairs]
+        if not table.key:
+            table.key = _in_order_of_index(table, columns)
+        shared = {_meaning(column): column for column in table.key}
+        if len(columns) != len(shared) or {*map(_meaning, columns)} != shared.keys():
+            raise Misfit(
+                f"it shares {table.stored.name} with `{table.variables[0].name}`, so it needs the "
+                "same columns and types for its key"
+            )
+        remaining = (shared[_meaning(column)] for column in columns)
+        return [_part(shape, remaining) for shape in shapes]
+
+    def _value(
+        self, table: MappedTable, model: Model, rows: Rows, name: str, shape: Shape
+    ) -> tuple[bool, Part]:
+        """Return whether a map is its table's owner, and the columns of its value."""
+        content = shape.content if isinstance(shape, OptionShape) else shape
+        is_option = content is not shape
+        leaves = dict(_leaves(content, ""))
+        if not _is_group(content):
+            column = name if rows.value is None else rows.value
+            made = self._column(table, model, rows, content, column)
+            if is_option and made.stored.is_nullable:
+                return False, self._column(table, model, rows, shape, column)
+            return is_option, made
+        given = {} if rows.value is None else rows.value
+        if isinstance(given, tuple | list) and len(given) == len(leaves):
+            given = dict(zip(leaves, given, strict=True))
+        if not isinstance(given, Mapping) or not given.keys() <= leaves.keys():
+            raise Misfit(
+                f"its value has the parts {', '.join(leaves)}; give `value` a dict with the "
+                "columns of some of these, or a tuple with those of all"
+            )
+        columns = (
+            self._column(table, model, rows, leaf, given.get(path, path))
+            for path, leaf in leaves.items()
+        )
+        return is_option, _part(content, columns)
+
+    def _column(
+        self, table: MappedTable, model: Model, rows: Rows, shape: Shape, given: object
+    ) -> Column:
+        options = given if isinstance(given, Converted) else Converted(given)
+        name = options.column
+        if not isinstance(name, str):
+            name = self._library.field_name(rows.model, name)
+        if name not in model.fields:
+            problem = "what is given is no column" if name is None else f"`{name}` is no column"
+            raise Misfit(
+                f"{problem} of {model.name}'s own table; give `key` or `value` one of "
+                f"{', '.join(model.fields)}"
+            )
+        assert isinstance(name, str)
+        field = model.fields[name]
+        stored = table.stored.columns.get(field.column)
+        if stored is None:
+            raise Misfit(
+                f"{table.stored.name} has no column {field.column}; run the application's "
+                "migrations"
+            )
+        with _about(stored.label):
+            if stored.is_generated:
+                raise Misfit("the database computes it; map the columns that it is computed from")
+            if stored.kinds and field.kind not in stored.kinds:
+                raise Misfit(
+                    f"it has the type {stored.type}, but {model.name} expects {field.kind.value}; "
+                    "run the application's migrations"
+                )
+            if isinstance(shape, OptionShape) and not stored.is_nullable:
+                raise Misfit(
+                    "it is NOT NULL, so it cannot hold `none`; allow NULL, or take `option` out of "
+                    "the spec"
+                )
+            content = shape.content if isinstance(shape, OptionShape) else shape
+            respell = partial(self._compared.canonical, content, known=self._spellings)
+            named = replace(options, column=name)
+            return Column(shape, model, field, stored, named, self._dialect, respell)
+
+
+def _entries(shape: Shape) -> tuple[list[Shape], Shape | None]:
+    """Return the shapes of a variable's keys, and that of its value unless it ends in a set."""
+    keys = []
+    while isinstance(shape, MapShape):
+        keys.append(shape.key)
+        shape = shape.value
+    if isinstance(shape, SetShape):
+        return [*keys, shape.element], None
+    if not keys:
+        raise Misfit("only a map or a set has rows; leave it out, and it gets a table of its own")
+    return keys, shape
+
+
+def _is_group(shape: Shape) -> bool:
+    return isinstance(shape, TupleShape) or (isinstance(shape, ClassShape) and not shape.ordered)
+
+
+def _leaves(shape: Shape, path: str) -> Iterator[tuple[str, Shape]]:
+    """Yield the parts of a value that have a column each. Their names are joined by `_`."""
+    if isinstance(shape, TupleShape | ClassShape) and _is_group(shape):
+        positions = [str(at + 1) for at in range(len(shape.parts))]
+        names = field_names(shape) if isinstance(shape, ClassShape) else positions
+        for name, part in zip(names, shape.parts, strict=True):
+            yield from _leaves(part, f"{path}_{name}" if path else name)
+        return
+    content = shape.content if isinstance(shape, OptionShape) else shape
+    if isinstance(
+        content,
+        TupleShape | ClassShape | OptionShape | SetShape | ListShape | MapShape | UnionShape,
+    ):
+        raise Misfit(
+            f"no column can hold the type of {f'`{path}`' if path else 'its entries'}. A column "
+            "holds an integer, a time, a `bool`, an enum, a node, an opaque value, or an option of "
+            "one. Change the type, or leave the variable out, and it gets a table of its own"
+        )
+    yield path, shape
+
+
+def _part(shape: Shape, columns: Iterator[Column]) -> Part:
+    if isinstance(shape, TupleShape | ClassShape):
+        return Group(shape, [_part(part, columns) for part in shape.parts])
+    return next(columns)
+
+
+def _meaning(column: Column) -> tuple[object, ...]:
+    options = column.options
+    return column.stored.name, column.shape, options.places, repr(options.members)
+
+
+def _in_order_of_index(table: MappedTable, key: Sequence[Column]) -> list[Column]:
+    """Return the columns of a key, if the database keeps exactly the spec's keys apart."""
+    for column in key:
+        stored = column.stored
+        if not stored.compares_exactly:
+            raise Misfit(
+                f"{stored.label} ({stored.type}) finds different values equal, by its type or its "
+                "collation, so two keys could name one row; use another column as the key"
+            )
+        if column.options.truncate:
+            raise Misfit(
+                f"{stored.label}: with `truncate`, two rows could have one key; take it out"
+            )
+    by_name = {column.stored.name: column for column in key}
+    for names in table.stored.unique:
+        if len(names) == len(key) and set(names) == by_name.keys():
+            return [by_name[name] for name in names]
+    raise Misfit(
+        f"{table.stored.name} has no unique index on exactly ({', '.join(by_name)}), so a key "
+        "could have several rows; add a unique constraint that is neither partial nor deferrable, "
+        "or use another key"
+    )
+
+
+def _plan_inserts(table: MappedTable, model: Model) -> None:
+    """Find the defaults of a table's other columns, or why it cannot get a new row."""
+    mapped = {column.stored.name for column in (*table.key, *table.values)}
+    columns = table.stored.columns
+    table.others = [
+        field
+        for field in dict.fromkeys(model.fields.values())
+        if field.column in columns.keys() - mapped and (field.default or field.default_sql)
+    ]
+    filled = mapped | {field.column for field in table.others}
+    table.no_insert = None
+    for column in columns.values():
+        if column.name not in filled and not (column.is_nullable or column.has_default):
+            table.no_insert = (
+                f"a new row needs a value for {column.label}; map that column, or give it a default"
+            )
+    for one in (*table.key, *table.values):
+        if one.field.is_automatic:
+            table.no_insert = (
+                f"the database numbers {one.stored.label}, and would later give out the number of "
+                "a row that an operation has created; use another unique column as the key, or "
+                "let other code create the rows"
+            )
+
+
+def _check_opaque_types(tables: Sequence[MappedTable]) -> None:
+    """The values of one type must be able to go from any of its columns into any other."""
+    first: dict[str, Column] = {}
+    for column in (column for table in tables for column in table.positions):
+        field = column.field
+        if isinstance(column.shape, OpaqueShape) and not (
+            field.is_custom or field.kind is Kind.OTHER
+        ):
+            other = first.setdefault(column.shape.name, column)
+            if other.field.kind is not field.kind:
+                raise Misfit(
+                    f"the type {column.shape.name} is in {other.stored.label}, which holds "
+                    f"{other.field.kind.value}, and in {column.stored.label}, which holds "
+                    f"{field.kind.value}; map columns of one kind, or use two types"
+                )
+
+
+def _cascade(
+    start: MappedTable, tables: Sequence[MappedTable], references: Sequence[Reference]
+) -> str | None:
+    """Explain if deleting a row can change mapped rows besides, also through other tables."""
+    mapped = {table.stored.sql: table for table in tables}
+    reached = [start.stored.sql]
+    for target in reached:
+        for one in (one for one in references if one.target == target):
+            table = mapped.get(one.table)
+            if table is not None and (one.deletes or (one.resets and _maps(table, one.columns))):
+                return (
+                    f"deleting a row of {start.stored.name} would also change "
+                    f"`{table.variables[0].name}`, through the foreign key of "
+                    f"{table.stored.name}.{one.columns[0]}; take its ON DELETE action out, or keep "
+                    "the row"
+                )
+            if one.deletes and one.table not in reached:
+                reached.append(one.table)
+    return None
+
+
+def _maps(table: MappedTable, names: Sequence[str]) -> bool:
+    return any(column.stored.name in names for column in table.positions)
+
+
+def _check_updates(table: MappedTable, references: Sequence[Reference]) -> None:
+    """Keys never change, so only a foreign key to a value's column can pass an update on."""
+    for one in (one for one in references if one.follows and one.target == table.stored.sql):
+        for column in (column for column in table.values if column.stored.name in one.referenced):
+            raise Misfit(
+                f"writing {column.stored.label} would also change {one.table}.{one.columns[0]}; "
+                "take the ON UPDATE action out of that foreign key, or leave the column unmapped"
+            )

@@ -1,0 +1,173 @@
+"""Where the mapped variables are: their tables, and the columns of their keys and values.
+
+All variables in a table have the same key, so each has one entry per row. At most one of them is
+the table's *owner*: a set, or a map to an option that has no NULL to stand for `none`. It has an
+element or a value exactly if the row exists. For any other, a missing row has the initial value. A
+row with NULL in its key belongs to no variable.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum
+from functools import cached_property
+from typing import Any, NamedTuple, TypeAlias
+
+from accordant_runtime.payloads import unpack
+from accordant_runtime.services.mapping.columns import Column
+from accordant_runtime.services.mapping.conversions import Unfit
+from accordant_runtime.services.mapping.dialect import Dialect, Row, StoredTable
+from accordant_runtime.services.mapping.models import Field
+from accordant_runtime.services.sql.tables import Keys
+from accordant_runtime.services.sql.transaction import Violation
+from accordant_runtime.types import ClassShape, TupleShape, assembled, components
+
+RowId: TypeAlias = tuple[Any, ...]
+"""The spec's values in the key columns of a row, in the table's order."""
+
+
+class Group(NamedTuple):
+    """A record or a tuple, whose `parts` have columns of their own."""
+
+    shape: ClassShape | TupleShape
+    parts: Sequence[Part]
+
+
+Part: TypeAlias = Column | Group
+
+
+def columns_of(part: Part) -> Iterator[Column]:
+    """Yield the columns of a value."""
+    if isinstance(part, Column):
+        yield part
+    else:
+        for inner in part.parts:
+            yield from columns_of(inner)
+
+
+def spread(part: Part, value: Any) -> Iterator[tuple[Column, Any]]:
+    """Yield the columns of a value, each with its share."""
+    if isinstance(part, Column):
+        yield part, value
+    else:
+        for inner, (_, share) in zip(part.parts, components(part.shape, value), strict=True):
+            yield from spread(inner, share)
+
+
+def gathered(part: Part, share: Callable[[Column], Any]) -> Any:
+    """Return the value that has a `share` in each column."""
+    if isinstance(part, Column):
+        return share(part)
+    return assembled(part.shape, [gathered(inner, share) for inner in part.parts])
+
+
+class Unstated(Enum):
+    """The initial value of a variable that no operation reads, which its module does not state."""
+
+    VALUE = "unstated"
+
+
+@dataclass(eq=False)
+class Variable:
+    """A variable in a `table`. A set has its element among the `keys`, and no `value`."""
+
+    name: str
+    table: MappedTable
+    keys: Sequence[Part]
+    value: Part | None
+    is_owner: bool
+    initial: Any = Unstated.VALUE
+
+    def row_id(self, keys: Keys) -> RowId:
+        """Return the row of an entry."""
+        if self._has_plain_keys:
+            return keys
+        shares = self.shares(keys)
+        return tuple([shares[column] for column in self.table.key])
+
+    def shares(self, keys: Keys) -> dict[Column, Any]:
+        """Return the values that the first keys of an entry have in their columns."""
+        return dict(pair for one in zip(self.keys, keys, strict=False) for pair in spread(*one))
+
+    def keys_of(self, row_id: RowId) -> Keys:
+        """Undo `row_id`."""
+        if self._has_plain_keys:
+            return row_id
+        shares = dict(zip(self.table.key, row_id, strict=True))
+        return tuple([gathered(part, shares.__getitem__) for part in self.keys])
+
+    def read(self, row: Row) -> Any:
+        """Return the entry in a row, which is true for a set. Raises `Violation`."""
+        if self.value is None:
+            return True
+        return gathered(self.value, lambda column: self.table.read(row, column))
+
+    @cached_property
+    def _has_plain_keys(self) -> bool:
+        return [*self.keys] == self.table.key
+
+
+@dataclass(eq=False)
+class MappedTable:
+    """A `stored` table. A `Row` of it has the `key`, and then the `values` of all `variables`.
+
+    `others` are the remaining fields that the model gives a default. `no_insert` and `no_delete`
+    say why no row can be created or deleted, if that is so.
+    """
+
+    stored: StoredTable
+    dialect: Dialect
+    key: list[Column] = field(default_factory=list)
+    values: list[Column] = field(default_factory=list)
+    variables: list[Variable] = field(default_factory=list)
+    others: list[Field] = field(default_factory=list)
+    no_insert: str | None = None
+    no_delete: str | None = None
+
+    @cached_property
+    def owner(self) -> Variable | None:
+        """The variable that decides whether a row exists."""
+        return next((one for one in self.variables if one.is_owner), None)
+
+    @cached_property
+    def positions(self) -> Mapping[Column, int]:
+        """The position of each column in a `Row`."""
+        return {column: at for at, column in enumerate((*self.key, *self.values))}
+
+    @cached_property
+    def select(self) -> str:
+        """The beginning of a query for rows."""
+        selected = ", ".join(self.dialect.selected(column.stored) for column in self.positions)
+        return f"SELECT {selected} FROM {self.stored.sql} AS t"
+
+    def read(self, row: Row, column: Column) -> Any:
+        """Return the value in a column of a row. Raises `Violation`."""
+        try:
+            return column.decode(row[self.positions[column]])
+        except Unfit as error:
+            stored = column.stored
+            raise Violation(f"in a row, {stored.label} {error}", self._named(row)) from None
+
+    def row_id(self, row: Row) -> RowId:
+        """Return the key of a row, if looking that key up would find it. Raises `Violation`."""
+        row_id = tuple([self.read(row, column) for column in self.key])
+        for column, value, wire in zip(self.key, row_id, row, strict=False):
+            if value is not wire and not column.is_found_by(value, wire):
+                raise Violation(
+                    f"in a row, {column.stored.label} is not written as the model writes it; "
+                    "store that key again",
+                    self._named(row),
+                )
+        return row_id
+
+    def _named(self, row: Row) -> str:
+        return f"the row with {self._key_text(row)}"
+
+    def described(self, row_id: RowId) -> str:
+        """Return words for a row, which have the user's values."""
+        return f"the row with {self._key_text([unpack(value) for value in row_id])}"
+
+    def _key_text(self, values: Sequence[object]) -> str:
+        pairs = zip(self.key, values, strict=False)
+        return ", ".join(f"{column.stored.name} = {value!s:.100}" for column, value in pairs)

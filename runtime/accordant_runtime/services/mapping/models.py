@@ -1,0 +1,82 @@
+"""What the mapping needs to know of a model. Each library has a module that provides it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum
+from typing import Any, NamedTuple, Protocol, TypeAlias
+
+Convert: TypeAlias = Callable[[Any], Any]
+
+
+class Misfit(Exception):
+    """A mapping cannot be used. The message says why, and what to change."""
+
+
+class Kind(Enum):
+    """What a field holds, as far as that decides which of the spec's types fit it."""
+
+    INTEGER = "integers"
+    BOOLEAN = "booleans"
+    TEXT = "text"
+    DECIMAL = "decimals"
+    TIMESTAMP = "timestamps"
+    UUID = "UUIDs"
+    OTHER = "values of another type"
+
+
+class Choice(NamedTuple):
+    """A `value` that a field allows, with the `names` by which the model knows it."""
+
+    value: object
+    names: Sequence[str]
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class Field:
+    """A `column` of a model's table.
+
+    `to_driver` converts a value of the application for the database's driver. `from_driver` takes
+    the code of the column's type, and returns the opposite conversion. A field `is_custom` if the
+    application's own code takes part in that. It `is_automatic` if the database numbers it.
+
+    A new row gets the driver's value that `default` returns, or the expression `default_sql`.
+    """
+
+    column: str
+    kind: Kind
+    to_driver: Convert
+    from_driver: Callable[[int | None], Convert]
+    is_custom: bool = False
+    is_automatic: bool = False
+    choices: Sequence[Choice] = ()
+    default: Callable[[], object] | None = None
+    default_sql: str | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class Model:
+    """A `table`, with its `fields` by each name that the user may write.
+
+    `decodes_json` is whether the fields expect the driver to decode JSON.
+    """
+
+    name: str
+    schema: str | None
+    table: str
+    fields: Mapping[str, Field]
+    primary_key: Sequence[str]
+    decodes_json: bool
+
+
+class Library(Protocol):
+    """Django or SQLAlchemy, for the database at `url`."""
+
+    url: str
+
+    def describe(self, model: Any) -> Model:
+        """Return what a model says about its table. Raises `Misfit`."""
+
+    def field_name(self, model: Any, attribute: object) -> str | None:
+        """Return the name of an attribute such as `Product.sku`; None if it is not the model's."""

@@ -1,0 +1,67 @@
+"""What a node logs about mapped tables when it starts: whole reads, and triggers."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from accordant_runtime.services.mapping.layout import MappedTable, Variable, columns_of
+from accordant_runtime.services.mapping.search_queries import Translator
+from accordant_runtime.services.mapping.usage import Scan, Usage
+
+
+def log_notices(
+    logger: Any,
+    service: str,
+    variables: Mapping[str, Variable],
+    translators: Mapping[int, Translator],
+    usage: Usage,
+) -> None:
+    """Warn once of each operation that reads a whole table, and of each table with triggers."""
+    whole: dict[tuple[str, MappedTable], str] = {}
+    for scan in usage.scans:
+        variable = variables.get(scan.variable)
+        if variable is not None and (advice := _advice(scan, variable, translators)):
+            whole.setdefault((scan.operation, variable.table), advice)
+    for (operation, table), advice in whole.items():
+        logger.warning(
+            "operation reads a whole table",
+            operation=f"{service}.{operation}",
+            table=table.stored.name,
+            advice=advice,
+        )
+    for table in dict.fromkeys(variable.table for variable in variables.values()):
+        if table.stored.triggers:
+            logger.warning(
+                "mapped table has triggers",
+                service=service,
+                table=table.stored.name,
+                triggers=[*table.stored.triggers],
+                advice="make sure that they change no mapped column of another row",
+            )
+
+
+def _advice(scan: Scan, variable: Variable, translators: Mapping[int, Translator]) -> str | None:
+    """Return how to avoid reading the whole table; None if an index of the database does."""
+    stored = variable.table.stored
+    columns = [column for part in variable.keys[: scan.keys] for column in columns_of(part)]
+    search = scan.search
+    is_query = search is not None and translators.keys() >= set(search.indexes)
+    if search is not None and is_query:
+        columns += [column for number in search.indexes for column in translators[number].columns]
+        if not columns:
+            return (
+                "it counts all rows; keep the count in a variable"
+                if search.kind == "size"
+                else None
+            )
+    names = [*dict.fromkeys(column.stored.name for column in columns)]
+    if names:
+        is_served = not stored.indexed.isdisjoint(names)
+        return None if is_served else f"add an index on ({', '.join(names)})"
+    if search is not None:
+        return (
+            "its search cannot become a query; let it compare only plain columns of the row that "
+            "it looks for, each with a value"
+        )
+    return "let it use single entries or a search; `accordant check` shows the line"

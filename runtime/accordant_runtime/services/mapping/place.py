@@ -1,0 +1,197 @@
+"""Opens or reads a `Tables`: finds its library, its database, and the dialect of that."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import reduce
+from importlib import import_module
+from pathlib import Path
+from typing import Any
+
+from accordant_runtime.contract import Role
+from accordant_runtime.services.connection import Caller, Connection, ServiceError
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.engines import sqlite as sqlite_engine
+from accordant_runtime.services.mapping import sqlite
+from accordant_runtime.services.mapping.connection import MappedConnection
+from accordant_runtime.services.mapping.declared import SCHEME, Rows, Tables
+from accordant_runtime.services.mapping.dialect import Dialect
+from accordant_runtime.services.mapping.fitting import fit
+from accordant_runtime.services.mapping.models import Library, Misfit
+from accordant_runtime.services.mapping.whole_state import read_variables
+from accordant_runtime.services.snapshots import Reading, Snapshot
+from accordant_runtime.services.spellings.compared import Compared
+from accordant_runtime.services.sql.database_urls import scheme, sqlite_file
+from accordant_runtime.services.sql.transaction import Unusable
+from accordant_runtime.services.sql_views.view_dialects import PostgreSQLViews, SQLiteViews
+from accordant_runtime.user_modules import import_user_module
+
+
+async def connect(declaration: Declaration, place: str | Tables, caller: Caller) -> Connection:
+    """Open a `Tables`, or `tables:MODULE:NAME`. Raises `ServiceError`."""
+    with _refusing(declaration.name):
+        tables, library = _resolved(place)
+        if declaration.is_bucket:
+            raise Misfit("a bucket has no variables to map; give it a URL")
+        if scheme(library.url) == "sqlite":
+            _require_file(library.url, caller.directory)
+            file = sqlite_engine.of_service(declaration, library.url, caller, sqlite.PRAGMAS)
+            dialect = sqlite.SQLite(file.run)
+            opening = MappedConnection(declaration, tables, library, file, dialect, caller)
+            return await opening.opened(SQLiteViews())
+        from accordant_runtime.services.engines.postgresql import of_service
+        from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL
+
+        server = of_service(declaration, library.url, SETTINGS)
+        postgresql = PostgreSQL(server.run, lambda: server.path)
+        opening = MappedConnection(declaration, tables, library, server, postgresql, caller)
+        return await opening.opened(PostgreSQLViews())
+
+
+async def read(reading: Reading, place: str | Tables) -> Role:
+    """Return the state from one snapshot. Raises `ServiceError`.
+
+    Before the first node has started, the variables that are not mapped have their initial values.
+    """
+    with _refusing(reading.provisional.name):
+        tables, library = _resolved(place)
+        with _snapshot(reading, library.url) as (snapshot, dialect):
+            if not snapshot.is_used:
+                variables = fit(reading.provisional, tables.variables, library, dialect, {})
+                values = read_variables(reading.provisional, variables)
+                return _with_values(_initial_code(reading.provisional), values)
+            declaration, identity = reading.declared(reading.stored_identity(snapshot.select))
+            # The module may be the previous version, which lacks some of the variables.
+            given = {n: one for n, one in tables.variables.items() if n in identity.variables}
+            mapped = [name for name in identity.mapped_variables if name in identity.variables]
+            if not identity.is_mapped or given.keys() != set(mapped):
+                names = ", ".join(mapped) or "no variable"
+                raise Misfit(f"its nodes have mapped {names}; give what they were given")
+            compared = Compared(declaration.module, [declaration.name])
+            spellings = compared.spellings(compared.held_by(declaration.code()))
+            values = read_variables(
+                declaration, fit(declaration, given, library, dialect, spellings)
+            )
+            return _with_values(
+                reading.of_variables(snapshot.select, declaration, identity), values
+            )
+
+
+def url_of(service: str, place: str | Tables) -> str:
+    """Return the URL of the database. Raises `ServiceError`."""
+    with _refusing(service):
+        return _resolved(place)[1].url
+
+
+@contextmanager
+def _refusing(service: str) -> Iterator[None]:
+    try:
+        yield
+    except (Misfit, Unusable) as error:
+        raise ServiceError(f"{service}: {error}") from None
+
+
+def _resolved(place: str | Tables) -> tuple[Tables, Library]:
+    tables = _imported(place) if isinstance(place, str) else place
+    if not tables.variables or not all(isinstance(one, Rows) for one in tables.variables.values()):
+        raise Misfit(
+            "give `Tables` the `Rows` of one or more variables, as in "
+            'Tables(stock=Rows(Product, key="sku", value="in_stock"))'
+        )
+    models = [rows.model for rows in tables.variables.values()]
+    library: Library
+    if all(map(_is_of_django, models)):
+        from accordant_runtime.services.mapping.django_models import Django
+
+        library = Django(tables.database, models)
+    elif "sqlalchemy" in sys.modules and not any(map(_is_of_django, models)):
+        from accordant_runtime.services.mapping.sqlalchemy_tables import SQLAlchemy
+
+        library = SQLAlchemy(tables.database)
+    else:
+        raise Misfit(
+            "the first argument of each `Rows` must be a model of Django, or else each a table or "
+            "declarative class of SQLAlchemy"
+        )
+    if scheme(library.url) not in ("sqlite", "postgresql", "postgres"):
+        raise Misfit("its tables must be in PostgreSQL or SQLite; for any other, write an adapter")
+    return tables, library
+
+
+def _is_of_django(model: object) -> bool:
+    base = getattr(sys.modules.get("django.db.models"), "Model", None)
+    return base is not None and isinstance(model, type) and issubclass(model, base)
+
+
+def _imported(url: str) -> Tables:
+    named = re.fullmatch(rf"{SCHEME}:(\w[\w.]*):(\w[\w.]*)", url)
+    if named is None:
+        raise Misfit(f"the URL of a `Tables` is {SCHEME}:package.module:name")
+    try:
+        _set_up_django()
+        home: Any = import_user_module(named[1])
+    except ModuleNotFoundError as error:
+        raise Misfit(
+            f"no module `{error.name}`; it must be in the current directory or on PYTHONPATH"
+        ) from None
+    except Exception as error:
+        raise Misfit(
+            f"importing {named[1]} raised {type(error).__name__}, whose text is not shown, since "
+            "it may have a password; import the module yourself to see it. With Django, set "
+            "DJANGO_SETTINGS_MODULE"
+        ) from None
+    found = reduce(lambda owner, name: getattr(owner, name, None), named[2].split("."), home)
+    if not isinstance(found, Tables):
+        raise Misfit(f"{named[1]} has no `Tables` called `{named[2]}`")
+    return found
+
+
+def _set_up_django() -> None:
+    """Do what `manage.py` does for a command, since models cannot be imported before."""
+    settings = os.environ.get("DJANGO_SETTINGS_MODULE")
+    if settings and not import_module("django.apps").apps.apps_ready:
+        import_user_module(settings)
+        import_module("django").setup()
+
+
+def _require_file(url: str, directory: Path) -> None:
+    path = sqlite_file(url, directory)
+    if not os.path.exists(path):
+        raise Misfit(
+            f"{path} does not exist; run the application's migrations, or correct the database"
+        )
+
+
+@contextmanager
+def _snapshot(reading: Reading, url: str) -> Iterator[tuple[Snapshot, Dialect]]:
+    if scheme(url) == "sqlite":
+        _require_file(url, reading.directory)
+        with sqlite_engine.snapshot(reading, url) as found:
+            yield found, sqlite.SQLite(found.run)
+        return
+    from accordant_runtime.services.engines.postgresql import snapshot
+    from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL
+
+    with snapshot(reading, url, SETTINGS) as (found, server):
+        server.run([(server.sql["changing"], ())])  # which lifts the limits on time
+        yield found, PostgreSQL(found.run, lambda: server.path)
+
+
+def _initial_code(declaration: Declaration) -> Role:
+    try:
+        return declaration.code()
+    except AttributeError:
+        raise Misfit(
+            "its initial values depend on parameters or constants, which no node has recorded "
+            "yet; start a node once"
+        ) from None
+
+
+def _with_values(code: Role, values: dict[str, Any]) -> Role:
+    for name, value in values.items():
+        setattr(code, code.VARIABLES[name], value)
+    return code

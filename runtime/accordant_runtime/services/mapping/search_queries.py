@@ -1,0 +1,199 @@
+"""Translates a search of mapped variables into queries.
+
+The module describes a search by an index (indexing/indexes.py): a method that returns a row's group
+and key, and a query that bounds these. symbolic.py runs that very method. Each of its paths on
+which the row matches becomes a query with the path's tests, in the order of the path's key.
+"""
+
+from __future__ import annotations
+
+import operator
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final, NamedTuple, assert_never
+
+from accordant_runtime.contract import Role
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.indexing.indexes import Index, Query
+from accordant_runtime.services.mapping import symbolic
+from accordant_runtime.services.mapping.columns import Column
+from accordant_runtime.services.mapping.layout import MappedTable, Variable
+from accordant_runtime.services.mapping.models import Kind
+from accordant_runtime.services.mapping.queries import Where
+from accordant_runtime.services.mapping.symbolic import (
+    Bound,
+    Entries,
+    Equals,
+    Is,
+    IsNull,
+    Number,
+    Opaque,
+    Terms,
+    Test,
+    UnknownRow,
+)
+from accordant_runtime.services.sql.transaction import Violation
+
+_SIGNS: Final = {
+    "<": operator.lt,
+    "<=": operator.le,
+    ">": operator.gt,
+    ">=": operator.ge,
+    "!=": operator.ne,
+}
+
+
+class Alternative(NamedTuple):
+    """Some matching rows: those `where` conditions hold. Their `order` depends on `sorted_by`."""
+
+    where: Where
+    order: str
+    sorted_by: Sequence[Column]
+
+
+def matches(index: Index, entry: Any, query: Query) -> bool:
+    """Whether the result of an index's method is within a query. Its values may be stand-ins."""
+    _, group, skipped, bounds = query
+    if entry is None or entry[0] != group:
+        return False
+    if index.order == "equality":
+        return all(_SIGNS[sign](entry[1][0], value) for sign, value in bounds)
+    key = tuple(_flattened(entry[1][skipped:]))
+    for sign, value in bounds:
+        limit = tuple(_flattened([value]))
+        pair = (key[0], limit[0]) if len(limit) == 1 else (key[: len(limit)], limit)
+        if not _SIGNS[sign](*pair):
+            return False
+    return True
+
+
+def _flattened(values: Sequence[Any]) -> Iterator[Any]:
+    for value in values:
+        if isinstance(value, tuple | list):
+            yield from _flattened(value)
+        else:
+            yield value
+
+
+class Translator:
+    """Translates the searches of one `index`, all of whose variables are in the `table`.
+
+    `columns` are those that its searches test or sort by, in the best order for an index.
+    """
+
+    def __init__(self, code: Role, index: Index, source: Variable) -> None:
+        self.index = index
+        self.source = source
+        self.table = source.table
+        self._code = code
+        self.columns: list[Column] = []
+        for tests, entry in symbolic.paths(self.table, self._entry):
+            if entry is not None:
+                self._note_columns(tests, entry)
+
+    def alternatives(self, query: Query) -> list[Alternative]:
+        """Return the queries for a search. Raises `Violation`, and anything if there are none."""
+
+        def key_if_matching(row: UnknownRow) -> list[Any] | None:
+            entry = self._entry(row)
+            return [*_flattened(entry[1])] if matches(self.index, entry, query) else None
+
+        found = symbolic.paths(self.table, key_if_matching)
+        return [self._alternative(tests, key) for tests, key in found if key is not None]
+
+    def _entry(self, row: UnknownRow) -> Any:
+        for variable in self.table.variables:
+            setattr(self._code, self._code.VARIABLES[variable.name], Entries(row, variable))
+        return getattr(self._code, self.index.entry)(*map(row.value, self.source.keys))
+
+    def _note_columns(self, tests: Sequence[Test], entry: Any) -> None:
+        equal = [test.column for test in tests if not isinstance(test, Bound)]
+        for value in _flattened(entry):
+            if isinstance(value, Opaque):
+                value.require_comparable()
+                equal.append(value.column)
+            elif isinstance(value, Number):
+                equal += [column for column, _ in value.terms]
+        bounded = [column for one in tests if isinstance(one, Bound) for column, _ in one.terms]
+        self.columns = [*dict.fromkeys([*self.columns, *equal, *bounded])]
+
+    def _alternative(self, tests: Sequence[Test], key: Sequence[Any]) -> Alternative:
+        where = Where(self.table)
+        where.conditions += [_condition(self.table, where, test) for test in tests]
+        if self.index.order == "equality":
+            return Alternative(where, "", ())
+        if any(not isinstance(part, Number | int) for part in key):
+            raise TypeError("only integers have the same order in SQL")
+        sums = [part.terms for part in key if isinstance(part, Number) and part.terms]
+        order = [self._order(where, terms, is_last=terms is sums[-1]) for terms in sums]
+        columns = [column for terms in sums for column, _ in terms]
+        return Alternative(where, f" ORDER BY {', '.join(order)}" if order else "", columns)
+
+    def _order(self, where: Where, terms: Terms, *, is_last: bool) -> str:
+        is_descending = self.index.order == "descending"
+        text = None
+        if symbolic.is_plain(terms):
+            [(column, factor)] = terms
+            is_descending ^= factor < 0
+            text = where.column(column)
+            # Times that the spec finds equal may differ in the column. The next part must decide.
+            if column.field.kind is Kind.TIMESTAMP and not is_last:
+                text = self.table.dialect.milliseconds(column.stored)
+        return f"{text or _sum(self.table, terms)}{' DESC' if is_descending else ''}"
+
+
+def translator(
+    declaration: Declaration, index: Index, variables: Mapping[str, Variable]
+) -> Translator | None:
+    """Return None unless an index reads a single mapped row, in ways that SQL can repeat."""
+    source = variables.get(index.source)
+    if source is None:
+        return None
+    if not {read.variable for read in index.reads} <= {one.name for one in source.table.variables}:
+        return None
+    try:
+        return Translator(declaration.code(), index, source)
+    except Exception:  # the code may do anything with a stand-in
+        return None
+
+
+def _condition(table: MappedTable, where: Where, test: Test) -> str:
+    match test:
+        case IsNull(column, holds):
+            return f"{where.column(column)} IS {'' if holds else 'NOT '}NULL"
+        case Is(column, member):
+            # It is a constant of the spec. With a parameter, no partial index could serve.
+            return f"{where.column(column)} = {table.dialect.literal(column.encode(member))}"
+        case Equals(column, value, holds):
+            parameter = where.parameter(column, column.encode(value))
+            return f"{where.column(column)} {'=' if holds else '<>'} {parameter}"
+        case Bound():
+            text = _bound(table, where, test)
+            return text if test.holds else f"NOT ({text})"
+        case _:
+            assert_never(test)
+
+
+def _bound(table: MappedTable, where: Where, test: Bound) -> str:
+    if not symbolic.is_plain(test.terms):
+        return f"{_sum(table, test.terms)} {test.sign} {where.parameter(None, str(test.limit))}"
+    [(column, _)] = test.terms
+    name = where.column(column)
+
+    def limit(value: int) -> str:
+        try:
+            wire = column.encode(value)
+        except Violation:
+            raise TypeError("the column has no such value to compare with") from None
+        return where.parameter(column, table.dialect.lower_bound(wire, column.field.kind))
+
+    if test.sign == "=" and column.field.kind is Kind.TIMESTAMP:
+        return f"{name} >= {limit(test.limit)} AND {name} < {limit(test.limit + 1)}"
+    return f"{name} {test.sign} {limit(test.limit)}"
+
+
+def _sum(table: MappedTable, terms: Terms) -> str:
+    number = table.dialect.number
+    return " + ".join(
+        f"({factor}) * {number(column.stored, column.field.kind, column.options.places or 0)}"
+        for column, factor in terms
+    )

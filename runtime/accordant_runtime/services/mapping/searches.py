@@ -1,0 +1,160 @@
+"""Answers the searches of mapped variables with queries, by the contract of `Searcher.find`.
+
+No index of ours could stay right, since other code writes these tables. So the database searches
+its stored rows. Those that the transaction has changed are left out of its answer, and are tested
+by the module's own method instead. So is every row that the database has found.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import islice, takewhile
+from typing import Any, Final
+
+from accordant_runtime.contract import Role, Write
+from accordant_runtime.services.indexing.indexes import Change, Indexes, Query, Searcher
+from accordant_runtime.services.mapping.changes import RowChanges
+from accordant_runtime.services.mapping.dialect import Row
+from accordant_runtime.services.mapping.layout import RowId
+from accordant_runtime.services.mapping.search_queries import Alternative, Translator, matches
+from accordant_runtime.services.mapping.transaction import MappedTransaction
+from accordant_runtime.services.sql.tables import Table
+from accordant_runtime.services.sql.transaction import Failure, Result, Statement
+
+_TIES: Final = 16
+"""Up to so many rows with the least key are returned, so that the code chooses as in a scan. The
+spec allows any of them."""
+
+
+class MappedSearcher:
+    """The `_index` of some `code`. It leaves the searches of other variables to `own`.
+
+    `translators` has those of the indexes that have one, by number. `stored` returns code on the
+    rows as they were when the transaction began. `tables` are those of the variables.
+    """
+
+    def __init__(
+        self,
+        code: Role,
+        own: Searcher,
+        indexes: Indexes,
+        translators: Mapping[int, Translator],
+        tables: Mapping[str, Table],
+        rows: MappedTransaction,
+        changes: RowChanges,
+        stored: Callable[[], Role],
+    ) -> None:
+        self.found: object = None
+        self._code = code
+        self._own = own
+        self._indexes = indexes
+        self._translators = translators
+        self._tables = tables
+        self._rows = rows
+        self._changes = changes
+        self._stored = stored
+        self._results: dict[tuple[str, tuple[Any, ...]], Result] = {}
+        vars(code)["_index"] = self
+
+    @property
+    def failed(self) -> bool:
+        """Whether the indexes of the other variables could not be kept right."""
+        return self._own.failed
+
+    def tracked(self, writes: dict[Change, Write]) -> object:
+        """Return where an operation notes its writes, since its searches must see them."""
+        return self._own.tracked(writes)
+
+    def finish(self, writes: Iterable[Write]) -> None:
+        """Follow the writes of an operation that has returned. Raises `Violation`."""
+        self._changes.apply(writes)
+        self._own.finish(writes)
+
+    def find(self, kind: str, queries: Callable[[], Any]) -> bool:
+        """Return False if the code must scan. Otherwise `found` has the answer."""
+        try:
+            wanted: list[Query] = [one for one in queries() if one is not None]
+            numbers = {number for number, *_ in wanted}
+            if wanted and numbers <= self._translators.keys():
+                self.found = self._answer(kind, wanted)
+                return True
+        except (Failure, MemoryError, RecursionError):
+            raise
+        except Exception:  # a scan may not evaluate what has raised, and needs no SQL
+            return False
+        if not numbers <= {index.number for index in self._indexes}:
+            return False
+        is_answered = self._own.find(kind, lambda: wanted)
+        self.found = self._own.found
+        return is_answered
+
+    def _answer(self, kind: str, wanted: Sequence[Query]) -> object:
+        for number, *_ in wanted:
+            for read in self._translators[number].index.reads:
+                self._rows.note_search(self._tables[read.variable])
+        if kind == "size":
+            return sum(map(self._count, wanted))
+        return {element for query in wanted for element in self._elements(kind, query)}
+
+    def _changed(self, translator: Translator) -> set[RowId]:
+        by_name = {variable.name: variable for variable in translator.table.variables}
+        changed = set(self._changes.changed_in(translator.table))
+        for name, keys in self._own.open_writes:
+            if name in by_name:
+                changed.add(by_name[name].row_id(keys))
+        return changed
+
+    def _matches(self, code: Role, query: Query, row_id: RowId) -> bool:
+        translator = self._translators[query[0]]
+        entry = getattr(code, translator.index.entry)(*translator.source.keys_of(row_id))
+        return matches(translator.index, entry, query)
+
+    def _count(self, query: Query) -> int:
+        translator = self._translators[query[0]]
+        head = f"SELECT count(*) FROM {translator.table.stored.sql} AS t"
+        statements = [one.where.statement(head) for one in translator.alternatives(query)]
+        count = sum(int(result[0][0]) for result in self._run(translator, statements))
+        if changed := self._changed(translator):
+            stored = self._stored()
+            count -= sum(self._matches(stored, query, row_id) for row_id in changed)
+            count += sum(self._matches(self._code, query, row_id) for row_id in changed)
+        return count
+
+    def _elements(self, kind: str, query: Query) -> Iterator[Any]:
+        translator = self._translators[query[0]]
+        table = translator.table
+        changed = self._changed(translator)
+        most = _TIES if kind == "first" else 1
+        # A power of two keeps the number of different statements small.
+        limit = 1 << (most + len(changed) - 1).bit_length()
+        alternatives = translator.alternatives(query)
+        statements = [
+            one.where.statement(
+                table.select, f"{one.order if kind == 'first' else ''} LIMIT {limit}"
+            )
+            for one in alternatives
+        ]
+        found = [row_id for row_id in changed if self._matches(self._code, query, row_id)]
+        for one, result in zip(alternatives, self._run(translator, statements), strict=True):
+            rows = (row for row in table.dialect.rows(result) if table.row_id(row) not in changed)
+            for row in _least(translator, one, islice(rows, most)):
+                found.append(self._rows.keep(table, row))
+                if not self._matches(self._code, query, found[-1]):
+                    raise ValueError("the database has compared a value differently")
+        return (translator.source.keys_of(row_id)[-1] for row_id in found)
+
+    def _run(self, translator: Translator, statements: Sequence[Statement]) -> list[Result]:
+        """The code asks twice for a `first`, and the stored rows do not change meanwhile."""
+        wanted = [(text, tuple(values)) for text, values in statements]
+        if new := [one for one in wanted if one not in self._results]:
+            self._results.update(zip(new, translator.table.dialect.run(new), strict=True))
+        return [self._results[one] for one in wanted]
+
+
+def _least(translator: Translator, alternative: Alternative, rows: Iterator[Row]) -> list[Row]:
+    """Return the first of some sorted rows, and those that have the same key."""
+    positions = [translator.table.positions[column] for column in alternative.sorted_by]
+    first = next(rows, None)
+    if first is None:
+        return []
+    return [first, *takewhile(lambda row: all(row[at] == first[at] for at in positions), rows)]

@@ -1,0 +1,139 @@
+"""The tables and declarative classes of SQLAlchemy, as a `Library`."""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Callable
+from importlib import import_module
+from typing import Any, Final
+
+from accordant_runtime.services.mapping.models import Choice, Convert, Field, Kind, Misfit, Model
+from accordant_runtime.services.sql.database_urls import as_url, scheme
+
+_sql: Final[Any] = import_module("sqlalchemy")
+
+_KINDS: Final = (
+    (_sql.Boolean, Kind.BOOLEAN),
+    (_sql.Integer, Kind.INTEGER),
+    (_sql.Float | _sql.Enum, Kind.OTHER),
+    (_sql.Numeric, Kind.DECIMAL),
+    (_sql.DateTime, Kind.TIMESTAMP),
+    (_sql.String, Kind.TEXT),
+)
+
+
+class SQLAlchemy:
+    """The tables in the database of an engine or a URL. The engine is never used to connect."""
+
+    def __init__(self, database: Any) -> None:
+        url = as_url(getattr(database, "url", database))
+        if not isinstance(url, str):
+            raise Misfit(
+                "with SQLAlchemy's tables, the first argument of `Tables` is the engine or its "
+                "URL, as in Tables(engine, stock=Rows(…))"
+            )
+        self.url = url
+        options = getattr(database, "get_execution_options", dict)()
+        self._schemas = options.get("schema_translate_map") or {}
+        driver = "sqlite.pysqlite" if scheme(url) == "sqlite" else "postgresql.psycopg"
+        # In this style, a `%` in an expression is not doubled.
+        self._dialect = import_module(f"sqlalchemy.dialects.{driver}").dialect(paramstyle="named")
+
+    def describe(self, model: Any) -> Model:
+        """Return what a model says about its table. Raises `Misfit`."""
+        table = _table(model)
+        by_column = {column: self._field(column) for column in table.columns}
+        fields = {column.name: field for column, field in by_column.items()}
+        attributes = _sql.inspect(model).columns.items()
+        fields |= {name: by_column[one] for name, one in attributes if one in by_column}
+        names = {field: name for name, field in fields.items()}
+        return Model(
+            name=getattr(model, "__name__", table.name),
+            schema=self._schemas.get(table.schema, table.schema),
+            table=str(table.name),
+            fields=fields,
+            primary_key=[names[by_column[column]] for column in table.primary_key],
+            decodes_json=True,
+        )
+
+    def field_name(self, model: Any, attribute: object) -> str | None:
+        """Return the name of an attribute such as `Product.sku`; None if it is not the model's."""
+        columns = getattr(getattr(attribute, "property", None), "columns", [attribute])
+        found = (name for name, one in _sql.inspect(model).columns.items() if one is columns[0])
+        return next(found, None)
+
+    def _field(self, column: Any) -> Field:
+        dialect = self._dialect
+        type_ = column.type.dialect_impl(dialect)
+        to_driver: Convert = type_.bind_processor(dialect) or _same
+        base = type_
+        while isinstance(base, _sql.TypeDecorator):
+            base = base.impl
+        default = _default(column.default)
+        return Field(
+            column=str(column.name),
+            kind=_kind(base),
+            to_driver=to_driver,
+            from_driver=lambda code: type_.result_processor(dialect, code) or _same,
+            is_custom=base is not type_,
+            is_automatic=column is column.table.autoincrement_column,
+            choices=_choices(column.type),
+            default=None if default is None else lambda: to_driver(default()),
+            default_sql=self._default_sql(column),
+        )
+
+    def _default_sql(self, column: Any) -> str | None:
+        default = column.default
+        if default is not None and default.is_sequence and self._dialect.supports_sequences:
+            expression = None if default.optional else default.next_value()
+        else:
+            expression = default.arg if getattr(default, "is_clause_element", False) else None
+        if expression is None:
+            return None
+        try:
+            options = {"literal_binds": True}
+            return str(expression.compile(dialect=self._dialect, compile_kwargs=options))
+        except _sql.exc.SQLAlchemyError:
+            raise Misfit(
+                f"the default of {column} cannot be written as plain SQL; give the column a "
+                "`server_default` or a function as its default"
+            ) from None
+
+
+def _table(model: Any) -> Any:
+    found = _sql.inspect(model, raiseerr=False)
+    if getattr(found, "inherits", None) is not None:
+        raise Misfit(
+            f"{model.__name__} inherits from another mapped class, so it has only some rows or "
+            "columns of a table; give the `Table`"
+        )
+    table = getattr(found, "local_table", found)
+    if not isinstance(table, _sql.Table):
+        raise Misfit("the first argument of `Rows` must be a `Table`, or a class that has one")
+    return table
+
+
+def _kind(type_: Any) -> Kind:
+    if isinstance(type_, _sql.Uuid):
+        return Kind.UUID if type_.as_uuid else Kind.TEXT
+    kind = next((kind for class_, kind in _KINDS if isinstance(type_, class_)), Kind.OTHER)
+    return Kind.OTHER if kind is Kind.DECIMAL and not type_.asdecimal else kind
+
+
+def _choices(type_: Any) -> list[Choice]:
+    if not isinstance(type_, _sql.Enum):
+        return []
+    class_: type[enum.Enum] | None = type_.enum_class
+    if class_ is None:
+        return [Choice(label, [label]) for label in type_.enums]
+    return [Choice(member, [member.name, str(member.value)]) for member in class_]
+
+
+def _default(default: Any) -> Callable[[], object] | None:
+    if getattr(default, "is_callable", False):
+        return lambda: default.arg(None)  # there is no context, since SQLAlchemy runs no statement
+    return (lambda: default.arg) if getattr(default, "is_scalar", False) else None
+
+
+def _same(value: object) -> object:
+    return value

@@ -1,0 +1,215 @@
+"""The application's tables in SQLite, as a `Dialect`.
+
+A column can hold a value of any type, and may convert one to its own. So rows are read again after
+the writes. Comparisons name their collation, since a column's own may ignore case.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from decimal import Decimal
+from itertools import groupby
+from typing import Any, Final, cast
+
+from accordant_runtime.services.mapping.dialect import (
+    Action,
+    Batch,
+    Expected,
+    Reference,
+    Row,
+    Run,
+    StoredColumn,
+    StoredTable,
+    Wire,
+    not_as_written,
+    quoted,
+)
+from accordant_runtime.services.mapping.models import Convert, Kind, Misfit, Model
+from accordant_runtime.services.sql.transaction import Result, Statement, Violation
+
+PRAGMAS: Final = ("foreign_keys = ON",)
+
+_TABLE: Final = "SELECT name, type FROM sqlite_master WHERE name = ? COLLATE NOCASE"
+_COLUMNS: Final = 'SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?)'
+_INDEXES: Final = """
+    SELECT list.name, list."unique" AND NOT list.partial, part.name, upper(part.coll)
+    FROM pragma_index_list(?) AS list, pragma_index_xinfo(list.name) AS part
+    WHERE part.key ORDER BY list.name, part.seqno"""
+_TRIGGERS: Final = (
+    "SELECT name FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE"
+)
+_REFERENCES: Final = """
+    SELECT tables.name, keys."from", keys."table", keys."to", on_delete, on_update
+    FROM sqlite_master AS tables, pragma_foreign_key_list(tables.name) AS keys
+    WHERE tables.type = 'table'"""
+_RESETS: Final = ("SET NULL", "SET DEFAULT")
+_BITS: Final = 64
+
+
+class SQLite:
+    """A file in which statements `run`."""
+
+    has_exact_sums = False  # one that overflows becomes a float
+
+    def __init__(self, run: Run) -> None:
+        self.run = run
+
+    def _query(self, text: str, *values: str) -> list[Any]:
+        return self.run([(text, values)])[0]
+
+    def describe(self, model: Model) -> StoredTable:
+        """Return a model's table. Raises `Misfit`."""
+        found = [] if model.schema not in (None, "main") else self._query(_TABLE, model.table)
+        if not found:
+            raise Misfit(
+                f"the database has no table {model.table}; run the application's migrations, or "
+                "correct the database"
+            )
+        name, kind = found[0]
+        if kind != "table":
+            raise Misfit(f"{name} is a {kind}, so no index keeps its keys apart; map a table")
+        unique: list[Sequence[str]] = []
+        indexed: set[str] = set()
+        inexact: set[str] = set()
+        for (_, is_unique), group in groupby(self._query(_INDEXES, name), lambda row: row[:2]):
+            parts = [(column, collation) for _, _, column, collation in group]
+            indexed.add(parts[0][0])
+            if is_unique:
+                unique.append([column for column, _ in parts])
+                inexact.update(column for column, collation in parts if collation != "BINARY")
+        rows = self._query(_COLUMNS, name)
+        primary = [(column, type_.upper()) for column, type_, _, _, is_key, _ in rows if is_key]
+        row_id = primary[0][0] if [type_ for _, type_ in primary] == ["INTEGER"] else None
+        if row_id is not None:  # which needs no index
+            unique.append([row_id])
+            indexed.add(row_id)
+        columns = {
+            column: StoredColumn(
+                name=column,
+                label=f"{name}.{column}",
+                type=type_,
+                is_nullable=not is_required and column != row_id,
+                has_default=default is not None or column == row_id or bool(hidden),
+                is_generated=bool(hidden),
+                compares_exactly=column not in inexact,
+            )
+            for column, type_, is_required, default, _, hidden in rows
+        }
+        return StoredTable(
+            name=name,
+            sql=quoted(name.lower()),
+            columns=columns,
+            unique=unique,
+            indexed=frozenset(indexed),
+            triggers=[trigger for (trigger,) in self._query(_TRIGGERS, name)],
+        )
+
+    def references(self) -> list[Reference]:
+        """Return the foreign keys that change rows by themselves, with one column each."""
+        return [
+            Reference(
+                quoted(table.lower()),
+                [column],
+                quoted(target.lower()),
+                [referenced] if referenced else self._primary_key(target),
+                deletes=on_delete == "CASCADE",
+                resets=on_delete in _RESETS,
+                follows=on_update in ("CASCADE", *_RESETS),
+            )
+            for table, column, target, referenced, on_delete, on_update in self._query(_REFERENCES)
+        ]
+
+    def _primary_key(self, table: str) -> list[str]:
+        return [column for column, *_, is_key, _ in self._query(_COLUMNS, table) if is_key]
+
+    def wire(self, value: object) -> Wire:
+        """Return a driver's value as SQLite holds it."""
+        if isinstance(value, int) and value.bit_length() < _BITS:
+            return int(value)
+        if isinstance(value, str):
+            return value.encode().decode()  # which refuses a lone surrogate
+        if isinstance(value, float | Decimal):
+            return float(value)
+        if isinstance(value, bytes | bytearray | memoryview):
+            return bytes(value)
+        raise ValueError("SQLite has no such value")
+
+    def loader(self, column: StoredColumn, model: Model) -> Convert:
+        """Return what undoes `wire` for a column."""
+        return lambda value: value
+
+    def exceeds(self, column: StoredColumn, value: Wire) -> bool:
+        """Return False, since SQLite enforces no limit of a type."""
+        return False
+
+    def selected(self, column: StoredColumn) -> str:
+        """Return the SQL by which a query returns a column."""
+        return f"t.{quoted(column.name)}"
+
+    def rows(self, result: Result) -> list[Row]:
+        """Return the rows of a query as they are."""
+        return cast(list[Row], result)
+
+    def compared(self, column: StoredColumn) -> str:
+        """Return the SQL for a column in a comparison or an order."""
+        return f"{self.selected(column)} COLLATE BINARY"
+
+    def parameter(self, position: int, column: StoredColumn | None) -> str:
+        """Return the SQL for a parameter."""
+        return f"?{position}"
+
+    def literal(self, value: Wire) -> str:
+        """Return the SQL for a constant."""
+        if isinstance(value, bytes):
+            return f"x'{value.hex()}'"
+        return "'" + value.replace("'", "''") + "'" if isinstance(value, str) else repr(value)
+
+    def lower_bound(self, value: Wire, kind: Kind) -> Wire:
+        """Return a timestamp without trailing zeros: `CURRENT_TIMESTAMP` has no fraction."""
+        if kind is Kind.TIMESTAMP and "." in value:
+            return value.rstrip("0").removesuffix(".")
+        return value
+
+    def number(self, column: StoredColumn, kind: Kind, places: int) -> str:
+        """Raise an error; see `has_exact_sums`."""
+        raise ValueError("SQLite has no exact sums")
+
+    def milliseconds(self, column: StoredColumn) -> str:
+        """Return SQL that sorts as the whole milliseconds of a timestamp do."""
+        return f"substr({self.selected(column)} || '.000', 1, length('2000-01-01 00:00:00.000'))"
+
+    def store(self, batches: Sequence[Batch], expected: Sequence[Expected]) -> list[Statement]:
+        """Write rows, and compare the tables with them. Raises `Violation`."""
+        self.run([statement for batch in batches for statement in self._writing(batch)])
+        for table, key, columns, rows, gone in expected:
+            selected = ", ".join(map(self.selected, (*key, *columns)))
+            query = f"SELECT {selected} FROM {table.sql} AS t WHERE {self._has_key(key)}"
+            if any(self._query(query, *one) for one in gone):
+                raise Violation(not_as_written(table.name))
+            for row in rows:
+                found = self._query(query, *row[: len(key)])
+                if not found:
+                    raise Violation(not_as_written(table.name))
+                for column, stored, written in zip((*key, *columns), found[0], row, strict=True):
+                    if stored != written:
+                        raise Violation(not_as_written(column.label))
+        return []
+
+    def _has_key(self, key: Sequence[StoredColumn]) -> str:
+        return " AND ".join(f"{self.compared(one)} = ?{at}" for at, one in enumerate(key, 1))
+
+    def _writing(self, batch: Batch) -> list[Statement]:
+        """`OR ABORT` overrides a table's `ON CONFLICT REPLACE`, which would delete other rows."""
+        table = batch.table.sql
+        everything = enumerate((*batch.key, *batch.columns), 1)
+        values = {column.name: f"?{at}" for at, column in everything}
+        if batch.action is Action.INSERT:
+            values |= {name: f"({text})" for name, text in batch.expressions.items()}
+            names = ", ".join(map(quoted, values))
+            text = f"INSERT OR ABORT INTO {table} ({names}) VALUES ({', '.join(values.values())})"
+            return [(text, [list(column) for column in zip(*batch.rows, strict=True)])]
+        text = f"DELETE FROM {table} AS t"
+        if batch.action is Action.UPDATE:
+            changes = ", ".join(f"{quoted(one.name)} = {values[one.name]}" for one in batch.columns)
+            text = f"UPDATE OR ABORT {table} AS t SET {changes}"
+        return [(f"{text} WHERE {self._has_key(batch.key)}", row) for row in batch.rows]

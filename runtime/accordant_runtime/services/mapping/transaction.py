@@ -1,0 +1,110 @@
+"""A transaction that also reads rows of the application's tables, each only once.
+
+A row is decoded only when an operation needs it. So one that does not fit the spec fails the calls
+that use it, and no others.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+from accordant_runtime.services.lazy_variables import ABSENT
+from accordant_runtime.services.mapping import queries
+from accordant_runtime.services.mapping.dialect import Row
+from accordant_runtime.services.mapping.layout import MappedTable, RowId, Variable
+from accordant_runtime.services.sql.tables import Keys, Table
+from accordant_runtime.services.sql.transaction import (
+    Database,
+    Read,
+    Result,
+    Statement,
+    Transaction,
+    Violation,
+)
+
+
+class MappedTransaction(Transaction):
+    """The rows that a transaction has read, also of the mapped `variables`."""
+
+    def __init__(self, database: Database, variables: Mapping[str, Variable]) -> None:
+        super().__init__(database)
+        self._variables = variables
+        self._rows: dict[MappedTable, dict[RowId, Row | None]] = defaultdict(dict)
+        self._scans: dict[tuple[str, Keys], dict[Keys, Any]] = {}
+
+    def row(self, table: MappedTable, row_id: RowId) -> Row | None:
+        """Return a row as it was when the transaction began. Raises `Violation`."""
+        if row_id not in self._rows[table]:
+            self._keep_found(table, row_id, self._database.run([_lookup(table, row_id)])[0])
+        return self._rows[table][row_id]
+
+    def keep(self, table: MappedTable, row: Row) -> RowId:
+        """Remember a row that a query has returned, and return its key. Raises `Violation`."""
+        row_id = table.row_id(row)
+        self._rows[table][row_id] = row
+        return row_id
+
+    def note_search(self, table: Table) -> None:
+        """Note that a call depends on any row of a variable, for the order of a trace."""
+        self._sliced.add(Read(table, ()))
+
+    def entry(self, table: Table, keys: Keys) -> Any:
+        """Return the value of a row, or `ABSENT`."""
+        variable = self._variables.get(table.variable)
+        if variable is None:
+            return super().entry(table, keys)
+        self._used.add(Read(table, keys))
+        row = self.row(variable.table, variable.row_id(keys))
+        return ABSENT if row is None else variable.read(row)
+
+    def scan(self, table: Table, prefix: Keys) -> Mapping[Keys, Any]:
+        """Return all rows whose keys begin so."""
+        variable = self._variables.get(table.variable)
+        if variable is None:
+            return super().scan(table, prefix)
+        self._used.add(Read(table, prefix))
+        if (variable.name, prefix) not in self._scans:
+            self._scans[variable.name, prefix] = {
+                variable.keys_of(self.keep(variable.table, row)): variable.read(row)
+                for page in queries.pages(variable.table, variable.shares(prefix))
+                for row in page
+            }
+        return self._scans[variable.name, prefix]
+
+    def read(self, reads: Iterable[Read], first: Sequence[Statement] = ()) -> list[Result]:
+        """Read ahead, in one round trip with `first`. Mapped variables are scanned on demand."""
+        own = []
+        lookups: dict[tuple[MappedTable, RowId], Statement] = {}
+        for read in reads:
+            variable = self._variables.get(read.table.variable)
+            if variable is None:
+                if read.along is None or read.along.variable not in self._variables:
+                    own.append(read)
+            elif len(read.keys) == len(variable.keys):
+                at = variable.table, variable.row_id(read.keys)
+                if at not in lookups and at[1] not in self._rows[variable.table]:
+                    with suppress(Violation):  # it counts only if the operation uses that key
+                        lookups[at] = _lookup(*at)
+        results = super().read(own, [*first, *lookups.values()])
+        for (table, row_id), result in zip(lookups, results[len(first) :], strict=True):
+            with suppress(Violation):
+                self._keep_found(table, row_id, result)
+        return results[: len(first)]
+
+    def _keep_found(self, table: MappedTable, row_id: RowId, result: Result) -> None:
+        """The key is compared again, since SQLite may have converted it for the lookup."""
+        row = next(iter(table.dialect.rows(result)), None)
+        if row is not None and tuple([table.read(row, one) for one in table.key]) != row_id:
+            raise Violation(
+                f"{table.stored.name} takes a key for another one; give its key a column of the "
+                "type that the model has",
+                table.described(row_id),
+            )
+        self._rows[table][row_id] = row
+
+
+def _lookup(table: MappedTable, row_id: RowId) -> Statement:
+    return queries.having(table, dict(zip(table.key, row_id, strict=True))).statement(table.select)
