@@ -42,6 +42,11 @@ def is_adapter(place: object) -> bool:
     return not isinstance(place, str | Tables) or _MODULES.get(_scheme(place)) == _ADAPTER
 
 
+def is_users_code(place: object) -> bool:
+    """Whether a place is an adapter or a `Tables`, or names one in a module of the user's."""
+    return is_adapter(place) or is_mapped(place)
+
+
 def _scheme(place: str | Tables) -> str:
     return SCHEME if isinstance(place, Tables) else scheme(place)
 

@@ -40,7 +40,8 @@ def built(text):
 
 
 def module_file(name):
-    return built((ROOT / f"tests/services/specs/{name}.accord").read_text("utf-8"))
+    [spec] = (ROOT / "tests/services").glob(f"*/{name}.accord")
+    return built(spec.read_text("utf-8"))
 
 
 @cache

@@ -15,7 +15,7 @@ from accordant_runtime.contract import NodeId
 from accordant_runtime.load import load
 from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.services.declaration import declared_with
-from accordant_runtime.services.places import is_adapter
+from accordant_runtime.services.places import is_users_code
 from accordant_runtime.user_modules import import_user_module
 
 from accordant.testing.adapters.callers import LocalCallers, Reach, TooSlow
@@ -119,7 +119,7 @@ class _Watched(LocalCallers):
 
     def begin(self, setup: Setup) -> None:
         self._setup = setup
-        self._is_prepared = setup.django is None or not is_adapter(setup.place)
+        self._is_prepared = setup.django is None or not is_users_code(setup.place)
         self._is_enclosed = True
         self._descriptors = _descriptors()
         sys.addaudithook(self._audit)

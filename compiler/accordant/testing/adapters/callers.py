@@ -10,7 +10,7 @@ from accordant_runtime.calls import Values
 from accordant_runtime.contract import Message
 from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.services.adapter import Adapter
-from accordant_runtime.services.connection import Caller, Connection, Unknown
+from accordant_runtime.services.connection import Caller, CallRefused, Connection, Unknown
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import stored_variables
 from accordant_runtime.services.places import connect
@@ -93,6 +93,8 @@ class LocalCallers:
                 return await self._open[name].call(operation, arguments)
         except TimeoutError:
             raise too_slow(operation) from None
+        except CallRefused as error:  # as for a node
+            raise Unknown(str(error)) from None
 
     async def look(self, name: str, is_whole: bool, timeout: float) -> Seen:
         """Read the state and the outputs, and return what has changed."""

@@ -12,7 +12,7 @@ from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.roster import by_role
 from accordant_runtime.services.connection import Caller, ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.places import is_adapter, stored_identity
+from accordant_runtime.services.places import is_adapter, is_users_code, stored_identity
 
 from accordant.deadline import Deadline
 from accordant.testing.adapters.arguments import Makers
@@ -103,7 +103,7 @@ class Check:
         one_process = self._why_one_process()
         # In this process, the relay would cut connections that the program keeps after the check.
         if not systems and (one_process is None or not is_adapter(self.place)):
-            systems = default_systems(self.place)
+            systems = default_systems(self.declaration.name, self.place)
         arrangement: Arrangement | None = Arrangement(systems, one_process)
         while arrangement is not None:
             async with AsyncExitStack() as stack:
@@ -129,7 +129,7 @@ class Check:
         if not os.path.isfile(vars(self.declaration.module).get("__file__") or ""):
             return "module"
         try:
-            self._django = django_settings() if is_adapter(self.place) else None
+            self._django = django_settings() if is_users_code(self.place) else None
         except Unportable:
             return "django"
         return None

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from urllib.parse import parse_qs, urlsplit
 
 from accordant_runtime.services.connection import ServiceError
-from accordant_runtime.services.places import is_adapter
+from accordant_runtime.services.places import database_of, is_adapter
 
 DEFAULT_VARIABLE: Final = "DATABASE_URL"
 """It names an adapter's system, unless the user names others."""
@@ -54,9 +54,11 @@ def named_systems(given: Iterable[str]) -> list[Address]:
     return list(dict.fromkeys(filter(None, addresses)))
 
 
-def default_systems(place: object) -> list[Address]:
+def default_systems(service: str, place: object) -> list[Address]:
     """Return the server in a place's URL, or for an adapter the one in `DEFAULT_VARIABLE`."""
-    url = os.environ.get(DEFAULT_VARIABLE, "") if is_adapter(place) else str(place)
+    url = os.environ.get(DEFAULT_VARIABLE, "")
+    if not is_adapter(place):
+        url = str(database_of(service, place))
     if url.startswith("s3:"):
         url = parse_qs(url.partition("?")[2]).get("endpoint", [""])[0]
     address = _address(url)
