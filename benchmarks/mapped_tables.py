@@ -1,6 +1,6 @@
 """A service on mapped tables, beside an adapter that was written by hand for the same tables.
 
-    python -m benchmarks.mapped_tables [--rounds 7] [--seconds 0.5] [--state ROWS]
+    python -m benchmarks.mapped_tables [--rounds 7] [--seconds 0.5] [--fsync off] [--state ROWS]
 
 It starts a PostgreSQL. Both sides reserve stock through the `Connection` that a node would use, in
 short rounds that take turns. The adapter is `Right` in tests/services/checked/stock_sql.py. With
@@ -150,8 +150,9 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=7)
     parser.add_argument("--seconds", type=float, default=0.5)
     parser.add_argument("--state", type=int, metavar="ROWS")
+    parser.add_argument("--fsync", choices=["on", "off"], default="on")
     options = parser.parse_args()
-    with TemporaryDirectory() as folder, PostgreSQL(fsync="on") as server:
+    with TemporaryDirectory() as folder, PostgreSQL(fsync=options.fsync) as server:
         write_module("stock", Path(folder))
         sys.path.append(folder)
         module: Any = import_module("stock_module")

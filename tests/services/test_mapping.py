@@ -20,7 +20,7 @@ from accordant_runtime.services.mapping import queries
 from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.services.spellings.splitting import canonical, split
 
-from tests.servers.postgresql import PostgreSQL, shared, wait_until
+from tests.servers.postgresql import PgBouncer, PostgreSQL, shared, wait_until
 from tests.services.mapped import comparison, with_sqlalchemy
 from tests.services.mapped.support import (
     application,
@@ -240,6 +240,23 @@ def test_a_service_with_tables_of_its_own_cannot_be_mapped(url):
     tables = items(url, ITEMS)
     assert call(url, "add", "a", 1) == 1
     assert "has run in this database without `Tables`" in refusal(tables)
+
+
+def test_an_upgrade_can_add_a_mapped_variable_but_runs_no_migration(url):
+    found = reflected(url, ITEMS, "CREATE TABLE extra (id text PRIMARY KEY)")
+    old = Tables(url, stock=Rows(found["items"]))
+    new = Tables(url, stock=Rows(found["items"]), extra=Rows(found["extra"]))
+    text = SHOP.replace("    total: int", "    total: int\n    extra: set Key")
+    text = text.replace("total += 1", "total += 1\n        extra += key")
+    migrating = text.replace("role Front", "    on upgrade:\n        total := 0\nrole Front")
+    assert call(old, "add", "a", 1) == 1
+    with pytest.raises(ServiceError, match="`on upgrade` cannot run"):
+        together(new, service=service_in(built(migrating, SHOP)))
+    upgraded = service_in(built(text, SHOP))
+    assert together(new, ("add", "a", 1), ("calls",), service=upgraded) == [2, 2]
+    assert call(old, "add", "a", 1) == 3
+    code = asyncio.run(places.read(Reading(upgraded.module, "Store"), new))
+    assert (code.stock, code.extra, code.total) == ({"a": 3}, {"a"}, 3)
 
 
 def test_the_rows_can_be_read_before_any_node_has_started(url):
@@ -462,6 +479,48 @@ def test_exactly_the_operations_that_are_named_read_a_whole_table(url, monkeypat
     assert {at for at, advice in named.items() if "add an index" not in advice} == scanning
     assert named["Store.unowned", "job"] == "add an index on (worker, due)"
     assert ("Store.take", "job") not in named
+
+
+@pytest.mark.ci
+def test_tables_in_another_schema_work_behind_a_pooler():
+    direct = shared().database()
+    sql(direct, "CREATE SCHEMA app", ITEMS, ITEMS.replace("items", "app.items"))
+    sql(direct, "ALTER TABLE app.items ADD CHECK (stock >= 0)")
+    table = reflected(direct, "SELECT 1")["items"]
+    with PgBouncer(shared(), default_pool_size=1) as pooler:
+        tables = Tables(f"{pooler.url(direct)}?schema=app", stock=Rows(table))
+        stored, refused = together(tables, ("add", "it's $1", 1), ("add", "b", -1))
+    assert (stored, type(refused)) == (1, CallRefused)
+    assert sql(direct, "SELECT * FROM app.items") == [("it's $1", 1)]
+    assert sql(direct, "SELECT * FROM public.items") == []
+
+
+@pytest.mark.ci
+def test_a_call_reads_few_rows_of_a_large_table():
+    url = shared().database()
+    numbers = "FROM generate_series(1, 5000) AS n"
+    found = reflected(
+        url,
+        ITEMS,
+        TASKS,
+        f"INSERT INTO items SELECT n, n {numbers}",
+        f"INSERT INTO tasks SELECT n, 'q', timestamp '2001-01-01' + n * interval '1 s' {numbers}",
+        "CREATE INDEX ON tasks (due) WHERE status = 'q'",
+        "ANALYZE",
+    )
+    jobs = Rows(found["tasks"], value={"status": STATUS})
+    tables = Tables(url, stock=Rows(found["items"]), tasks=jobs)
+
+    def rows_read():
+        """A session reports its counts before it ends."""
+        others = "datname = current_database() AND pid <> pg_backend_pid()"
+        wait_until(lambda: not sql(url, f"SELECT 1 FROM pg_stat_activity WHERE {others}"))
+        counts = "SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_user_tables"
+        return sql(url, f"{counts} WHERE relname IN ('items', 'tasks')")[0][0]
+
+    before = rows_read()
+    assert together(tables, ("add", "77", 1), ("take",), ("take",)) == [78, "1", "2"]
+    assert 0 < rows_read() - before < 100
 
 
 # --- nodes ---

@@ -13,8 +13,8 @@ from itertools import count, product
 import pytest
 from accordant_runtime.services.connection import Unknown
 from accordant_runtime.services.engines import postgresql
-from accordant_runtime.services.engines.overlaps import Turns
 from accordant_runtime.services.mapping import connection as mapped
+from accordant_runtime.services.mapping.contention import Contention
 from accordant_runtime.services.sql.transaction import Failure
 from accordant_runtime.services.state_rows import rows_in
 
@@ -71,9 +71,9 @@ class Interrupter:
         self.at(None, None)
 
     def at(self, position, function):
-        """Without habits, each read has a round trip. Without turns, nothing waits for a lock."""
+        """Without habits, each read has a round trip. Without past conflicts, nothing locks."""
         self._inner._habits = {}
-        self._inner._turns = Turns()
+        self._inner._contention = Contention()
         self._trips = count()
         self._position = position
         self._function = function
@@ -165,6 +165,21 @@ def test_a_key_that_other_code_inserts_meanwhile_is_no_violation(service, url):
 
     assert asyncio.run(main()) is False
     assert sql(url, "SELECT quantity FROM stock") == [(3,)]
+
+
+def test_a_race_with_a_serializable_writer_loses_no_update(service, url):
+    def correct(statements):
+        assert any(text.startswith("UPDATE") for text, _ in statements)
+        sql(url, "BEGIN ISOLATION LEVEL SERIALIZABLE; UPDATE stock SET quantity = 10; COMMIT")
+
+    async def main():
+        async with opened(service, created_stock(url)) as connection:
+            sql(url, RESET)
+            Interrupter(connection).at(3, correct)
+            return await connection.call("reserve", ("lamp", "o2", 2))
+
+    assert asyncio.run(main()) is True
+    assert sql(url, "SELECT quantity FROM stock") == [(8,)]
 
 
 def test_a_row_that_the_caller_has_locked_holds_up_no_other_call(service, url, monkeypatch):

@@ -25,17 +25,29 @@ ROOT = Path(__file__).parents[3]
 
 
 @cache
-def built(text):
-    """Return the file of a spec's module, since a mapping reads its source."""
-    from accordant.emit import emit
+def built(text, before=None):
+    """Return the file of a spec's module, since a mapping reads its source.
+
+    It upgrades from the spec `before`, as if that had been proved safe to roll.
+    """
+    from accordant.emit import Previous, emit
+    from accordant.upgrade import migrations
 
     from tests.compiling import compile_text
+    from tests.upgrade.versions import versions
 
     directory = Path(tempfile.mkdtemp(prefix="mapped-"))
     atexit.register(shutil.rmtree, directory, ignore_errors=True)
     protocol = compile_text(text).protocol
+    upgrades = []
+    if before is not None:
+        old, new = versions(before, text)
+        protocol = new.protocol
+        moves = migrations(old, new).moves
+        upgrades.append(Previous(old.protocol, "rolling", "", False, moves, None, ()))
     path = directory / "module.py"
-    path.write_text(emit(protocol, spec_path="test.accord", proved=False), "utf-8")
+    source = emit(protocol, spec_path="test.accord", proved=False, upgrades=upgrades)
+    path.write_text(source, "utf-8")
     return path
 
 
@@ -94,9 +106,12 @@ def django_database(url):
 
 
 def command_for(function, *arguments):
-    """Return the command that calls a function with texts as its arguments."""
-    module = function.__module__
-    program = f"import sys, {module}; {module}.{function.__name__}(*sys.argv[1:])"
+    """Return the command that calls a function with texts as its arguments.
+
+    A function whose module imports Django is given by its name, which keeps that from this process.
+    """
+    name = function if isinstance(function, str) else f"{function.__module__}.{function.__name__}"
+    program = f"import sys, {name.rpartition('.')[0]}; {name}(*sys.argv[1:])"
     return [sys.executable, "-c", program, *map(str, arguments)]
 
 

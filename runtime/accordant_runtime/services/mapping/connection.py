@@ -4,8 +4,7 @@ So the identity, the clock, the marks, unknown outcomes and repetitions are thos
 a database. These things differ:
 
 - In PostgreSQL, transactions are SERIALIZABLE. Comparing them ourselves (overlaps.py) would miss
-  the application's. After a conflict they take turns for a while: each locks the service before it
-  takes its snapshot, so calls that want one row wait for each other instead of failing.
+  the application's. Those that read `now` lock the service, and so do some others (contention.py).
 - A `Violation` ends a whole transaction, which has then had no effect. Its calls are run one by
   one, so that only the call which causes it is refused.
 - A column chooses the spelling of a decimal or a time, so a register of spellings could not tell
@@ -32,6 +31,7 @@ from accordant_runtime.services.indexing.index_rows import IndexRows
 from accordant_runtime.services.indexing.indexes import Indexes, Searcher
 from accordant_runtime.services.lazy_variables import Loader
 from accordant_runtime.services.mapping.changes import RowChanges
+from accordant_runtime.services.mapping.contention import Contention
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.dialect import Dialect
 from accordant_runtime.services.mapping.fitting import apply_usage, fit
@@ -164,6 +164,7 @@ class _Transactions(DatabaseConnection):
         self._entries: dict[str, Table] = {}
         self._translators: dict[int, Translator] = {}
         self._changes: RowChanges | None = None
+        self._contention = Contention()
         super().__init__(declaration, database, caller, tables.variables)
 
     def log_notices(self) -> None:
@@ -235,8 +236,7 @@ class _Transactions(DatabaseConnection):
         return code, cast(Searcher, searcher)
 
     def _way(self, changing: set[str], *, again: bool, timed: bool) -> Way:
-        way = self._turns.next(again=again, changing=changing)
-        return Way.FREELY if way is Way.FREELY and not timed else Way.ALONE
+        return Way.ALONE if timed or self._contention.locks(again=again) else Way.FREELY
 
     def _run(
         self,

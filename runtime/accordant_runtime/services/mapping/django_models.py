@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Sequence, Set
 from importlib import import_module
 from typing import Any, Final
+from zoneinfo import ZoneInfo
 
 from accordant_runtime.django_connections import call_and_close
 from accordant_runtime.services.mapping.models import Choice, Field, Kind, Misfit, Model
@@ -89,20 +90,31 @@ class Django:
         while target.is_relation:
             target = target.target_field
         default = _default(field)
+
+        def default_for_driver() -> object:
+            """Without USE_TZ, Django relies on the time zone that it gives its own sessions."""
+            assert default is not None
+            value = to_driver(default())
+            if isinstance(value, datetime.datetime) and value.tzinfo is None:
+                return value.replace(tzinfo=ZoneInfo(connection.timezone_name))
+            return value
+
         return Field(
             column=field.column,
             kind=next((kind for class_, kind in _KINDS if isinstance(target, class_)), Kind.OTHER),
             to_driver=to_driver,
             from_driver=lambda _: from_driver,
-            is_custom=any(_converts(class_) for class_ in type(target).__mro__),
+            is_custom=_overrides(target, _CONVERSIONS),
             is_automatic=isinstance(field, _models.AutoField),
             choices=_choices(field),
-            default=None if default is None else lambda: to_driver(default()),
+            default=None if default is None else default_for_driver,
         )
 
 
-def _converts(class_: type) -> bool:
-    return not class_.__module__.startswith("django.") and not _CONVERSIONS.isdisjoint(vars(class_))
+def _overrides(field: object, methods: Set[str]) -> bool:
+    """Whether a field has one of some methods from a class that is not Django's."""
+    classes = (one for one in type(field).__mro__ if not one.__module__.startswith("django."))
+    return any(not methods.isdisjoint(vars(one)) for one in classes)
 
 
 def _choices(field: Any) -> list[Choice]:
@@ -121,6 +133,7 @@ def _default(field: Any) -> Callable[[], object] | None:
     if field.has_default():
         return lambda: call_and_close(field.get_default)
     is_left_to_database = getattr(field, "generated", False) or field.db_returning
-    if is_left_to_database or field.get_default() is None:
+    # A field that fills itself when it is saved, like a slug, would not stay empty.
+    if is_left_to_database or _overrides(field, {"pre_save"}) or field.get_default() is None:
         return None
     return lambda: field.get_default()  # the empty text

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import reduce
 from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -119,6 +120,11 @@ def _resolved(place: str | Tables) -> tuple[Tables, Library]:
         )
     if scheme(library.url) not in ("sqlite", "postgresql", "postgres"):
         raise Misfit("its tables must be in PostgreSQL or SQLite; for any other, write an adapter")
+    if scheme(library.url) != "sqlite" and find_spec("psycopg") is None:
+        raise Misfit(
+            "it needs the package psycopg, also beside another driver; install Accordant with its "
+            "extra `postgresql`"
+        )
     return tables, library
 
 

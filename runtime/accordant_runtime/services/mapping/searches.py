@@ -75,7 +75,7 @@ class MappedSearcher:
         try:
             wanted: list[Query] = [one for one in queries() if one is not None]
             numbers = {number for number, *_ in wanted}
-            if wanted and numbers <= self._translators.keys():
+            if numbers <= self._translators.keys():
                 self.found = self._answer(kind, wanted)
                 return True
         except (Failure, MemoryError, RecursionError):

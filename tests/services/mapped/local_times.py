@@ -1,0 +1,57 @@
+"""A Django project without USE_TZ, with a second database and a field that fills itself."""
+
+from __future__ import annotations
+
+import asyncio
+
+import django
+import pytest
+from accordant_runtime import Rows, ServiceError, Tables
+from django.conf import settings
+from django.db import connections, models
+
+from tests.services.mapped.support import django_database, opened, service_in, sql
+
+
+class Slug(models.TextField):
+    def pre_save(self, model_instance, add):
+        return "slug"
+
+
+def check(file, url):
+    databases = {"default": {}, "shop": django_database(url)}
+    settings.configure(DATABASES=databases, USE_TZ=False, TIME_ZONE="Asia/Tokyo")
+    django.setup()
+
+    class Delivery(models.Model):
+        id = models.TextField(primary_key=True)
+        created = models.DateTimeField(auto_now_add=True)
+
+        class Meta:
+            app_label = "shop"
+
+    class Named(models.Model):
+        id = models.TextField(primary_key=True)
+        slug = Slug()
+
+        class Meta:
+            app_label = "shop"
+
+    with connections["shop"].schema_editor() as editor:
+        editor.create_model(Delivery)
+        editor.create_model(Named)
+
+    async def restock(tables):
+        async with opened(service_in(file), tables) as connection:
+            await connection.call("restock", ("lamp", "d1", 1))
+
+    for tables, message in (
+        (Tables("shops", deliveries=Rows(Delivery)), "aliases in DATABASES: default, shop"),
+        (Tables(deliveries=Rows(Delivery)), "must be in PostgreSQL or SQLite"),
+        (Tables("shop", deliveries=Rows(Named)), "needs a value for shop_named.slug"),
+    ):
+        with pytest.raises(ServiceError, match=message):
+            asyncio.run(restock(tables))
+    asyncio.run(restock(Tables("shop", deliveries=Rows(Delivery))))
+    age = "SELECT abs(extract(epoch FROM now() - created)) < 4 * 3600 FROM shop_delivery"
+    assert sql(url, age) == [(True,)], "Tokyo's time was taken for the server's"
