@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import os
+import time
 
 import django
 import pytest
@@ -21,6 +23,8 @@ class Slug(models.TextField):
 def check(file, url):
     databases = {"default": {}, "shop": django_database(url)}
     settings.configure(DATABASES=databases, USE_TZ=False, TIME_ZONE="Asia/Tokyo")
+    os.environ["TZ"] = settings.TIME_ZONE  # as Django does for a settings module
+    time.tzset()
     django.setup()
 
     class Delivery(models.Model):
