@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 from collections import Counter
@@ -10,6 +11,7 @@ from importlib.util import find_spec
 
 import pytest
 
+from tests.command.running import COMMAND
 from tests.processes import started
 from tests.servers.postgresql import shared, wait_until
 from tests.services.mapped import oscar_shop
@@ -24,6 +26,15 @@ def stock_records(url):
     return {(partner, sku): rest for partner, sku, *rest in rows}
 
 
+def audit(options):
+    [spec] = (ROOT / "tests/services").glob("*/allocation.accord")
+    tables = "tables:tests.services.mapped.oscar_tables:store"
+    command = [*COMMAND, "audit", spec, "Store", tables, "--json", "--jobs", "1"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=900, **options)
+    assert done.returncode in (0, 1), done.stdout + done.stderr
+    return json.loads(done.stdout)
+
+
 @pytest.mark.slow
 @pytest.mark.skipif(find_spec("oscar") is None, reason="needs django-oscar, from the extra `ci`")
 def test_the_totals_are_exact_although_processes_are_killed(tmp_path):
@@ -35,6 +46,7 @@ def test_the_totals_are_exact_although_processes_are_killed(tmp_path):
     }
     subprocess.run(command_for(oscar_shop.create), check=True, timeout=900, **options)
     before = stock_records(url)
+    assert audit(options)["status"] == "holds"
     files = []
 
     def worker():
@@ -77,3 +89,12 @@ def test_the_totals_are_exact_although_processes_are_killed(tmp_path):
         assert left >= 0
         assert number in reserved or quantity > left
     assert totals.keys() == {"lamp", "desk", "chair"}
+
+    assert audit(options)["status"] == "holds"
+    lamp = f"partner_id = {PARTNER + 1} AND partner_sku = 'lamp'"
+    sql(url, f"UPDATE partner_stockrecord SET num_allocated = num_in_stock + 1 WHERE {lamp}")
+    found = audit(options)
+    (claim,) = (one for one in found["properties"] if one["status"] == "violated")
+    assert (found["status"], claim["name"], claim["offences"]) == ("violation", "never_oversold", 1)
+    keys = [f"Item({PARTNER + 1}, lamp)"]
+    assert {"variable": "Store.allocated", "keys": keys} in claim["examples"][0]

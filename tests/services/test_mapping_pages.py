@@ -32,7 +32,7 @@ def test_the_guide_and_the_reference_run_as_shown(tmp_path):
                     shell.environment[variable] = value
                     continue
                 pattern = "".join(".*" if one == "…" else re.escape(f"{one}\n") for one in shown)
-                printed = shell.run(command)
+                printed = re.sub(r"\([\d.]+ s\)", "(1.0 s)", shell.run(command))
                 assert re.fullmatch(pattern, printed, re.DOTALL), printed
         program = block("docs/mapped-tables.md", "python", "Tables(")
         assert shell.run(shlex.join(["python", "-c", program])) == "True\n"
