@@ -17,6 +17,7 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.sql.tables import tables_of
 
 from tests.command.running import run
+from tests.features.live_upgrades.versions import build
 from tests.manual import block
 from tests.servers.postgresql import shared
 from tests.services.test_databases import call, declared, sql
@@ -170,6 +171,17 @@ def test_many_offences_are_counted_and_few_are_shown(tmp_path):
 def test_verify_lists_the_assumption_that_an_audit_replaces(tmp_path):
     result = accordant.verify(spec(tmp_path, COUNTING), jobs=1)
     assert "Db begins in its initial state, or with rows that pass `accordant audit`" in result.text
+
+
+def test_a_module_stands_for_its_spec_while_that_is_unchanged(tmp_path):
+    path, _, url = counted(tmp_path)
+    built = build(tmp_path, "spec", COUNTING)
+    assert audit(built, Db=url).status == audit(built.__file__, Db=url).status == "holds"
+    path.write_text(COUNTING.replace("+= 1", "+= 2"))
+    with pytest.raises(accordant.UsageError, match="built of another spec"):
+        audit(built, Db=url)
+    with pytest.raises(accordant.UsageError, match="belongs to version"):
+        audit(path, Db=url)
 
 
 def test_a_spec_that_is_not_proved_never_passes(tmp_path):
