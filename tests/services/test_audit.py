@@ -1,6 +1,7 @@
 """`accordant audit` evaluates the whole invariant of a proof on the rows of services."""
 
 import json
+from decimal import Decimal
 from functools import cache
 from pathlib import Path
 from types import SimpleNamespace
@@ -12,6 +13,7 @@ from accordant.conformance.audit.search import Searches
 from accordant.deadline import OutOfTime
 from accordant.pipeline.files.modules import module_of
 from accordant_runtime.membership import make_cluster
+from accordant_runtime.payloads import pack
 from accordant_runtime.services import places
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.sql.tables import tables_of
@@ -377,3 +379,33 @@ def test_constants_are_recorded_or_given_and_never_guessed(tmp_path):
     assert audit(path, Db=url).status == "holds"
     plant(service, url, "count", ("a",), 2)
     assert audit(path, Db=url).status == "violation"
+
+
+PAYING = """protocol Paying
+opaque Key
+request Add(key: Key)
+service Db:
+    paid: set Key
+    due: set Key
+    operation add(key: Key):
+        due -= key
+        paid += key
+role Web:
+    async on request Add(key) by key:
+        await Db.add(key)
+safety settled: forall k: Key: k in Db.paid implies k not in Db.due
+"""
+
+
+def test_two_spellings_of_a_value_are_one_key(tmp_path):
+    place = adapter(lambda: {"paid": {Decimal("1.0")}, "due": {Decimal("1.00"), Decimal(2)}})
+    result = audit(spec(tmp_path, PAYING), Db=place)
+    assert "violated\n    at Db.paid[1.0], Db.due[1.0]\n\n" in result.text
+
+
+def test_equal_keys_that_a_service_stores_apart_do_not_pass(tmp_path):
+    path, service, url = counted(tmp_path, PAYING)
+    plant(service, url, "paid", (pack(Decimal("1.0")),), True)
+    assert audit(path, Db=url).status == "holds"
+    plant(service, url, "due", (pack(Decimal("1.00")),), True)
+    assert "stored as different keys" in reason(audit(path, Db=url), "settled")

@@ -74,6 +74,11 @@ def carrier_of(tables: Tables, sort: Sort, variables: int) -> tuple[Value, ...]:
         if not values.seen[sort].issubset(values.nodes[sort]):
             raise Unevaluable(f"reads rows that name a node of {sort} which the cluster lacks")
         return values.nodes[sort]
+    if values.spellings is not None and sort in values.spellings.doubled:
+        raise Unevaluable(
+            f"reads equal values of {sort} that are stored as different keys; list them with "
+            "`accordant state`, and keep one spelling of each"
+        )
     blank = values.blank(sort)
     if sort not in tables.model.orders:
         further = (Further(sort.name, number) for number in range(variables))

@@ -14,6 +14,7 @@ from typing import Any, TypeAlias, assert_never
 from accordant_runtime.contract import Message, Module, Role
 
 from accordant.conformance.abstraction import field_values
+from accordant.conformance.audit.spellings import Spellings
 from accordant.conformance.audit.values import Values, parts_of
 from accordant.finite.structure import Row
 from accordant.model.layout import (
@@ -70,11 +71,12 @@ class Tables:
         module: Module,
         wanted: Collection[Symbol],
         nodes: dict[Sort, tuple[str, ...]],
+        spellings: Spellings | None = None,
     ) -> None:
         self.model = model
         self.module = module
         services: dict[Sort, tuple[str, ...]] = {Sort(name): (name,) for name in model.services}
-        self.values = Values(model, module, services | nodes)
+        self.values = Values(model, module, services | nodes, spellings)
         self.of: dict[Symbol, Table] = {}
         self.rows: dict[Symbol, set[Row]] = {}
         self._wanted = wanted

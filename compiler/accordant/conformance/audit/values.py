@@ -11,9 +11,10 @@ from accordant_runtime.contract import Module
 from accordant_runtime.types import Types
 
 from accordant.conformance.abstraction import Unnamed, field_values
+from accordant.conformance.audit.spellings import Spellings
 from accordant.finite.structure import Row, Value
 from accordant.model.layout import Flat, Leaf, Product, Variant, leaves
-from accordant.model.sorts import EnumSort, ListSort, MapSort, OrderedSort
+from accordant.model.sorts import EnumSort, ListSort, MapSort, OpaqueSort, OrderedSort
 from accordant.model.system import Model
 from accordant.model.term import BOOL, INT, Sort
 
@@ -28,11 +29,19 @@ def parts_of(value: Any) -> Any:
 class Values:
     """Makes converters, which run for every row. `seen` has the elements that they have met.
 
-    `nodes` has all nodes of the roles whose nodes are known.
+    `nodes` has all nodes of the roles whose nodes are known. Without `spellings`, each spelling of
+    an opaque value is an element of its own.
     """
 
-    def __init__(self, model: Model, module: Module, nodes: dict[Sort, tuple[str, ...]]) -> None:
+    def __init__(
+        self,
+        model: Model,
+        module: Module,
+        nodes: dict[Sort, tuple[str, ...]],
+        spellings: Spellings | None,
+    ) -> None:
         self.nodes = nodes
+        self.spellings = spellings
         self.seen = defaultdict[Sort, set[Value]](set)
         self._sorts = {declaration.sort: declaration for declaration in model.sorts}
         self._zeros = module.ORDEREDS
@@ -88,6 +97,10 @@ class Values:
                     return lambda value: frozenset((key(one), ()) for one in value)
                 entry = self.columns(value_shape)
                 return lambda value: frozenset((key(k), entry(v)) for k, v in value.items())
+            case OpaqueSort() if self.spellings is not None:
+                noted = self._noted(sort)
+                first = self.spellings.first
+                return lambda value: noted(first(sort, value) if type(value) is bytes else value)
             case _:
                 return self._noted(sort)
 

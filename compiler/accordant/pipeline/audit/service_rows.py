@@ -17,9 +17,11 @@ from accordant_runtime.services.adapter import connect
 from accordant_runtime.services.connection import Caller
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.snapshots import Reading
+from accordant_runtime.services.spellings.compared import Compared
 from accordant_runtime.versions import rows_of
 
 from accordant.conformance.audit.constants import Constants
+from accordant.conformance.audit.spellings import Spellings
 from accordant.conformance.audit.tables import Tables, count_rows
 from accordant.deadline import OutOfTime, limited, time_left
 from accordant.errors import UsageError
@@ -46,7 +48,8 @@ class ServiceRows:
     ) -> None:
         wanted = {symbol for one in model.properties for symbol in symbols_of(one.formula)}
         wanted |= {symbol for one in model.initial for symbol in symbols_of(one.value)}
-        self.tables = Tables(model, module, wanted, {})
+        self._spellings = Spellings()
+        self.tables = Tables(model, module, wanted, {}, self._spellings)
         self.counts: dict[str, int] = {}
         self.recorded: set[str] = set()
         self.constants: Constants | None = None
@@ -64,7 +67,11 @@ class ServiceRows:
         if service.is_bucket and not places.is_adapter(place):
             rows = with_keys(service, rows_of(service.module, code))
             code = Declaration(service.module, service.label, code.cluster).code(rows)
+        # The user's own system compares values itself, so it may have any spellings.
+        kept = () if places.is_users_code(place) else Compared(service.module, [service.name]).names
+        self._spellings.begin_place(kept)
         self.tables.add_node(code, service.variables)
+        self._spellings.begin_place(())  # outputs and constants may have other spellings too
         layout = next(role for role in self.tables.model.roles if role.name == service.name)
         self.counts[service.label] = sum(
             count_rows(one.stored, getattr(code, code.VARIABLES[one.name]))
