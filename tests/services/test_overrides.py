@@ -142,3 +142,34 @@ def test_later_proofs_need_not_cover_what_came_before_an_override(deployed, tmp_
     fourth = build(tmp_path, "v3", edited(ORDERS, ("FEE = 1", "FEE = 4")), "v2")
     with pytest.raises(ServiceError, match=f"earlier versions \\({new.SPEC_SHA256:.12}\\)"):
         call(declared(fourth, "Shop"), url, "sums")
+
+
+NUMBERING = """protocol Numbering
+request Add()
+service Shop:
+    issued: int
+    prices: map int to int
+    operation add():
+        prices[issued] := 1
+        issued += 2
+role Web:
+    async on request Add():
+        await Shop.add()
+"""
+
+
+def test_stored_values_break_a_claim_that_an_audit_cannot_decide(tmp_path):
+    fixed = edited(NUMBERING, ("+= 2", "+= 1"))
+    fixed += "safety no_gaps: forall i: int: 0 <= i < Shop.issued implies Shop.prices[i] > 0\n"
+    old, new = modules(tmp_path, NUMBERING, fixed, proved=None)
+    url = f"sqlite:///{tmp_path}/s.db"
+    call(declared(old, "Shop"), url, "add")
+    layout = Layout(tmp_path / "cluster")
+    layout.directory.mkdir()
+    layout.config.write_text(
+        f'protocol = "Numbering"\n[services]\nShop = "{url}"\n'
+        '[nodes.w1]\nrole = "Web"\naddress = "127.0.0.1:1"\n'
+    )
+    command = "cluster", "upgrade", new.__file__, "--data", layout.directory, "--unproved-upgrade"
+    result = run(*command)
+    assert (result.code, "violates no_gaps" in result.err) == (2, True), result.out + result.err

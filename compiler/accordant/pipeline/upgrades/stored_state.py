@@ -3,22 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from accordant_runtime.contract import Module, NodeId
+from accordant_runtime.calls import services
+from accordant_runtime.contract import Module, NodeId, Role
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.restarts import volatile_variables
 from accordant_runtime.host.upgrades.data import TYPES_ONLY, Preview, UpgradeRefused
+from msgspec.structs import replace
 
+from accordant.conformance.abstraction import CheckingError, Foreign
+from accordant.conformance.audit.clauses import clauses_of
 from accordant.conformance.audit.constants import Constants
 from accordant.conformance.audit.tables import Tables
 from accordant.conformance.audit.verdicts import Judge, Part, Start, Verdict, worst
-from accordant.deadline import budget
+from accordant.conformance.stored import evaluate_stored
+from accordant.deadline import OutOfTime, budget, limited
 from accordant.frontend import compile_spec_of
 from accordant.model.system import Model, Property
-from accordant.model.term import Sort
+from accordant.model.term import Sort, conjunction, forall
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.proof.whole_invariant import Invariant, whole_invariant
 from accordant.report.text.plurals import plural
@@ -80,7 +86,52 @@ def _verdicts(
     model: Model, properties: Iterable[Property], module: Module, nodes: Mapping[NodeId, Preview]
 ) -> dict[str, Verdict]:
     judge = Judge(_start(model, module, nodes))
-    return {claim.name: worst(judge.verdicts(claim.formula)) for claim in properties}
+    found: dict[str, list[Verdict]] = {}
+    undecided = []
+    for claim in properties:
+        found[claim.name] = judge.verdicts(claim.formula)
+        judged = zip(clauses_of(claim.formula), found[claim.name], strict=True)
+        if clauses := [forall(*clause) for clause, one in judged if one.status == "unknown"]:
+            undecided.append(replace(claim, formula=conjunction(clauses)))
+
+    def try_undecided() -> None:
+        rest = replace(model, properties=tuple(undecided))
+        for name, holds in _on_stored_values(rest, module, nodes):
+            found[name].append(Verdict("unknown" if holds else "broken", is_searched=True))
+
+    # An undecided clause fails an audit, but would let an upgrade through.
+    if undecided:
+        try:
+            with suppress(CheckingError, Foreign):  # the clauses stay undecided
+                limited(None, try_undecided)
+        except OutOfTime:
+            found[undecided[-1].name].append(Verdict("unknown", is_late=True))
+    return {name: worst(verdicts) for name, verdicts in found.items()}
+
+
+def _on_stored_values(
+    model: Model, module: Module, nodes: Mapping[NodeId, Preview]
+) -> Iterator[tuple[str, bool]]:
+    """Yield properties and whether they hold, once for each set of nodes that they are tried on."""
+    _, cluster, config = next(iter(nodes.values()))
+    code: dict[NodeId, Role] = {}
+    volatile: dict[str, Collection[str]] = {}
+    for id, node in config.everyone.items():
+        constants = config.constants(module, id)
+        code[id] = module.ROLES[node.role](id, cluster, (), **constants)
+        volatile[node.role] = volatile_variables(module, cluster, id, node.role, constants)
+    code |= {name: module.ROLES[name](name, cluster, ()) for name in services(module)}
+    code |= {id: preview.code for id, preview in nodes.items()}
+    seen = {preview.code.ROLE for preview in nodes.values()}
+    for role in module.ROLES.keys() - seen:  # none of its variables is known
+        volatile[role] = module.ROLES[role].VARIABLES
+    partial = seen & {one.ROLE for id, one in code.items() if id not in nodes}
+    # The roles whose nodes are all at hand are checked together, other nodes each alone.
+    together = volatile | {role: module.ROLES[role].VARIABLES for role in partial}
+    yield from evaluate_stored(model, module, cluster, code, None, together)
+    for id, preview in nodes.items():
+        if preview.code.ROLE in partial:
+            yield from evaluate_stored(model, module, cluster, code, id, volatile)
 
 
 def _notes(
@@ -95,9 +146,11 @@ def _notes(
 
 
 def _details(name: str, verdict: Verdict, invariant: Invariant | None) -> str:
-    rows = (row.variable + "".join(f"[{key}]" for key in row.keys) for row in verdict.offences[0])
     text = None if invariant is None else invariant.lemmas.get(name)
     lemma = f", the lemma `{text}`," if text else ""
+    if not verdict.offences:
+        return f" {name}{lemma} fails among the stored values."
+    rows = (row.variable + "".join(f"[{key}]" for key in row.keys) for row in verdict.offences[0])
     return f" {name}{lemma} fails at {', '.join(rows):.400}."
 
 
