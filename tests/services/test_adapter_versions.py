@@ -1,7 +1,12 @@
 """A version that no proof covers is refused behind an adapter too, or the node warns."""
 
+import sqlite3
+from contextlib import closing
+
 import pytest
 from accordant_runtime import AccordantError, HostOptions, ServiceError, start
+from accordant_runtime.host.calls import adapter_versions
+from accordant_runtime.services.sql.transaction import Failure
 
 from tests.command.running import run
 from tests.embedding.tallies import logged
@@ -88,13 +93,64 @@ def test_postgresql_admits_what_the_proof_of_an_upgrade_allows(old, tmp_path):
 
 def test_a_service_that_the_role_does_not_call_has_the_record(old, unrelated, tmp_path, capsys):
     notes = {"Notes": f"sqlite:///{tmp_path}/notes.db"}
-    started(old, notes)
+    with start(old, role="Clerk", services=notes):
+        started(old, notes)
+    assert logged(capsys, WARNING) == []
     with pytest.raises(ServiceError, match="belongs to version"):
         started(unrelated, notes)
-    with pytest.raises(ServiceError, match="belongs to version"):
-        start(unrelated, role="Clerk", services=notes).__enter__()
+
+
+def test_a_service_that_the_role_does_not_call_is_not_created(old, tmp_path, capsys):
+    started(old, {"Notes": f"sqlite:///{tmp_path}/notes.db"})
+    assert not (tmp_path / "notes.db").exists()
+    assert len(logged(capsys, WARNING)) == 1
+
+
+def test_a_service_that_the_role_does_not_call_is_not_upgraded(old, tmp_path):
+    notes = {"Notes": f"sqlite:///{tmp_path}/notes.db"}
     with start(old, role="Clerk", services=notes):
-        assert logged(capsys, WARNING) == []
+        pass
+    started(build(tmp_path, "stopping", OTHER_KEY, "old", proved="stop"), notes)
+    with start(old, role="Clerk", services=notes):
+        pass
+
+
+def test_a_node_does_not_wait_long_for_that_service(old, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(adapter_versions, "_PATIENCE", 0.05)
+    notes = {"Notes": f"sqlite:///{tmp_path}/notes.db"}
+    with start(old, role="Clerk", services=notes):
+        pass
+    with closing(sqlite3.connect(tmp_path / "notes.db")) as writer:
+        writer.execute("BEGIN IMMEDIATE")
+        started(old, notes)
+    (entry,) = logged(capsys, "version not recorded")
+    assert "did not answer" in entry["reason"]
+
+
+def test_other_constants_are_not_another_version(tmp_path):
+    module = build(
+        tmp_path, "limited", PAY.replace("opaque Order", "opaque Order\nconst most: int")
+    )
+    notes = {"Notes": f"sqlite:///{tmp_path}/notes.db"}
+    with start(module, role="Clerk", services=notes, constants={"most": 1}):
+        pass
+    options = HostOptions(submissions=f"sqlite:///{tmp_path}/shared.db")
+    for others in ({}, notes):
+        for most in (1, 2):
+            places = {"Payments": Payments(), **others}
+            with start(
+                module, role="Shop", services=places, constants={"most": most}, options=options
+            ):
+                pass
+
+
+def test_the_database_of_submissions_may_refuse_the_record(old, tmp_path, monkeypatch, capsys):
+    def refuse(*_):
+        raise Failure("permission denied for schema public")
+
+    monkeypatch.setattr(adapter_versions, "record_version", refuse)
+    started(old, submissions=f"sqlite:///{tmp_path}/shared.db")
+    assert len(logged(capsys, WARNING)) == 1
 
 
 def test_a_node_without_access_to_that_service_starts_and_warns(old, tmp_path, capsys):

@@ -140,6 +140,11 @@ def admit(
     ), True
 
 
+def without_settings(identity: Identity) -> Identity:
+    """Return an identity for which `admit` compares versions, and no parameters or constants."""
+    return msgspec.structs.replace(identity, admitted=dict.fromkeys(identity.admitted, "{}"))
+
+
 def check_group(declaration: Declaration, stored: Identity) -> None:
     """Raise `ServiceError` if a group is asked for, and the state is not that group's."""
     found = stored.founding.get(_GROUP)

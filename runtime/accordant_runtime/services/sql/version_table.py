@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.identity import admit
+from accordant_runtime.services.identity import admit, parse_identity, without_settings
 from accordant_runtime.services.sql.database_urls import scheme
 from accordant_runtime.services.sql.outcomes import Committed, Draft, commit
 from accordant_runtime.services.sql.tables import owned_table_name
@@ -53,7 +53,10 @@ def record_version(declaration: Declaration, url: str, directory: Path) -> None:
         if not query(database.sql["exists"], name):
             query(f"CREATE TABLE {table} (id text PRIMARY KEY, value text NOT NULL)")
         rows = query(f"SELECT value FROM {table} WHERE id = {mark}1", declaration.label)
-        identity, is_new = admit(declaration, rows[0][0] if rows else None, None)
+        stored = None
+        if rows:  # the system behind an adapter may outlive a change of the constants
+            stored = without_settings(parse_identity(declaration.name, rows[0][0])).text
+        identity, is_new = admit(declaration, stored, None)
         if is_new:
             upsert = "ON CONFLICT (id) DO UPDATE SET value = excluded.value"
             insert = f"INSERT INTO {table} (id, value) VALUES ({mark}1, {mark}2) {upsert}"
