@@ -327,6 +327,13 @@ def test_bad_input_gets_advice_and_creates_nothing(arguments, advice, tmp_path, 
     assert list(files(tmp_path)) == [path]
 
 
+def test_a_python_file_that_is_no_module_gets_advice(tmp_path):
+    (tmp_path / "other.py").write_text("x = 1\n")
+    for name, advice in (("other.py", "accordant build"), ("absent.py", "cannot be read")):
+        result = run("audit", tmp_path / name, "Db", f"sqlite:///{tmp_path}/db.db")
+        assert (result.code, advice in result.err) == (2, True), result.err
+
+
 def adapter(state, outputs=None):
     """Return an adapter of `Db` whose `read_state` calls a function."""
     methods = {"add": lambda key: pytest.fail("the audit made a call"), "read_state": state}

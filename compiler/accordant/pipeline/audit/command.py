@@ -16,7 +16,7 @@ from accordant_runtime.codec import CodecError
 from accordant_runtime.contract import Module
 from accordant_runtime.groups import by_label, grouped_services, service_of, wrong_label
 from accordant_runtime.host.config import ConfigError, read_constants
-from accordant_runtime.load import load
+from accordant_runtime.load import LoadError, load
 from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.services.sql.database_urls import as_url
 from accordant_runtime.shared import decode_shared
@@ -120,7 +120,10 @@ def _spec_and_module(source: Path | ModuleType) -> tuple[Compiled, Module]:
     if isinstance(source, Path) and source.suffix != ".py":
         one = compile_within(source, None)
         return one, module_of(one.protocol)
-    module = load(source, prefer_imported=True)
+    try:
+        module = load(source, prefer_imported=True)
+    except LoadError as error:
+        raise UsageError(without_passwords(str(error))) from None
     path = source if isinstance(source, Path) else Path(source.__file__ or "")
     if not (path.parent / module.SPEC).exists():
         raise UsageError(f"the spec of {path} is not at {module.SPEC}; give the spec instead")
