@@ -4,21 +4,24 @@ After each call, the rows must stand for exactly the variables that the code has
 what a missing row means. So a row is created for the first value that needs one, and is deleted
 only by its table's owner. A call whose variables no row can express is refused.
 
-Only columns whose values have changed are written. Statements follow the order in which the calls
-have first changed their rows, which is how an operation can respect a foreign key.
+Only columns whose values have changed are written. A table that `has_rules` must see each call as
+if it had its own transaction: a later call must not hide what the rules refuse. So each call that
+changes one begins a new step, and its statements follow the order in which it has first changed the
+rows, which is how an operation can respect a foreign key. For other tables, neither the order nor a
+state between two calls can matter, so their writes are merged.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
 
 from accordant_runtime.contract import Write
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.conversions import Unfit
-from accordant_runtime.services.mapping.dialect import Action, Batch, Expected, Row, Wire
+from accordant_runtime.services.mapping.dialect import Action, Batch, Expected, Row, Step, Wire
 from accordant_runtime.services.mapping.layout import (
     MappedTable,
     RowId,
@@ -32,6 +35,15 @@ from accordant_runtime.services.sql.tables import Keys
 from accordant_runtime.services.sql.transaction import Violation
 
 
+class _Difference(NamedTuple):
+    """A row of a `table`, `before` and `after` some calls. It is None while it is missing."""
+
+    table: MappedTable
+    row_id: RowId
+    before: Row | None
+    after: Row | None
+
+
 class RowChanges:
     """The rows that the calls of a transaction have changed so far, and the `written` entries."""
 
@@ -40,6 +52,8 @@ class RowChanges:
         self._variables = variables
         self._rows = rows
         self._changed: dict[tuple[MappedTable, RowId], Row | None] = {}
+        self._steps: list[dict[tuple[MappedTable, RowId], _Difference]] = [{}]
+        self._may_have_broken_key = False
 
     def changed_in(self, table: MappedTable) -> Iterator[RowId]:
         """Yield the rows of a table that may differ from the stored ones."""
@@ -52,36 +66,84 @@ class RowChanges:
             if variable := self._variables.get(write.variable):
                 by_row[variable.table, variable.row_id(write.keys)][variable] = write
                 self.written.append((write.variable, write.keys))
+        differences: list[_Difference] = []
         for (table, row_id), own in by_row.items():
-            stored = self._rows.row(table, row_id)
-            before = self._changed.get((table, row_id), stored)
+            before = self._changed.get((table, row_id), self._rows.row(table, row_id))
             after = _row_after(table, row_id, before, own)
-            if stored is not None and before is None and after is not None:
-                # An update would keep the other columns. The calls are run one by one instead.
-                raise Violation("one transaction cannot delete a row and create it again")
-            self._changed[table, row_id] = after
+            if before != after:
+                differences.append(_Difference(table, row_id, before, after))
+        self._check_deferred(differences)
+        if any(map(self._needs_step, differences)):
+            self._steps.append({})
+        step = self._steps[-1]
+        for one in differences:
+            at = one.table, one.row_id
+            step[at] = step.get(at, one)._replace(after=one.after)
+            self._changed[at] = one.after
 
-    def plan(self) -> tuple[list[Batch], list[Expected]]:
+    def _needs_step(self, difference: _Difference) -> bool:
+        """Merging a deletion with an insert would give an update, which keeps the other columns."""
+        table, row_id, before, _ = difference
+        return table.stored.has_rules or (before is None and (table, row_id) in self._steps[-1])
+
+    def _check_deferred(self, differences: Sequence[_Difference]) -> None:
+        """Have the calls run one by one if this one might mend a foreign key for an earlier one.
+
+        Only a change of its columns breaks or mends one, and a new referring row mends none.
+        """
+        linked = [one for one in differences if _changes_deferred_key(one)]
+        may_mend = any(one.before is not None or one.table.stored.is_referenced for one in linked)
+        if may_mend and self._may_have_broken_key:
+            raise Violation("the calls cannot share a transaction")
+        self._may_have_broken_key |= bool(linked)
+
+    def plan(self) -> list[Step]:
         """Return the writes, and what the tables must have afterwards. Raises `Violation`."""
-        batches: dict[tuple[MappedTable, Action, tuple[Column, ...]], Batch] = {}
-        expected: dict[MappedTable, Expected] = {}
-        for (table, row_id), after in self._changed.items():
-            before = self._rows.row(table, row_id)
-            if before == after:
-                continue
-            action, columns, values = _difference(table, before, after)
-            key = [column.stored for column in table.key]
-            if (table, action, columns) not in batches:
-                batches[table, action, columns] = _batch(table, action, columns)
-            batches[table, action, columns].rows.append(values)
-            if table not in expected:
-                everything = [column.stored for column in table.values]
-                expected[table] = Expected(table.stored, key, everything, [], [])
-            if after is None:
-                expected[table].gone.append(values)
-            else:
-                expected[table].rows.append(after)
-        return [*batches.values()], [*expected.values()]
+        steps = [[one for one in step.values() if one.before != one.after] for step in self._steps]
+        return [_step(differences) for differences in steps if differences]
+
+
+def _changes_deferred_key(difference: _Difference) -> bool:
+    table, _, before, after = difference
+    names = table.stored.checked_at_commit
+    if before is None or after is None or not names:
+        return bool(names)
+    return any(one.stored.name in names for one in _changed_values(difference))
+
+
+def _changed_values(difference: _Difference) -> tuple[Column, ...]:
+    """Return the columns besides the key that are written."""
+    table, _, before, after = difference
+    if after is None:
+        return ()
+    at = table.positions
+    return tuple(one for one in table.values if not before or before[at[one]] != after[at[one]])
+
+
+def _step(differences: Sequence[_Difference]) -> Step:
+    batches: list[Batch] = []
+    latest: dict[tuple[MappedTable, Action, tuple[Column, ...]], Batch] = {}
+    expected: dict[MappedTable, Expected] = {}
+    for difference in differences:
+        table, _, _, after = difference
+        columns = _changed_values(difference)
+        action, values = _writing(difference, columns)
+        batch = latest.get((table, action, columns))
+        # Only an insert goes through its rows in their order.
+        if batch is None or (
+            table.stored.has_rules and not (action is Action.INSERT and batch is batches[-1])
+        ):
+            batch = latest[table, action, columns] = _batch(table, action, columns)
+            batches.append(batch)
+        batch.rows.append(values)
+        if table not in expected:
+            everything = [column.stored for column in table.values]
+            expected[table] = Expected(table.stored, batch.key, everything, [], [])
+        if after is None:
+            expected[table].gone.append(values)
+        else:
+            expected[table].rows.append(after)
+    return Step(batches, [*expected.values()])
 
 
 def _row_after(
@@ -145,20 +207,17 @@ def _new_row(table: MappedTable, row_id: RowId, writes: Mapping[Variable, Write]
     return tuple([column.encode_to_store(shares[column]) for column in table.positions])
 
 
-def _difference(
-    table: MappedTable, before: Row | None, after: Row | None
-) -> tuple[Action, tuple[Column, ...], Row]:
-    """Return what a statement must do with which columns, and its values for one row."""
+def _writing(difference: _Difference, columns: Sequence[Column]) -> tuple[Action, Row]:
+    """Return what a statement must do, and its values for one row whose `columns` change."""
+    table, _, before, after = difference
     if before is None:
         assert after is not None
         defaults = [_default(table, field) for field in table.others if field.default]
-        return Action.INSERT, tuple(table.values), (*after, *defaults)
+        return Action.INSERT, (*after, *defaults)
     key = before[: len(table.key)]
     if after is None:
-        return Action.DELETE, (), key
-    at = table.positions
-    changed = tuple(one for one in table.values if before[at[one]] != after[at[one]])
-    return Action.UPDATE, changed, (*key, *(after[at[one]] for one in changed))
+        return Action.DELETE, key
+    return Action.UPDATE, (*key, *(after[table.positions[one]] for one in columns))
 
 
 def _default(table: MappedTable, field: Field) -> Wire:

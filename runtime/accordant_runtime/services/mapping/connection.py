@@ -262,11 +262,11 @@ class _Transactions(DatabaseConnection):
     def _transact(self, calls: Sequence[QueuedCall], again: bool) -> SeenDraft[Answers]:
         draft = super()._transact(calls, again)
         assert self._changes is not None
-        batches, expected = self._changes.plan()
+        steps = self._changes.plan()
         self._changes = None  # which would keep all rows that were read
-        if not batches:
+        if not steps:
             return draft
-        return Draft(draft.value, [*self._dialect.store(batches, expected), *draft.statements])
+        return Draft(draft.value, [*self._dialect.store(steps), *draft.statements])
 
     def _run_calls(self, calls: Sequence[QueuedCall]) -> Answers:
         """A single call is tried again too, since a race can violate a unique index once."""

@@ -59,7 +59,9 @@ class StoredTable:
     """A table as the catalog has it. `sql` is its name in a statement, and in a `Reference`.
 
     `unique` has the columns of each index that rules out equal keys. `indexed` are the columns with
-    which some index begins.
+    which some index begins. It `has_rules` if a constraint besides NOT NULL and its only unique
+    index, or a trigger, may refuse a write. `checked_at_commit` are its columns at either end of a
+    foreign key that nothing but the commit can check. It `is_referenced` if one leads to it.
     """
 
     name: str
@@ -68,6 +70,9 @@ class StoredTable:
     unique: Sequence[Sequence[str]]
     indexed: frozenset[str]
     triggers: Sequence[str]
+    has_rules: bool
+    checked_at_commit: frozenset[str] = frozenset()
+    is_referenced: bool = False
 
 
 class Action(Enum):
@@ -100,6 +105,13 @@ class Expected(NamedTuple):
     columns: Sequence[StoredColumn]
     rows: list[Row]
     gone: list[Row]
+
+
+class Step(NamedTuple):
+    """Some `batches` in order, after which the tables must be as `expected`."""
+
+    batches: Sequence[Batch]
+    expected: Sequence[Expected]
 
 
 class Dialect(Protocol):
@@ -149,10 +161,10 @@ class Dialect(Protocol):
     def milliseconds(self, column: StoredColumn) -> str:
         """Return SQL that sorts as the whole milliseconds of a timestamp do."""
 
-    def store(self, batches: Sequence[Batch], expected: Sequence[Expected]) -> list[Statement]:
+    def store(self, steps: Sequence[Step]) -> list[Statement]:
         """Write rows, or return the statements that do so with the commit.
 
-        Either raises `Violation` unless the tables end up as `expected`.
+        Either raises `Violation` unless the tables are as expected after each step.
         """
 
 

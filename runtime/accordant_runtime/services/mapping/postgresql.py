@@ -26,6 +26,7 @@ from accordant_runtime.services.mapping.dialect import (
     Reference,
     Row,
     Run,
+    Step,
     StoredColumn,
     StoredTable,
     Wire,
@@ -75,6 +76,19 @@ _INDEXES: Final = """
 _TRIGGERS: Final = """
     SELECT tgname FROM pg_catalog.pg_trigger
     WHERE tgrelid = $1::oid AND NOT tgisinternal AND tgenabled <> 'D' ORDER BY tgname"""
+_HAS_RULES: Final = """
+    WITH tables (id) AS (
+        SELECT $1::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree($1::oid))
+    SELECT FROM tables
+    WHERE EXISTS (SELECT FROM pg_catalog.pg_constraint
+            WHERE conrelid = id AND contype NOT IN ('p', 'u', 'n'))
+        OR (SELECT count(*) FROM pg_catalog.pg_index WHERE indrelid = id AND indisunique) > 1
+        OR EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = id)
+        OR EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE ev_class = id)
+        OR EXISTS (SELECT FROM pg_catalog.pg_attribute
+                JOIN pg_catalog.pg_type AS own ON own.oid = atttypid
+            WHERE attrelid = id AND (typtype = 'd' OR attgenerated <> ''))"""
+"""Both ends of a foreign key have triggers. A domain may have a check."""
 _REFERENCES: Final = """
     SELECT (SELECT json_build_array(nspname, relname) FROM pg_catalog.pg_class AS c
             JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid WHERE c.oid = conrelid),
@@ -134,8 +148,8 @@ class PostgreSQL:
                 "apart; map a plain or a partitioned table"
             )
         check_tables(self.run, schema, [model.table])
-        columns, indexes, triggers = self.run(
-            [(text, [number]) for text in (_COLUMNS, _INDEXES, _TRIGGERS)]
+        columns, indexes, triggers, rules = self.run(
+            [(text, [number]) for text in (_COLUMNS, _INDEXES, _TRIGGERS, _HAS_RULES)]
         )
         parts = [(is_unique == "t", json.loads(names)) for is_unique, names in indexes]
         return StoredTable(
@@ -145,6 +159,7 @@ class PostgreSQL:
             unique=[names for is_unique, names in parts if is_unique],
             indexed=frozenset(names[0] for _, names in parts),
             triggers=[trigger for (trigger,) in triggers],
+            has_rules=bool(rules),
         )
 
     def references(self) -> list[Reference]:
@@ -228,16 +243,21 @@ class PostgreSQL:
         """Return SQL that sorts as the whole milliseconds of a timestamp do."""
         return f"date_trunc('milliseconds', {self.compared(column)})"
 
-    def store(self, batches: Sequence[Batch], expected: Sequence[Expected]) -> list[Statement]:
+    def store(self, steps: Sequence[Step]) -> list[Statement]:
         """Return the statements that write rows, and then compare the tables with them."""
-        return [
-            (_GIVE_WAY, ()),
-            *(_with_rows(_writing(batch), batch.rows) for batch in batches),
-            # Deferred constraints and triggers would otherwise run outside the block.
-            ("SET CONSTRAINTS ALL IMMEDIATE", ()),
-            *(_with_rows(_comparing(one), one.rows) for one in expected if one.rows),
-            *(_with_rows(_missing(one), one.gone) for one in expected if one.gone),
-        ]
+        return [(_GIVE_WAY, ()), *(statement for step in steps for statement in _storing(step))]
+
+
+def _storing(step: Step) -> list[Statement]:
+    """Deferred constraints and triggers run at the end of each step, and so inside the block."""
+    batches, expected = step
+    return [
+        ("SET CONSTRAINTS ALL DEFERRED", ()),
+        *(_with_rows(_writing(batch), batch.rows) for batch in batches),
+        ("SET CONSTRAINTS ALL IMMEDIATE", ()),
+        *(_with_rows(_comparing(one), one.rows) for one in expected if one.rows),
+        *(_with_rows(_missing(one), one.gone) for one in expected if one.gone),
+    ]
 
 
 def _qualified(schema: str, table: str) -> str:

@@ -6,6 +6,7 @@ the writes. Comparisons name their collation, since a column's own may ignore ca
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from decimal import Decimal
 from itertools import groupby
@@ -18,6 +19,7 @@ from accordant_runtime.services.mapping.dialect import (
     Reference,
     Row,
     Run,
+    Step,
     StoredColumn,
     StoredTable,
     Wire,
@@ -29,7 +31,7 @@ from accordant_runtime.services.sql.transaction import Result, Statement, Violat
 
 PRAGMAS: Final = ("foreign_keys = ON",)
 
-_TABLE: Final = "SELECT name, type FROM sqlite_master WHERE name = ? COLLATE NOCASE"
+_TABLE: Final = "SELECT name, type, sql FROM sqlite_master WHERE name = ? COLLATE NOCASE"
 _COLUMNS: Final = 'SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?)'
 _INDEXES: Final = """
     SELECT list.name, list."unique" AND NOT list.partial, part.name, upper(part.coll)
@@ -42,6 +44,10 @@ _REFERENCES: Final = """
     SELECT tables.name, keys."from", keys."table", keys."to", on_delete, on_update
     FROM sqlite_master AS tables, pragma_foreign_key_list(tables.name) AS keys
     WHERE tables.type = 'table'"""
+_LINKS: Final = """
+    SELECT tables.name, keys."from", keys."table", keys."to", tables.sql LIKE '%DEFERRED%'
+    FROM sqlite_master AS tables, pragma_foreign_key_list(tables.name) AS keys
+    WHERE tables.type = 'table' AND lower(?) IN (lower(tables.name), lower(keys."table"))"""
 _RESETS: Final = ("SET NULL", "SET DEFAULT")
 _BITS: Final = 64
 
@@ -65,7 +71,7 @@ class SQLite:
                 f"the database has no table {model.table}; run the application's migrations, or "
                 "correct the database"
             )
-        name, kind = found[0]
+        name, kind, definition = found[0]
         if kind != "table":
             raise Misfit(f"{name} is a {kind}, so no index keeps its keys apart; map a table")
         unique: list[Sequence[str]] = []
@@ -95,13 +101,28 @@ class SQLite:
             )
             for column, type_, is_required, default, _, hidden in rows
         }
+        triggers = [trigger for (trigger,) in self._query(_TRIGGERS, name)]
+        links = self._query(_LINKS, name)
+        has_checks = _mentions(definition, "CHECK") or any(hidden for *_, hidden in rows)
+        deferred = [link for *link, is_deferred in links if is_deferred]
+        referring = [column for table, column, _, _ in deferred if table == name]
+        referenced = [
+            column.lower()
+            for _, _, target, named in deferred
+            if target.lower() == name.lower()
+            for column in ([named] if named else self._primary_key(name))
+        ]
+        linked = (one for one in columns if one in referring or one.lower() in referenced)
         return StoredTable(
             name=name,
             sql=quoted(name.lower()),
             columns=columns,
             unique=unique,
             indexed=frozenset(indexed),
-            triggers=[trigger for (trigger,) in self._query(_TRIGGERS, name)],
+            triggers=triggers,
+            has_rules=bool(has_checks or triggers or links or len(unique) > 1),
+            checked_at_commit=frozenset(linked),
+            is_referenced=bool(referenced),
         )
 
     def references(self) -> list[Reference]:
@@ -178,9 +199,14 @@ class SQLite:
         """Return SQL that sorts as the whole milliseconds of a timestamp do."""
         return f"substr({self.selected(column)} || '.000', 1, length('2000-01-01 00:00:00.000'))"
 
-    def store(self, batches: Sequence[Batch], expected: Sequence[Expected]) -> list[Statement]:
+    def store(self, steps: Sequence[Step]) -> list[Statement]:
         """Write rows, and compare the tables with them. Raises `Violation`."""
-        self.run([statement for batch in batches for statement in self._writing(batch)])
+        for batches, expected in steps:
+            self.run([statement for batch in batches for statement in self._writing(batch)])
+            self._compare(expected)
+        return []
+
+    def _compare(self, expected: Sequence[Expected]) -> None:
         for table, key, columns, rows, gone in expected:
             selected = ", ".join(map(self.selected, (*key, *columns)))
             query = f"SELECT {selected} FROM {table.sql} AS t WHERE {self._has_key(key)}"
@@ -193,7 +219,6 @@ class SQLite:
                 for column, stored, written in zip((*key, *columns), found[0], row, strict=True):
                     if stored != written:
                         raise Violation(not_as_written(column.label))
-        return []
 
     def _has_key(self, key: Sequence[StoredColumn]) -> str:
         return " AND ".join(f"{self.compared(one)} = ?{at}" for at, one in enumerate(key, 1))
@@ -213,3 +238,8 @@ class SQLite:
             changes = ", ".join(f"{quoted(one.name)} = {values[one.name]}" for one in batch.columns)
             text = f"UPDATE OR ABORT {table} AS t SET {changes}"
         return [(f"{text} WHERE {self._has_key(batch.key)}", row) for row in batch.rows]
+
+
+def _mentions(definition: str, word: str) -> bool:
+    """Whether a table may have a clause that no pragma lists. A name or a comment counts too."""
+    return re.search(rf"\b{word}\b", definition, re.IGNORECASE) is not None

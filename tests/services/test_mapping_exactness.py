@@ -1,0 +1,158 @@
+"""Mapped tables whose types, rules or settings could make a service and its application disagree."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import threading
+from datetime import UTC, datetime
+from uuid import UUID
+
+import pytest
+import sqlalchemy as sa
+from accordant_runtime import Converted, Rows, Tables
+from accordant_runtime.payloads import pack
+from accordant_runtime.services.connection import CallRefused, ServiceError
+from sqlalchemy.orm import Session, declarative_base
+
+from tests.servers.postgresql import shared
+from tests.services import test_mapping
+from tests.services.mapped.support import built, in_own_process, opened, service_in, sql
+from tests.services.mapped.with_sqlalchemy import engine_for
+from tests.services.test_mapping import ITEMS, SECRET, SHOP, items, reflected
+
+url = test_mapping.url
+
+VALUES = """\
+protocol Values
+opaque Key
+opaque Value
+request Go(key: Key, value: Value, n: int)
+service Store:
+    stock: map Key to int
+    kept: map Key to option Value
+    parents: set Key
+    parent: map Key to option Key
+    price: map Key to option int
+    flag: map Key to bool
+    operation add(key: Key, n: int): int:
+        stock[key] += n
+        return stock[key]
+    operation put(key: Key, value: Value):
+        kept[key] := some value
+    operation get(key: Key): option Value = kept[key]
+    operation has(value: Value): bool = exists k in kept: kept[k] = some value
+    operation found(key: Key):
+        parents += key
+    operation adopt(key: Key, by_whom: Key):
+        parent[key] := some by_whom
+    operation family(a: Key, old: Key, b: Key, young: Key):
+        parent[a] := some old
+        parents += young
+        parent[b] := some young
+    operation cost(key: Key): option int = price[key]
+    operation up_to(n: int): int = size({k in price where price[k] is some p and p <= n})
+    operation exactly(n: int): bool = exists k in price: price[k] = some n
+    operation is_flagged(key: Key): bool = flag[key]
+    operation least(): option Key = first k in parents by stock[k]
+role Front:
+    async on request Go(key, value, n) by key:
+        await Store.add(key, n)
+        await Store.put(key, value)
+        await Store.get(key)
+        await Store.has(value)
+        await Store.found(key)
+        await Store.adopt(key, key)
+        await Store.family(key, key, key, key)
+        await Store.cost(key)
+        await Store.up_to(n)
+        await Store.exactly(n)
+        await Store.is_flagged(key)
+        await Store.least()
+"""
+REFUSED = object()
+
+
+@pytest.fixture
+def sqlite(tmp_path):
+    return f"sqlite:///{tmp_path}/app.db"
+
+
+@pytest.fixture
+def postgresql():
+    return shared().database()
+
+
+def outcomes(tables, *calls):
+    """Return the results or exceptions of calls that certainly share a transaction."""
+
+    async def main():
+        async with opened(service_in(built(VALUES)), tables) as connection:
+            return await sharing(connection, calls)
+
+    return asyncio.run(main())
+
+
+async def sharing(connection, calls):
+    queued = threading.Event()
+    is_busy = threading.Event()
+    busy = asyncio.create_task(connection._inner._ask(lambda: (is_busy.set(), queued.wait(60))))
+    await asyncio.to_thread(is_busy.wait, 60)
+    running = [asyncio.create_task(connection.call(name, tuple(rest))) for name, *rest in calls]
+    await asyncio.sleep(0)
+    queued.set()
+    await busy
+    return await asyncio.gather(*running, return_exceptions=True)
+
+
+def answers(tables, *calls):
+    return [REFUSED if type(one) is CallRefused else one for one in outcomes(tables, *calls)]
+
+
+def table_of(url, columns, *rows):
+    inserts = (f"INSERT INTO items VALUES {row}" for row in rows)
+    return reflected(url, f"CREATE TABLE items (id text PRIMARY KEY, {columns})", *inserts)["items"]
+
+
+def created(engine, *columns, key=sa.Text):
+    table = sa.Table("items", sa.MetaData(), sa.Column("id", key, primary_key=True), *columns)
+    table.create(engine)
+    return table
+
+
+# --- rules ---
+
+
+@pytest.mark.parametrize("rule", ["CHECK (stock >= 0)", "UNIQUE"])
+def test_a_later_call_hides_no_violated_constraint(url, rule):
+    tables = Tables(url, stock=Rows(table_of(url, f"stock int {rule}", "('a', 1)", "('b', 0)")))
+    amount = -1 if rule == "UNIQUE" else -5
+    assert answers(tables, ("add", "a", amount), ("add", "a", 5), ("add", "a", 1)) == [
+        REFUSED,
+        6,
+        7,
+    ]
+    assert answers(tables, ("add", "a", 1), ("add", "c", 2), ("add", "a", 1)) == [8, 2, 9]
+    assert sql(url, "SELECT stock FROM items ORDER BY id") == [(9,), (0,), (2,)]
+
+
+def families(url, option=""):
+    found = reflected(
+        url,
+        "CREATE TABLE parents (id text PRIMARY KEY)",
+        f"CREATE TABLE children (id text PRIMARY KEY, parent text REFERENCES parents {option})",
+        "INSERT INTO parents VALUES ('old')",
+    )
+    return Tables(url, parents=Rows(found["parents"]), parent=Rows(found["children"]))
+
+
+def test_a_later_call_hides_no_violated_deferred_foreign_key(url):
+    tables = families(url, "DEFERRABLE INITIALLY DEFERRED")
+    calls = ("adopt", "a", "new"), ("found", "new"), ("adopt", "b", "new")
+    assert answers(tables, *calls) == [REFUSED, None, None]
+    assert answers(tables, ("found", "x"), ("family", "c", "y", "d", "y")) == [None, None]
+
+
+def test_statements_follow_the_order_of_assignment(url):
+    assert answers(families(url), ("family", "a", "old", "b", "new")) == [None]
+    assert sql(url, "SELECT * FROM children ORDER BY id") == [("a", "old"), ("b", "new")]
