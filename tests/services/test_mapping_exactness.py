@@ -156,3 +156,45 @@ def test_a_later_call_hides_no_violated_deferred_foreign_key(url):
 def test_statements_follow_the_order_of_assignment(url):
     assert answers(families(url), ("family", "a", "old", "b", "new")) == [None]
     assert sql(url, "SELECT * FROM children ORDER BY id") == [("a", "old"), ("b", "new")]
+
+
+# --- values ---
+
+
+@pytest.mark.ci
+def test_a_value_that_its_type_rounds_or_rewrites_is_refused(postgresql):
+    cases = {
+        "real": (0.5, 1.0, 0.123456789012, 16777217.0),
+        "jsonb": ({"a": [1.5]}, {"a": 1, "bb": 2}, {"n": 1.2345678e30}),
+        "macaddr": ("08:00:2b:01:02:03", "08:00:2b:01:02:04", "08-00-2B-01-02-03", SECRET),
+        "money": ("$1.00", "$2.50", "1.005"),
+    }
+    for type_, (first, second, *changed) in cases.items():
+        sql(postgresql, "DROP TABLE IF EXISTS items")
+        tables = Tables(postgresql, kept=Rows(table_of(postgresql, f"kept {type_}")))
+        puts = [("put", "a", pack(value)) for value in (first, second)]
+        assert answers(tables, *puts) == [None, None], type_
+        for value in changed:
+            [refused] = outcomes(tables, ("put", "a", pack(value)))
+            assert type(refused) is CallRefused, value
+            assert SECRET not in str(refused)
+        assert answers(tables, ("get", "a")) == [pack(second)]
+
+
+@pytest.mark.ci
+def test_a_key_that_its_enum_lacks_refuses_only_its_call(postgresql):
+    sql(postgresql, "CREATE TYPE letter AS ENUM ('a')", ITEMS.replace("text", "letter"))
+    columns = sa.Column("id", sa.String, primary_key=True), sa.Column("stock", sa.Integer)
+    tables = Tables(postgresql, stock=Rows(sa.Table("items", sa.MetaData(), *columns)))
+    refused, answer = outcomes(tables, ("add", SECRET, 1), ("add", "a", 1))
+    assert (type(refused), answer) == (CallRefused, 1)
+    assert "items.id" in str(refused)
+    assert SECRET not in str(refused)
+
+
+def test_a_text_that_is_not_utf8_refuses_only_its_call(sqlite):
+    rows = f"('a', CAST(x'{SECRET.encode().hex()}e9' AS text))", "('b', 'x')"
+    tables = Tables(sqlite, kept=Rows(table_of(sqlite, "kept text", *rows)))
+    refused, answer = outcomes(tables, ("get", "a"), ("get", "b"))
+    assert (type(refused), answer) == (CallRefused, "x")
+    assert SECRET not in str(refused)

@@ -55,6 +55,8 @@ _ADVICE: Final = {
     "42P07": "it does not belong to this state; drop it, or use another schema or database",
 }
 _CONSTRAINTS: Final = ("23001", "23502", "23503", "23505", "23514", "23P01")
+_OF_DATA: Final = ("22", "23", "54", "42601")
+"""Some types report a text that they cannot parse as a syntax error."""
 _KEPT_SCRIPTS: Final = 256
 _CANCEL_WAITS: Final = (0.1, 0.5)
 """Seconds to wait after each request to cancel. One that overtakes its statement has no effect."""
@@ -268,7 +270,9 @@ class Link:
         if code in _ADVICE:
             return Unusable(f"{text}; {_ADVICE[code]}")
         self.has_missed_lock |= code == LOCK_TIMEOUT
-        return Conflict(text) if code in CONFLICTS else Failure(text)
+        failure = Conflict(text) if code in CONFLICTS else Failure(text)
+        failure.is_about_data = code.startswith(_OF_DATA)
+        return failure
 
     def _notice(self, notice: psycopg.errors.Diagnostic) -> None:
         if postgresql_standbys.is_cancelled_wait(notice):

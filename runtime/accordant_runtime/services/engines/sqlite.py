@@ -226,7 +226,12 @@ class _SQLite:
                 raise Violation(str(error)) from None
             if code in _PERMANENT:
                 raise Unusable(f"{text}; {_INTACT}") from None
-            raise Failure(text) from None
+            failure = Failure(text)
+            # Python's own error for a text that is not UTF-8 has no code.
+            failure.is_about_data = code == sqlite3.SQLITE_TOOBIG or (
+                not code and isinstance(error, sqlite3.OperationalError)
+            )
+            raise failure from None
 
     def _open(self) -> SharedFile:
         self._check_locations()

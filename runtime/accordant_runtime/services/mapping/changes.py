@@ -100,7 +100,20 @@ class RowChanges:
     def plan(self) -> list[Step]:
         """Return the writes, and what the tables must have afterwards. Raises `Violation`."""
         steps = [[one for one in step.values() if one.before != one.after] for step in self._steps]
+        _check_kept(one for differences in steps for one in differences)
         return [_step(differences) for differences in steps if differences]
+
+
+def _check_kept(differences: Iterable[_Difference]) -> None:
+    """A key needs no check, since its columns compare exactly."""
+    written: dict[Column, list[Wire]] = defaultdict(list)
+    for one in differences:
+        for column in _changed_values(one):
+            assert one.after is not None
+            if (wire := one.after[one.table.positions[column]]) is not None:
+                written[column].append(wire)
+    for column, wires in written.items():
+        column.check_kept(wires)
 
 
 def _changes_deferred_key(difference: _Difference) -> bool:

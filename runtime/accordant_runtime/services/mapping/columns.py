@@ -7,6 +7,8 @@ values that differ in the spec never have one form, whatever the field's own cod
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any
 
 from accordant_runtime.services.mapping.conversions import Unfit, conversion
@@ -68,6 +70,17 @@ class Column:
             raise self._refusal("is too large")
         return wire
 
+    def check_kept(self, wires: Sequence[Wire]) -> None:
+        """Raise `Violation` if the column's type would turn some forms into other values."""
+        for wire, kept in zip(wires, self._dialect.rewritten(self.stored, wires), strict=True):
+            if kept != wire and not self._have_one_value(wire, kept):
+                raise self._refusal("would be rounded or rewritten")
+
+    def _have_one_value(self, wire: Wire, other: Wire) -> bool:
+        with suppress(Unfit):
+            return bool(canonical(self.decode(wire)) == canonical(self.decode(other)))
+        return False
+
     def decode(self, wire: Wire) -> Any:
         """Return the value of a form. Raises `Unfit`."""
         if wire is None:
@@ -94,6 +107,8 @@ class Column:
         return bool(own == wire or self._load(own) == self._load(wire))
 
     def _value_of(self, wire: Wire) -> Any:
+        if self.stored.labels is not None and wire not in self.stored.labels:
+            raise Unfit("is no member of the column's enum")  # a query with it would fail
         found = self._from_driver(self._load(wire))
         if found is None or found != found:  # JSON's null, or NaN
             raise Unfit("is None or NaN, which no value of the spec is")

@@ -58,6 +58,7 @@ from accordant_runtime.services.sql.tables import Table, table_name
 from accordant_runtime.services.sql.transaction import (
     Changes,
     Database,
+    Failure,
     Locked,
     Statement,
     Transaction,
@@ -260,9 +261,14 @@ class _Transactions(DatabaseConnection):
         return super()._statements({n: rows for n, rows in changes.items() if n not in listed})
 
     def _transact(self, calls: Sequence[QueuedCall], again: bool) -> SeenDraft[Answers]:
-        draft = super()._transact(calls, again)
-        assert self._changes is not None
-        steps = self._changes.plan()
+        try:
+            draft = super()._transact(calls, again)
+            assert self._changes is not None
+            steps = self._changes.plan()
+        except Failure as error:
+            if error.is_about_data:  # its message may quote the value
+                raise Violation("the database cannot read a value or a row", str(error)) from None
+            raise
         self._changes = None  # which would keep all rows that were read
         if not steps:
             return draft

@@ -23,7 +23,7 @@ class StoredColumn:
 
     It `compares_exactly` if the database finds only the same values equal. `kinds` are the fields
     that its `type` can stand behind; if it is empty, any can. `type_code`, `cast` and `modifier`
-    describe that type to PostgreSQL.
+    describe that type to PostgreSQL, and `labels` are its members if it is an enum.
     """
 
     name: str
@@ -37,6 +37,7 @@ class StoredColumn:
     type_code: int | None = None
     cast: str = ""
     modifier: int = -1
+    labels: frozenset[str] | None = None
 
 
 class Reference(NamedTuple):
@@ -136,6 +137,9 @@ class Dialect(Protocol):
 
     def exceeds(self, column: StoredColumn, value: Wire) -> bool:
         """Whether a value is plainly too large for a column, or too precise."""
+
+    def rewritten(self, column: StoredColumn, values: Sequence[Wire]) -> Sequence[Wire]:
+        """Return the forms in which a later read would return some that `store` has accepted."""
 
     def selected(self, column: StoredColumn) -> str:
         """Return the SQL by which a query returns a column."""

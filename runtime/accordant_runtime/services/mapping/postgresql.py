@@ -59,7 +59,8 @@ _TABLE: Final = """
 _COLUMNS: Final = """
     SELECT attname, format_type(atttypid, atttypmod), NOT attnotnull,
         atthasdef OR attidentity <> '' OR own.typdefault IS NOT NULL, attgenerated <> '',
-        base.oid, base.typtype = 'e', quote_ident(nspname) || '.' || quote_ident(base.typname),
+        base.oid, (SELECT json_agg(enumlabel) FROM pg_catalog.pg_enum WHERE enumtypid = base.oid),
+        quote_ident(nspname) || '.' || quote_ident(base.typname),
         greatest(atttypmod, own.typtypmod), coalesce(collisdeterministic, true)
     FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type AS own ON own.oid = atttypid
         JOIN pg_catalog.pg_type AS base ON base.oid = coalesce(nullif(own.typbasetype, 0), own.oid)
@@ -208,6 +209,19 @@ class PostgreSQL:
             return places <= digits and number.adjusted() >= digits - places
         return False
 
+    def rewritten(self, column: StoredColumn, values: Sequence[Wire]) -> Sequence[Wire]:
+        """Return the texts in which a later read would return some that `store` has accepted.
+
+        `store` compares a column with the value after its cast, which may already round. Only the
+        casts to the types that compare exactly are known to keep what psycopg reads back.
+        """
+        if column.compares_exactly:
+            return values
+        numbered = "jsonb_array_elements($1::jsonb) WITH ORDINALITY AS given (parts, position)"
+        query = f"SELECT concat({_given(0, column)}) FROM {numbered} ORDER BY position"
+        [result] = self.run([_with_rows(query, [(value,) for value in values])])
+        return [text for (text,) in result]
+
     def selected(self, column: StoredColumn) -> str:
         """Return the SQL for a column. A mark tells the empty text from NULL."""
         name = self.compared(column)
@@ -275,7 +289,7 @@ def _built_in(code: int) -> str:
 
 
 def _column(table: str, row: Sequence[str]) -> StoredColumn:
-    name, type_, nullable, default, generated, code, is_enum, cast, modifier, deterministic = row
+    name, type_, nullable, default, generated, code, labels, cast, modifier, deterministic = row
     built_in = _built_in(int(code))
     return StoredColumn(
         name=name,
@@ -284,11 +298,12 @@ def _column(table: str, row: Sequence[str]) -> StoredColumn:
         is_nullable=nullable == "t",
         has_default=default == "t",
         is_generated=generated == "t",
-        compares_exactly=is_enum == "t" or (built_in in _EXACT and deterministic == "t"),
+        compares_exactly=bool(labels) or (built_in in _EXACT and deterministic == "t"),
         kinds=_KINDS.get(built_in, ()),
         type_code=int(code),
         cast="pg_catalog.int8" if built_in in _BITS else cast,
         modifier=int(modifier),
+        labels=frozenset(json.loads(labels)) if labels else None,
     )
 
 

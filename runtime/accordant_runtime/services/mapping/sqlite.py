@@ -163,6 +163,10 @@ class SQLite:
         """Return False, since SQLite enforces no limit of a type."""
         return False
 
+    def rewritten(self, column: StoredColumn, values: Sequence[Wire]) -> Sequence[Wire]:
+        """Return some forms as they are, since `store` compares the rows with them."""
+        return values
+
     def selected(self, column: StoredColumn) -> str:
         """Return the SQL by which a query returns a column."""
         return f"t.{quoted(column.name)}"

@@ -47,7 +47,12 @@ SQL: Final = {
 
 
 class Failure(Exception):
-    """The database has failed, or cannot be reached. The message has no password."""
+    """The database has failed, or cannot be reached. The message has no password.
+
+    It `is_about_data` if a value that a statement was given or has read is the cause.
+    """
+
+    is_about_data = False
 
 
 class Conflict(Failure):
