@@ -198,3 +198,28 @@ def test_a_text_that_is_not_utf8_refuses_only_its_call(sqlite):
     refused, answer = outcomes(tables, ("get", "a"), ("get", "b"))
     assert (type(refused), answer) == (CallRefused, "x")
     assert SECRET not in str(refused)
+
+
+# --- upgrades ---
+
+
+@pytest.mark.parametrize("change", ["added", "removed"])
+def test_versions_that_share_rows_unknowingly_do_not_run_together(sqlite, change):
+    rows = Rows(table_of(sqlite, "stock int NOT NULL DEFAULT 0, most int NOT NULL DEFAULT 0"))
+    more = SHOP.replace("    total: int", "    total: int\n    most: map Key to int = 5")
+    more = more.replace("return stock[key]", "return stock[key] + 0 * most[key]")
+    versions = [(SHOP, Tables(sqlite, stock=rows)), (more, Tables(sqlite, stock=rows, most=rows))]
+    (old, old_tables), (new, new_tables) = versions if change == "added" else versions[::-1]
+
+    async def main():
+        async with (
+            opened(service_in(built(old)), old_tables) as first,
+            opened(service_in(built(new, old)), new_tables, log) as second,
+        ):
+            with pytest.raises(ServiceError, match="use the newer module"):
+                await first.call("add", ("a", 1))
+            assert await second.call("add", ("a", 2)) == 2
+
+    log = []
+    asyncio.run(main())
+    assert any("`most`" in one.get("reason", "") for one in log)

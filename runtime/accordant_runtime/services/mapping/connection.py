@@ -180,6 +180,14 @@ class _Transactions(DatabaseConnection):
                 self._check_history(before, after)
         except Misfit as error:
             raise ServiceError(f"{self._declaration.name}: {error}") from None
+        if before is not None and (shared := self._shared_with_older(before, after)):
+            self._logger.warning(
+                "nodes of the previous version are locked out",
+                service=self._declaration.name,
+                reason=f"the versions would change `{shared}` for each other through its rows",
+            )
+            newest = after.versions[-1]
+            after = msgspec.structs.replace(after, admitted={newest: after.admitted[newest]})
         mapped = tuple(sorted({*after.mapped_variables, *self._given}))
         return msgspec.structs.replace(
             after, format=max(after.format, MAPPED_FORMAT), mapped=mapped
@@ -216,6 +224,26 @@ class _Transactions(DatabaseConnection):
                 "its `on upgrade` cannot run on the application's tables; take that out of the "
                 "spec, and change those tables with the application's migrations"
             )
+
+    def _shared_with_older(self, before: Identity, after: Identity) -> str | None:
+        """Return a mapped variable that makes a rolling upgrade unsound, if this is one.
+
+        Its proof assumes that a version leaves alone what it does not know. But a row that it
+        creates or deletes has all columns, and a deletion may cascade. The table of a variable that
+        is gone was never recorded, so it may be any.
+        """
+        if before.versions == after.versions or len(after.admitted) == 1:
+            return None
+        old = [name for name in before.variables if name in before.mapped_variables]
+        for name in old:
+            if name not in self._variables or before.records_of(name) != after.records_of(name):
+                return name
+        tables = {self._variables[name].table for name in old}
+        may_cascade = any(table.no_delete for table in tables)
+        for name, variable in self._variables.items():
+            if name not in old and (may_cascade or variable.table in tables):
+                return name
+        return None
 
     def _transaction(self) -> Transaction:
         return MappedTransaction(self._database, self._variables)
