@@ -13,6 +13,7 @@ import sqlalchemy as sa
 from accordant_runtime import Converted, Rows, Tables
 from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import CallRefused, ServiceError
+from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import Session, declarative_base
 
 from tests.servers.postgresql import shared
@@ -223,3 +224,53 @@ def test_versions_that_share_rows_unknowingly_do_not_run_together(sqlite, change
     log = []
     asyncio.run(main())
     assert any("`most`" in one.get("reason", "") for one in log)
+
+
+# --- the application's sessions ---
+
+
+def with_tenant(url):
+    sql(url, ITEMS, "CREATE SCHEMA tenant", ITEMS.replace("items", "tenant.items"))
+    sql(url, "INSERT INTO tenant.items VALUES ('a', 100)")
+    return Rows(reflected(url, "SELECT 1")["items"])
+
+
+@pytest.mark.ci
+def test_a_search_path_that_only_the_application_has_is_refused(postgresql):
+    rows = with_tenant(postgresql)
+    address = engine_for(postgresql).url
+    by_argument = sa.create_engine(address, connect_args={"options": "-csearch_path=tenant"})
+    by_event = sa.create_engine(address)
+    sa.event.listen(by_event, "checkout", lambda raw, *_: raw.execute("SET search_path = tenant"))
+    settings = {"server_settings": {"search_path": "tenant"}}
+    on_loop = create_async_engine(
+        address.set(drivername="postgresql+asyncpg"), connect_args=settings
+    )
+    for engine in by_argument, by_event, on_loop:
+        with pytest.raises(ServiceError, match=r"finds \w+\.public\.items.*\.tenant\.items"):
+            answers(Tables(engine, stock=rows))
+    by_url = sa.create_engine(address.update_query_dict({"options": "-csearch_path=tenant"}))
+    assert answers(Tables(by_url, stock=rows), ("add", "a", 1)) == [101]
+
+
+@pytest.mark.ci
+def test_translated_schemas_apply_to_tables_and_sequences(postgresql):
+    sql(postgresql, "CREATE SCHEMA tenant")
+    engine = engine_for(postgresql).execution_options(schema_translate_map={None: "tenant"})
+    number = sa.Column("number", sa.Integer, sa.Sequence("numbers"))
+    table = created(engine, sa.Column("stock", sa.Integer), number)
+    assert answers(Tables(engine, stock=Rows(table)), ("add", "a", 5)) == [5]
+    assert sql(postgresql, "SELECT * FROM tenant.items") == [("a", 5, 1)]
+
+
+@pytest.mark.ci
+def test_a_default_with_a_time_zone_is_stored_as_the_application_stores_it(postgresql):
+    options = {"options": "-ctimezone=Asia/Tokyo"}
+    engine = sa.create_engine(engine_for(postgresql).url, connect_args=options)
+    made = sa.Column("made", sa.DateTime, default=datetime(2020, 1, 1, 20, tzinfo=UTC))
+    table = created(engine, sa.Column("stock", sa.Integer), made)
+    with engine.begin() as connection:
+        connection.execute(table.insert().values(id="b"))
+    engine.dispose()
+    assert answers(Tables(engine, stock=Rows(table)), ("add", "a", 1)) == [1]
+    assert sql(postgresql, "SELECT made::text FROM items") == [("2020-01-02 05:00:00",)] * 2

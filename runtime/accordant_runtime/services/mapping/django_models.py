@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Callable, Sequence, Set
+from contextlib import closing
 from importlib import import_module
 from typing import Any, Final
 from zoneinfo import ZoneInfo
@@ -72,6 +73,20 @@ class Django:
         """Return the name of an attribute such as `Product.sku`; None if it is not the model's."""
         field: Any = getattr(attribute, "field", attribute)
         return field.name if any(field is one for one in model._meta.concrete_fields) else None
+
+    def ask(self, query: str) -> str | None:
+        """Return the value of a query in a new session of Django's."""
+        connection = _db.connections.create_connection(self._connection.alias)
+        # Opening the pool would leave its threads and connections to a process that may yet fork.
+        options = {**connection.settings_dict["OPTIONS"], "pool": None}
+        connection.settings_dict = {**connection.settings_dict, "OPTIONS": options}
+
+        def run() -> str:
+            with closing(connection), connection.cursor() as cursor:
+                cursor.execute(query)
+                return str(cursor.fetchone()[0])
+
+        return call_and_close(run)
 
     def _field(self, field: Any) -> Field:
         connection = self._connection

@@ -80,3 +80,9 @@ class Library(Protocol):
 
     def field_name(self, model: Any, attribute: object) -> str | None:
         """Return the name of an attribute such as `Product.sku`; None if it is not the model's."""
+
+    def ask(self, query: str) -> str | None:
+        """Return the value of a query in a new session of the application's; None without any.
+
+        It blocks, and may raise anything.
+        """

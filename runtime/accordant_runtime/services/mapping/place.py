@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, contextmanager
 from functools import reduce
 from importlib import import_module
 from importlib.util import find_spec
@@ -23,6 +23,7 @@ from accordant_runtime.services.mapping.declared import SCHEME, Rows, Tables
 from accordant_runtime.services.mapping.dialect import Dialect
 from accordant_runtime.services.mapping.fitting import fit
 from accordant_runtime.services.mapping.models import Library, Misfit
+from accordant_runtime.services.mapping.sessions import ApplicationSession, application_session
 from accordant_runtime.services.mapping.whole_state import read_variables
 from accordant_runtime.services.snapshots import Reading, Snapshot
 from accordant_runtime.services.spellings.compared import Compared
@@ -47,8 +48,9 @@ async def connect(declaration: Declaration, place: str | Tables, caller: Caller)
         from accordant_runtime.services.engines.postgresql import of_service
         from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL
 
-        server = of_service(declaration, library.url, SETTINGS)
-        postgresql = PostgreSQL(server.run, lambda: server.path)
+        application = await _application(tables, library)
+        server = of_service(declaration, library.url, {**SETTINGS, **application.settings})
+        postgresql = PostgreSQL(server.run, lambda: server.path, application)
         opening = MappedConnection(declaration, tables, library, server, postgresql, caller)
         return await opening.opened(PostgreSQLViews())
 
@@ -60,7 +62,7 @@ async def read(reading: Reading, place: str | Tables) -> Role:
     """
     with _refusing(reading.provisional.name):
         tables, library = _resolved(place)
-        with _snapshot(reading, library.url) as (snapshot, dialect):
+        async with _snapshot(reading, tables, library) as (snapshot, dialect):
             if not snapshot.is_used:
                 variables = fit(reading.provisional, tables.variables, library, dialect, {})
                 values = read_variables(reading.provisional, variables)
@@ -172,8 +174,15 @@ def _require_file(url: str, directory: Path) -> None:
         )
 
 
-@contextmanager
-def _snapshot(reading: Reading, url: str) -> Iterator[tuple[Snapshot, Dialect]]:
+async def _application(tables: Tables, library: Library) -> ApplicationSession:
+    return await application_session(library, [rows.model for rows in tables.variables.values()])
+
+
+@asynccontextmanager
+async def _snapshot(
+    reading: Reading, tables: Tables, library: Library
+) -> AsyncIterator[tuple[Snapshot, Dialect]]:
+    url = library.url
     if scheme(url) == "sqlite":
         _require_file(url, reading.directory)
         with sqlite_engine.snapshot(reading, url) as found:
@@ -182,9 +191,10 @@ def _snapshot(reading: Reading, url: str) -> Iterator[tuple[Snapshot, Dialect]]:
     from accordant_runtime.services.engines.postgresql import snapshot
     from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL
 
+    application = await _application(tables, library)
     with snapshot(reading, url, SETTINGS) as (found, server):
         server.run([(server.sql["changing"], ())])  # which lifts the limits on time
-        yield found, PostgreSQL(found.run, lambda: server.path)
+        yield found, PostgreSQL(found.run, lambda: server.path, application)
 
 
 def _initial_code(declaration: Declaration) -> Role:

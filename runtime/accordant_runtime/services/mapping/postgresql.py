@@ -34,6 +34,7 @@ from accordant_runtime.services.mapping.dialect import (
     quoted,
 )
 from accordant_runtime.services.mapping.models import Convert, Kind, Misfit, Model
+from accordant_runtime.services.mapping.sessions import ApplicationSession, location
 from accordant_runtime.services.sql.transaction import Result, Statement
 
 SETTINGS: Final[Mapping[str, str]] = {
@@ -124,13 +125,19 @@ _LARGEST_EXPONENT: Final = 1000
 
 
 class PostgreSQL:
-    """A database in which statements `run`. `path` returns its search path."""
+    """A database in which statements `run`. `path` returns its search path.
+
+    A table must be the one that the `application` finds.
+    """
 
     has_exact_sums = True
 
-    def __init__(self, run: Run, path: Callable[[], Sequence[str]]) -> None:
+    def __init__(
+        self, run: Run, path: Callable[[], Sequence[str]], application: ApplicationSession
+    ) -> None:
         self.run = run
         self._path = path
+        self._application = application
         self._transformer = Transformer()
 
     def describe(self, model: Model) -> StoredTable:
@@ -140,7 +147,8 @@ class PostgreSQL:
         if not found:
             raise Misfit(
                 f"the database has no table {model.table} in the schema {' or '.join(path)}; "
-                "run the application's migrations, or correct the database"
+                "run the application's migrations, or correct the database or the search path in "
+                "its URL"
             )
         [(number, schema, name, is_plain)] = found
         if is_plain != "t":
@@ -148,6 +156,8 @@ class PostgreSQL:
                 f"{name} is a view or has tables that inherit from it, so no index keeps its keys "
                 "apart; map a plain or a partitioned table"
             )
+        [[(own,)]] = self.run([(location(_qualified(schema, model.table)), ())])
+        self._application.check(model, own)
         check_tables(self.run, schema, [model.table])
         columns, indexes, triggers, rules = self.run(
             [(text, [number]) for text in (_COLUMNS, _INDEXES, _TRIGGERS, _HAS_RULES)]
@@ -319,6 +329,18 @@ def _given(position: int, column: StoredColumn) -> str:
     return f"(given.parts ->> {position})::{column.cast}"
 
 
+def _in_local_time(position: int, column: StoredColumn) -> str:
+    """A default may have an offset, which the cast of a text would drop.
+
+    The application's driver sends it as a `timestamptz`, which the session's time zone converts.
+    """
+    text = f"(given.parts ->> {position})"
+    return (
+        f"CASE WHEN {text} ~ ':[0-9.]+[+-][0-9]' THEN {text}::timestamptz::{column.cast} "
+        f"ELSE {_given(position, column)} END"
+    )
+
+
 def _has_key(key: Sequence[StoredColumn]) -> str:
     return " AND ".join(f"t.{quoted(one.name)} = {_given(at, one)}" for at, one in enumerate(key))
 
@@ -332,6 +354,9 @@ def _writing(batch: Batch) -> str:
     if batch.action is Action.UPDATE:
         changes = ", ".join(f"{quoted(one.name)} = {values[one.name]}" for one in batch.columns)
         return f"UPDATE {table} AS t SET {changes} FROM {_GIVEN} WHERE {_has_key(batch.key)}"
+    for at, column in enumerate(batch.columns, len(batch.key)):
+        if _type_name(column) in ("timestamp", "date"):
+            values[column.name] = _in_local_time(at, column)
     values |= batch.expressions
     key = ", ".join(quoted(column.name) for column in batch.key)
     # If another transaction has just inserted the key, this clause makes that a serialization

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import enum
 from collections.abc import Callable
+from contextlib import closing
 from importlib import import_module
 from typing import Any, Final
 
@@ -23,7 +25,7 @@ _KINDS: Final = (
 
 
 class SQLAlchemy:
-    """The tables in the database of an engine or a URL. The engine is never used to connect."""
+    """The tables in the database of an engine or a URL. Only `ask` uses the engine."""
 
     def __init__(self, database: Any) -> None:
         url = as_url(getattr(database, "url", database))
@@ -33,6 +35,7 @@ class SQLAlchemy:
                 "URL, as in Tables(engine, stock=Rows(…))"
             )
         self.url = url
+        self._engine = getattr(database, "sync_engine", database)
         options = getattr(database, "get_execution_options", dict)()
         self._schemas = options.get("schema_translate_map") or {}
         driver = "sqlite.pysqlite" if scheme(url) == "sqlite" else "postgresql.psycopg"
@@ -61,6 +64,25 @@ class SQLAlchemy:
         columns = getattr(getattr(attribute, "property", None), "columns", [attribute])
         found = (name for name, one in _sql.inspect(model).columns.items() if one is columns[0])
         return next(found, None)
+
+    def ask(self, query: str) -> str | None:
+        """Return the value of a query in a new session of the engine's; None if there is none."""
+        engine = getattr(self._engine, "engine", None)
+        if engine is None:
+            return None
+
+        def run() -> str:
+            # The engine's own pool must not get a connection of another event loop, or keep one
+            # across a fork. The copy has its arguments and events.
+            pool = engine.pool.recreate()
+            try:
+                with closing(pool.connect()) as connection, closing(connection.cursor()) as cursor:
+                    cursor.execute(query)
+                    return str(cursor.fetchone()[0])
+            finally:
+                pool.dispose()
+
+        return str(asyncio.run(_sql.util.greenlet_spawn(run))) if engine.dialect.is_async else run()
 
     def _field(self, column: Any) -> Field:
         dialect = self._dialect
@@ -91,8 +113,13 @@ class SQLAlchemy:
         if expression is None:
             return None
         try:
-            options = {"literal_binds": True}
-            return str(expression.compile(dialect=self._dialect, compile_kwargs=options))
+            compiled = expression.compile(
+                dialect=self._dialect,
+                compile_kwargs={"literal_binds": True},
+                schema_translate_map=self._schemas or None,
+                render_schema_translate=bool(self._schemas),
+            )
+            return str(compiled)
         except _sql.exc.SQLAlchemyError:
             raise Misfit(
                 f"the default of {column} cannot be written as plain SQL; give the column a "
