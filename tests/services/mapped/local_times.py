@@ -11,6 +11,7 @@ import pytest
 from accordant_runtime import Rows, ServiceError, Tables
 from django.conf import settings
 from django.db import connections, models
+from django.db.backends.signals import connection_created
 
 from tests.services.mapped.support import django_database, opened, service_in, sql
 
@@ -18,6 +19,11 @@ from tests.services.mapped.support import django_database, opened, service_in, s
 class Slug(models.TextField):
     def pre_save(self, model_instance, add):
         return "slug"
+
+
+class Reversed(models.TextField):
+    def get_placeholder(self, value, compiler, connection):
+        return "reverse(%s)"
 
 
 def check(file, url):
@@ -41,7 +47,14 @@ def check(file, url):
         class Meta:
             app_label = "shop"
 
+    class Secret(models.Model):
+        id = Reversed(primary_key=True)
+
+        class Meta:
+            app_label = "shop"
+
     with connections["shop"].schema_editor() as editor:
+        editor.create_model(Secret)
         editor.create_model(Delivery)
         editor.create_model(Named)
 
@@ -53,9 +66,17 @@ def check(file, url):
         (Tables("shops", deliveries=Rows(Delivery)), "aliases in DATABASES: default, shop"),
         (Tables(deliveries=Rows(Delivery)), "must be in PostgreSQL or SQLite"),
         (Tables("shop", deliveries=Rows(Named)), "needs a value for shop_named.slug"),
+        (Tables("shop", deliveries=Rows(Secret)), "shop_secret.id: .* an SQL expression"),
     ):
         with pytest.raises(ServiceError, match=message):
             asyncio.run(restock(tables))
     asyncio.run(restock(Tables("shop", deliveries=Rows(Delivery))))
     age = "SELECT abs(extract(epoch FROM now() - created)) < 4 * 3600 FROM shop_delivery"
     assert sql(url, age) == [(True,)], "Tokyo's time was taken for the server's"
+
+    def use_tenant(connection, **_):
+        connection.connection.execute("SET search_path = tenant")
+
+    connection_created.connect(use_tenant)
+    with pytest.raises(ServiceError, match="own connection finds no such table"):
+        asyncio.run(restock(Tables("shop", deliveries=Rows(Delivery))))

@@ -9,15 +9,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
 
 from accordant_runtime.services.mapping.conversions import Unfit, conversion
 from accordant_runtime.services.mapping.declared import Converted
 from accordant_runtime.services.mapping.dialect import Dialect, StoredColumn, Wire
-from accordant_runtime.services.mapping.models import Convert, Field, Model
+from accordant_runtime.services.mapping.models import Convert, Field, Misfit, Model
 from accordant_runtime.services.spellings.splitting import canonical
 from accordant_runtime.services.sql.transaction import Violation
-from accordant_runtime.types import OptionShape, Shape
+from accordant_runtime.types import IntegerShape, IntShape, OptionShape, Shape
+
+_MILLISECOND_DIGITS: Final = 3
 
 
 class Column:
@@ -39,6 +41,7 @@ class Column:
     ) -> None:
         self.is_optional = isinstance(shape, OptionShape)
         self.shape = shape.content if isinstance(shape, OptionShape) else shape
+        self.is_number = isinstance(self.shape, IntegerShape | IntShape)
         self.field = field
         self.stored = stored
         self.options = options
@@ -47,6 +50,12 @@ class Column:
         self._load = dialect.loader(stored, model)
         self._from_driver = field.from_driver(stored.type_code)
         self._conversion = conversion(self.shape, field, options, self._survives)
+        digits = stored.fraction_digits
+        if self.is_number and digits is not None and digits < _MILLISECOND_DIGITS:
+            raise Misfit(
+                f"it has the type {stored.type}, which rounds the spec's milliseconds; give it a "
+                f"precision of {_MILLISECOND_DIGITS} or more"
+            )
 
     def encode(self, value: Any) -> Wire:
         """Return a value's form in a statement. Raises `Violation`."""
@@ -62,6 +71,16 @@ class Column:
         except Exception as error:  # a field may raise anything, and quote the value
             reason = f"cannot be converted ({type(error).__name__})"
         raise self._refusal(reason)
+
+    def encode_to_find(self, value: Any) -> Wire:
+        """Like `encode`, if a row that has the value must have this form."""
+        wire = self.encode(value)
+        if self.field.is_custom and self.encode(value) != wire:
+            raise self._refusal(
+                "is stored in another form each time, so no query finds its row; use a column "
+                "without a salt as the key"
+            )
+        return wire
 
     def encode_to_store(self, value: Any) -> Wire:
         """Like `encode`, within the limits of the column's type."""

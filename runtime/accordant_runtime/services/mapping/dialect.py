@@ -23,7 +23,8 @@ class StoredColumn:
 
     It `compares_exactly` if the database finds only the same values equal. `kinds` are the fields
     that its `type` can stand behind; if it is empty, any can. `type_code`, `cast` and `modifier`
-    describe that type to PostgreSQL, and `labels` are its members if it is an enum.
+    describe that type to PostgreSQL, and `labels` are its members if it is an enum. It
+    `is_numbered` by a sequence. A timestamp may keep only so many `fraction_digits` of a second.
     """
 
     name: str
@@ -32,6 +33,8 @@ class StoredColumn:
     is_nullable: bool
     has_default: bool
     is_generated: bool
+    is_numbered: bool = False
+    fraction_digits: int | None = None
     compares_exactly: bool
     kinds: Sequence[Kind] = ()
     type_code: int | None = None

@@ -29,6 +29,7 @@ _KINDS: Final = (
 _CONVERSIONS: Final = frozenset(
     {"from_db_value", "get_prep_value", "get_db_prep_value", "get_db_prep_save"}
 )
+_EXPRESSIONS: Final = frozenset({"get_placeholder", "get_placeholder_sql", "select_format"})
 
 
 class Django:
@@ -121,6 +122,7 @@ class Django:
             from_driver=lambda _: from_driver,
             is_custom=_overrides(target, _CONVERSIONS),
             is_automatic=isinstance(field, _models.AutoField),
+            uses_sql=_uses_sql(field) or _uses_sql(target),
             choices=_choices(field),
             default=None if default is None else default_for_driver,
         )
@@ -130,6 +132,13 @@ def _overrides(field: object, methods: Set[str]) -> bool:
     """Whether a field has one of some methods from a class that is not Django's."""
     classes = (one for one in type(field).__mro__ if not one.__module__.startswith("django."))
     return any(not methods.isdisjoint(vars(one)) for one in classes)
+
+
+def _uses_sql(field: object) -> bool:
+    """Outside its GIS fields, Django's own expressions are mere casts."""
+    plain = ("django.db.models.", "django.contrib.postgres.")
+    classes = (one for one in type(field).__mro__ if not one.__module__.startswith(plain))
+    return any(not _EXPRESSIONS.isdisjoint(vars(one)) for one in classes)
 
 
 def _choices(field: Any) -> list[Choice]:

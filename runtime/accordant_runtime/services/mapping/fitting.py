@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.mapping.columns import Column
@@ -35,6 +35,8 @@ from accordant_runtime.types import (
     TupleShape,
     UnionShape,
 )
+
+_USES_SQL: Final = "its type converts values with an SQL expression, which a node does not run"
 
 
 def fit(
@@ -209,6 +211,8 @@ class _Fitter:
         with _about(stored.label):
             if stored.is_generated:
                 raise Misfit("the database computes it; map the columns that it is computed from")
+            if field.uses_sql:
+                raise Misfit(f"{_USES_SQL}; convert them in Python, or leave the column unmapped")
             if stored.kinds and field.kind not in stored.kinds:
                 raise Misfit(
                     f"it has the type {stored.type}, but {model.name} expects {field.kind.value}; "
@@ -314,8 +318,21 @@ def _plan_inserts(table: MappedTable, model: Model) -> None:
             table.no_insert = (
                 f"a new row needs a value for {column.label}; map that column, or give it a default"
             )
+    for field in model.fields.values():
+        if field.column not in columns.keys() - mapped:
+            continue
+        label = columns[field.column].label
+        if field.uses_sql and field in table.others:
+            table.no_insert = (
+                f"a new row needs the default of {label}, and {_USES_SQL}; give it a default in "
+                "the database instead"
+            )
+        if field.is_required and not (field.column in filled or columns[field.column].has_default):
+            table.no_insert = (
+                f"a new row needs a value for {label}; map that column, or give it a default"
+            )
     for one in (*table.key, *table.values):
-        if one.field.is_automatic:
+        if one.field.is_automatic or one.stored.is_numbered:
             table.no_insert = (
                 f"the database numbers {one.stored.label}, and would later give out the number of "
                 "a row that an operation has created; use another unique column as the key, or "

@@ -39,9 +39,11 @@ class Field:
 
     `to_driver` converts a value of the application for the database's driver. `from_driver` takes
     the code of the column's type, and returns the opposite conversion. A field `is_custom` if the
-    application's own code takes part in that. It `is_automatic` if the database numbers it.
+    application's own code takes part in that. It `is_automatic` if the database numbers it. It
+    `uses_sql` if the library wraps its values or its column in an expression.
 
-    A new row gets the driver's value that `default` returns, or the expression `default_sql`.
+    A new row gets the driver's value that `default` returns, or the expression `default_sql`. If
+    the field `is_required`, the application cannot read a row that has got neither.
     """
 
     column: str
@@ -50,6 +52,8 @@ class Field:
     from_driver: Callable[[int | None], Convert]
     is_custom: bool = False
     is_automatic: bool = False
+    uses_sql: bool = False
+    is_required: bool = False
     choices: Sequence[Choice] = ()
     default: Callable[[], object] | None = None
     default_sql: str | None = None

@@ -62,7 +62,10 @@ _COLUMNS: Final = """
         atthasdef OR attidentity <> '' OR own.typdefault IS NOT NULL, attgenerated <> '',
         base.oid, (SELECT json_agg(enumlabel) FROM pg_catalog.pg_enum WHERE enumtypid = base.oid),
         quote_ident(nspname) || '.' || quote_ident(base.typname),
-        greatest(atttypmod, own.typtypmod), coalesce(collisdeterministic, true)
+        greatest(atttypmod, own.typtypmod), coalesce(collisdeterministic, true),
+        attidentity <> '' OR coalesce((
+            SELECT pg_get_expr(adbin, adrelid) FROM pg_catalog.pg_attrdef
+            WHERE adrelid = attrelid AND adnum = attnum), own.typdefault) LIKE '%nextval(%'
     FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type AS own ON own.oid = atttypid
         JOIN pg_catalog.pg_type AS base ON base.oid = coalesce(nullif(own.typbasetype, 0), own.oid)
         JOIN pg_catalog.pg_namespace AS n ON base.typnamespace = n.oid
@@ -299,8 +302,10 @@ def _built_in(code: int) -> str:
 
 
 def _column(table: str, row: Sequence[str]) -> StoredColumn:
-    name, type_, nullable, default, generated, code, labels, cast, modifier, deterministic = row
+    name, type_, nullable, default, generated, code, labels, cast, *rest = row
+    modifier, deterministic, numbered = rest
     built_in = _built_in(int(code))
+    is_rounded = built_in in ("timestamp", "timestamptz") and int(modifier) >= 0
     return StoredColumn(
         name=name,
         label=f"{table}.{name}",
@@ -308,6 +313,8 @@ def _column(table: str, row: Sequence[str]) -> StoredColumn:
         is_nullable=nullable == "t",
         has_default=default == "t",
         is_generated=generated == "t",
+        is_numbered=numbered == "t",
+        fraction_digits=int(modifier) if is_rounded else None,
         compares_exactly=bool(labels) or (built_in in _EXACT and deterministic == "t"),
         kinds=_KINDS.get(built_in, ()),
         type_code=int(code),

@@ -41,7 +41,7 @@ def having(table: MappedTable, shares: Mapping[Column, Any]) -> Where:
     """Return the conditions for some values in the key's columns. Raises `Violation`."""
     where = Where(table)
     for column, value in shares.items():
-        parameter = where.parameter(column, column.encode(value))
+        parameter = where.parameter(column, column.encode_to_find(value))
         where.conditions.append(f"{where.column(column)} = {parameter}")
     return where
 

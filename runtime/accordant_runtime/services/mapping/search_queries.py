@@ -164,7 +164,7 @@ def _condition(table: MappedTable, where: Where, test: Test) -> str:
             # It is a constant of the spec. With a parameter, no partial index could serve.
             return f"{where.column(column)} = {table.dialect.literal(column.encode(member))}"
         case Equals(column, value, holds):
-            parameter = where.parameter(column, column.encode(value))
+            parameter = where.parameter(column, column.encode_to_find(value))
             return f"{where.column(column)} {'=' if holds else '<>'} {parameter}"
         case Bound():
             text = _bound(table, where, test)

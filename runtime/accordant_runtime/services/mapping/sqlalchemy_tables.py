@@ -45,9 +45,10 @@ class SQLAlchemy:
     def describe(self, model: Any) -> Model:
         """Return what a model says about its table. Raises `Misfit`."""
         table = _table(model)
-        by_column = {column: self._field(column) for column in table.columns}
+        mapper = _sql.inspect(model)
+        by_column = {column: self._field(column, mapper) for column in table.columns}
         fields = {column.name: field for column, field in by_column.items()}
-        attributes = _sql.inspect(model).columns.items()
+        attributes = mapper.columns.items()
         fields |= {name: by_column[one] for name, one in attributes if one in by_column}
         names = {field: name for name, field in fields.items()}
         return Model(
@@ -84,24 +85,32 @@ class SQLAlchemy:
 
         return str(asyncio.run(_sql.util.greenlet_spawn(run))) if engine.dialect.is_async else run()
 
-    def _field(self, column: Any) -> Field:
+    def _field(self, column: Any, mapper: Any) -> Field:
         dialect = self._dialect
         type_ = column.type.dialect_impl(dialect)
         to_driver: Convert = type_.bind_processor(dialect) or _same
         base = type_
         while isinstance(base, _sql.TypeDecorator):
             base = base.impl
-        default = _default(column.default)
+        set_by_mapper = _set_by_mapper(column, mapper)
+        default = set_by_mapper or _default(column.default)
+        is_sequence = getattr(column.default, "is_sequence", False) and dialect.supports_sequences
+        expressions = (
+            type_.bind_expression(_sql.bindparam("value")),
+            type_.column_expression(column),
+        )
         return Field(
             column=str(column.name),
             kind=_kind(base),
             to_driver=to_driver,
             from_driver=lambda code: type_.result_processor(dialect, code) or _same,
-            is_custom=base is not type_,
-            is_automatic=column is column.table.autoincrement_column,
+            is_custom=base is not type_ or _converts_itself(type_),
+            is_automatic=column is column.table.autoincrement_column or is_sequence,
+            uses_sql=any(one is not None for one in expressions),
+            is_required=column is getattr(mapper, "polymorphic_on", None),
             choices=_choices(column.type),
             default=None if default is None else lambda: to_driver(default()),
-            default_sql=self._default_sql(column),
+            default_sql=None if set_by_mapper else self._default_sql(column),
         )
 
     def _default_sql(self, column: Any) -> str | None:
@@ -154,6 +163,22 @@ def _choices(type_: Any) -> list[Choice]:
     if class_ is None:
         return [Choice(label, [label]) for label in type_.enums]
     return [Choice(member, [member.name, str(member.value)]) for member in class_]
+
+
+def _converts_itself(type_: Any) -> bool:
+    """Whether a class that is not SQLAlchemy's converts a type's values."""
+    classes = (one for one in type(type_).__mro__ if not one.__module__.startswith("sqlalchemy."))
+    return any(vars(one).keys() & {"bind_processor", "result_processor"} for one in classes)
+
+
+def _set_by_mapper(column: Any, mapper: Any) -> Callable[[], object] | None:
+    """Return what the ORM puts into a new row's discriminator or version counter."""
+    if column is getattr(mapper, "polymorphic_on", None):
+        identity = mapper.polymorphic_identity
+        return None if identity is None else lambda: identity
+    if column is getattr(mapper, "version_id_col", None) and mapper.version_id_generator:
+        return lambda: mapper.version_id_generator(None)
+    return None
 
 
 def _default(default: Any) -> Callable[[], object] | None:
