@@ -440,7 +440,9 @@ def test_a_table_of_jobs_is_served_by_its_due_times(url):
 
 
 def test_a_fraction_of_a_millisecond_and_an_unknown_member_are_refused(url):
-    tables = tasks(url, "due", "('a', 'q', '2001-01-01 00:00:00.0015')", "('b', '?', '2001-01-01')")
+    tables = tasks(
+        url, "due", "('a', 'q', '2001-01-01 00:00:00.0015')", "('b', '?', '2001-01-01 00:00:00')"
+    )
     with pytest.raises(CallRefused, match=r"tasks\.due has a fraction.*truncate=True"):
         call(tables, "take")
     with pytest.raises(CallRefused, match=r"tasks\.status stands for none of Queued, Done"):

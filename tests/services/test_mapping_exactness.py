@@ -1,4 +1,4 @@
-"""Mapped tables whose types, rules or settings could make a service and its application disagree."""
+"""Mapped tables whose types, rules or settings could set a service against its application."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from sqlalchemy.orm import Session, declarative_base
 
 from tests.servers.postgresql import shared
 from tests.services import test_mapping
-from tests.services.mapped.support import built, in_own_process, opened, service_in, sql
+from tests.services.mapped.support import built, opened, service_in, sql
 from tests.services.mapped.with_sqlalchemy import engine_for
 from tests.services.test_mapping import ITEMS, SECRET, SHOP, items, reflected
 
@@ -344,3 +344,61 @@ def test_a_timestamp_without_milliseconds_is_refused_at_the_start(postgresql):
     with pytest.raises(ServiceError, match=r"items\.stock: .* a precision of 3"):
         answers(Tables(postgresql, stock=Rows(table)))
     assert answers(Tables(postgresql, price=Rows(table)), ("cost", "a")) == [None]
+
+
+# --- searches ---
+
+
+def test_searches_agree_with_reads_of_decimals_that_have_drifted(sqlite):
+    table = table_of(sqlite, "price decimal(10, 2)", "('a', 0.1 + 0.2)", "('b', 0.7 + 0.1)")
+    tables = Tables(sqlite, price=Rows(table, value=Converted("price", places=2)))
+    assert answers(tables, ("cost", "a"), ("cost", "b")) == [30, 80]
+    assert answers(tables, *(("up_to", n) for n in (29, 30, 79, 80))) == [0, 1, 1, 2]
+    assert answers(tables, *(("exactly", n) for n in (30, 79, 80))) == [True, False, True]
+
+
+@pytest.mark.parametrize(
+    ("type_", "form"),
+    [
+        (sa.Numeric(10, 2), "1.006"),
+        (sa.DateTime, "'1970-01-01T00:00:01'"),
+        (sa.DateTime, "'1970-01-01 01:00:01+01:00'"),
+        (sa.Uuid, f"'{UUID(int=1)}'"),
+    ],
+    ids=["digits", "letter", "offset", "dashes"],
+)
+def test_a_form_that_searches_would_misjudge_is_refused(sqlite, type_, form):
+    table = created(engine_for(sqlite), sa.Column("price", type_))
+    rows = Rows(table, value=Converted("price", places=2 if form == "1.006" else None))
+    name, read = ("kept", "get") if type_ is sa.Uuid else ("price", "cost")
+    tables = Tables(sqlite, **{name: rows})
+
+    async def main():
+        async with opened(service_in(built(VALUES)), tables) as connection:
+            sql(sqlite, f"INSERT INTO items VALUES ('a', {form})")
+            with pytest.raises(CallRefused, match=r"in a row, items\.price"):
+                await connection.call(read, ("a",))
+
+    asyncio.run(main())
+    with pytest.raises(ServiceError, match=r"a search would go wrong.*items\.price"):
+        answers(tables)
+
+
+def test_a_boolean_other_than_0_or_1_is_refused(sqlite):
+    table = table_of(sqlite, "flag boolean", "('a', 'f')", "('b', -1)", "('c', 1)")
+    calls = (("is_flagged", key) for key in "abc")
+    assert answers(Tables(sqlite, flag=Rows(table)), *calls) == [REFUSED, REFUSED, True]
+
+
+def test_an_opaque_time_is_found_in_any_of_its_forms(sqlite):
+    table = table_of(sqlite, "kept datetime", "('a', '2001-01-01 00:00:00')")
+    time = pack(datetime.fromisoformat("2001-01-01"))
+    assert answers(Tables(sqlite, kept=Rows(table)), ("has", time)) == [True]
+
+
+def test_a_search_passes_over_null_in_a_column_that_it_only_sorts(url):
+    rows = Rows(table_of(url, "stock int", "('a', NULL)", "('b', 1)"))
+    tables = Tables(url, parents=rows, stock=rows)
+    assert answers(tables, ("least",)) == ["b"]
+    sql(url, "DELETE FROM items WHERE id = 'b'")
+    assert answers(tables, ("least",)) == [None]

@@ -45,6 +45,7 @@ class Column:
         self.field = field
         self.stored = stored
         self.options = options
+        self.places = options.places or 0
         self._dialect = dialect
         self._respell = respell
         self._load = dialect.loader(stored, model)
@@ -131,6 +132,8 @@ class Column:
         found = self._from_driver(self._load(wire))
         if found is None or found != found:  # JSON's null, or NaN
             raise Unfit("is None or NaN, which no value of the spec is")
+        if not self.field.is_custom:
+            self._dialect.check_form(wire, found, self.field.kind, self.places)
         return self._conversion.inwards(found)
 
     def _survives(self, value: object) -> bool:

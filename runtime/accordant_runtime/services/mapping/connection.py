@@ -31,6 +31,7 @@ from accordant_runtime.services.indexing.index_rows import IndexRows
 from accordant_runtime.services.indexing.indexes import Indexes, Searcher
 from accordant_runtime.services.lazy_variables import Loader
 from accordant_runtime.services.mapping.changes import RowChanges
+from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.contention import Contention
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.dialect import Dialect
@@ -202,6 +203,9 @@ class _Transactions(DatabaseConnection):
         for index in Indexes(declaration):
             if (found := translator(declaration, index, variables)) is not None:
                 self._translators[index.number] = found
+        checked = set[Column]()
+        for one in self._translators.values():
+            one.check_forms(checked)
         self._entries = {name: Table(declaration, name, None) for name in variables}
         self._variables = variables
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any, NamedTuple, Protocol, TypeAlias
 
-from accordant_runtime.services.mapping.models import Convert, Kind, Model
+from accordant_runtime.services.mapping.models import Convert, Field, Kind, Model
 from accordant_runtime.services.sql.transaction import Result, Statement
 
 Wire: TypeAlias = Any
@@ -126,6 +126,9 @@ class Dialect(Protocol):
     has_exact_sums: bool
     """Whether `number` exists."""
 
+    has_exact_decimals: bool
+    """Whether a decimal has only one value in a row, and is no float near it."""
+
     def describe(self, model: Model) -> StoredTable:
         """Return a model's table. Raises `Misfit`."""
 
@@ -159,14 +162,23 @@ class Dialect(Protocol):
     def literal(self, value: Wire) -> str:
         """Return the SQL for a constant."""
 
-    def lower_bound(self, value: Wire, kind: Kind) -> Wire:
-        """Return the least of the forms that a value can have in a row."""
+    def lower_bound(self, value: Wire, kind: Kind, places: int) -> Wire:
+        """Return what is above all forms of lesser values, and not above any of this one."""
+
+    def finds_equal(self, field: Field) -> bool:
+        """Whether a value's form equals that of each row from which a field reads the value."""
+
+    def check_form(self, value: Wire, found: Any, kind: Kind, places: int) -> None:
+        """Raise `Unfit` if a query would not take a form for what a plain field has `found`."""
+
+    def has_other_form(self, column: StoredColumn, kind: Kind, places: int) -> str | None:
+        """Return the SQL that is true of such a form, or None if a column cannot have one."""
 
     def number(self, column: StoredColumn, kind: Kind, places: int) -> str:
         """Return the SQL for the spec's integer in a column, on which sums never overflow."""
 
-    def milliseconds(self, column: StoredColumn) -> str:
-        """Return SQL that sorts as the whole milliseconds of a timestamp do."""
+    def sorted(self, column: StoredColumn, kind: Kind, places: int) -> str:
+        """Return SQL that sorts as the spec's integer in a column does, with the same ties."""
 
     def store(self, steps: Sequence[Step]) -> list[Statement]:
         """Write rows, or return the statements that do so with the commit.

@@ -11,7 +11,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
-from typing import Final
+from typing import Any, Final
 
 from psycopg import postgres
 from psycopg.adapt import PyFormat, Transformer
@@ -33,7 +33,7 @@ from accordant_runtime.services.mapping.dialect import (
     not_as_written,
     quoted,
 )
-from accordant_runtime.services.mapping.models import Convert, Kind, Misfit, Model
+from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.sessions import ApplicationSession, location
 from accordant_runtime.services.sql.transaction import Result, Statement
 
@@ -134,6 +134,7 @@ class PostgreSQL:
     """
 
     has_exact_sums = True
+    has_exact_decimals = True
 
     def __init__(
         self, run: Run, path: Callable[[], Sequence[str]], application: ApplicationSession
@@ -256,19 +257,31 @@ class PostgreSQL:
         """Return the SQL for a constant."""
         return literal(value)
 
-    def lower_bound(self, value: Wire, kind: Kind) -> Wire:
+    def lower_bound(self, value: Wire, kind: Kind, places: int) -> Wire:
         """Return a value as it is, since the server compares values and not their forms."""
         return value
+
+    def finds_equal(self, field: Field) -> bool:
+        """Return True, for the same reason."""
+        return True
+
+    def check_form(self, value: Wire, found: Any, kind: Kind, places: int) -> None:
+        """Accept any form, since the server has written it."""
+
+    def has_other_form(self, column: StoredColumn, kind: Kind, places: int) -> str | None:
+        """Return None, for the same reason."""
+        return None
 
     def number(self, column: StoredColumn, kind: Kind, places: int) -> str:
         """Return the SQL for the spec's integer in a column, on which sums never overflow."""
         if kind is Kind.TIMESTAMP:
-            return f"round(extract(epoch FROM {self.milliseconds(column)}) * 1000)::numeric"
+            return f"round(extract(epoch FROM {self.sorted(column, kind, 0)}) * 1000)::numeric"
         return f"{self.compared(column)}::numeric * {10**places}"
 
-    def milliseconds(self, column: StoredColumn) -> str:
-        """Return SQL that sorts as the whole milliseconds of a timestamp do."""
-        return f"date_trunc('milliseconds', {self.compared(column)})"
+    def sorted(self, column: StoredColumn, kind: Kind, places: int) -> str:
+        """Return SQL that sorts as the spec's integer in a column does, with the same ties."""
+        name = self.compared(column)
+        return f"date_trunc('milliseconds', {name})" if kind is Kind.TIMESTAMP else name
 
     def store(self, steps: Sequence[Step]) -> list[Statement]:
         """Return the statements that write rows, and then compare the tables with them."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from accordant_runtime.services.mapping.columns import Column
@@ -20,8 +20,13 @@ class Where:
     def __init__(self, table: MappedTable) -> None:
         self._dialect = table.dialect
         self.values: list[Wire] = []
-        nullable = (column for column in table.key if column.stored.is_nullable)
-        self.conditions = [f"{self.column(column)} IS NOT NULL" for column in nullable]
+        self.conditions: list[str] = []
+        self.leave_out_null(table.key)
+
+    def leave_out_null(self, columns: Iterable[Column]) -> None:
+        """Add the conditions that none of some columns is NULL."""
+        nullable = (column for column in columns if column.stored.is_nullable)
+        self.conditions += [f"{self.column(column)} IS NOT NULL" for column in nullable]
 
     def column(self, column: Column) -> str:
         """Return the SQL for a column."""

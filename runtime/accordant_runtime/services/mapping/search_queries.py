@@ -17,7 +17,7 @@ from accordant_runtime.services.indexing.indexes import Index, Query
 from accordant_runtime.services.mapping import symbolic
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.layout import MappedTable, Variable
-from accordant_runtime.services.mapping.models import Kind
+from accordant_runtime.services.mapping.models import Kind, Misfit
 from accordant_runtime.services.mapping.queries import Where
 from accordant_runtime.services.mapping.symbolic import (
     Bound,
@@ -100,6 +100,27 @@ class Translator:
         found = symbolic.paths(self.table, key_if_matching)
         return [self._alternative(tests, key) for tests, key in found if key is not None]
 
+    def check_forms(self, checked: set[Column]) -> None:
+        """Raise `Misfit` if the searches would misjudge a row, in a column that is not `checked`.
+
+        A read refuses such a row, but a query may pass over it, and no index could find it first.
+        """
+        dialect = self.table.dialect
+        for column in self.columns:
+            field = column.field
+            if column in checked or field.is_custom:
+                continue
+            checked.add(column)
+            if not (column.is_number or dialect.finds_equal(field)):
+                continue  # a key, whose form is checked when it is read
+            condition = dialect.has_other_form(column.stored, field.kind, column.places)
+            query = f"{self.table.select} WHERE {condition} LIMIT 1"
+            for row in dialect.rows(dialect.run([(query, ())])[0]) if condition else ():
+                try:
+                    self.table.read(row, column)
+                except Violation as error:
+                    raise Misfit(f"a search would go wrong, since {error}") from None
+
     def _entry(self, row: UnknownRow) -> Any:
         for variable in self.table.variables:
             setattr(self._code, self._code.VARIABLES[variable.name], Entries(row, variable))
@@ -135,9 +156,9 @@ class Translator:
             [(column, factor)] = terms
             is_descending ^= factor < 0
             text = where.column(column)
-            # Times that the spec finds equal may differ in the column. The next part must decide.
-            if column.field.kind is Kind.TIMESTAMP and not is_last:
-                text = self.table.dialect.milliseconds(column.stored)
+            # Values that the spec finds equal may differ in the column. The next part must decide.
+            if not is_last:
+                text = self.table.dialect.sorted(column.stored, column.field.kind, column.places)
         return f"{text or _sum(self.table, terms)}{' DESC' if is_descending else ''}"
 
 
@@ -178,15 +199,17 @@ def _bound(table: MappedTable, where: Where, test: Bound) -> str:
         return f"{_sum(table, test.terms)} {test.sign} {where.parameter(None, str(test.limit))}"
     [(column, _)] = test.terms
     name = where.column(column)
+    kind = column.field.kind
 
     def limit(value: int) -> str:
         try:
             wire = column.encode(value)
         except Violation:
             raise TypeError("the column has no such value to compare with") from None
-        return where.parameter(column, table.dialect.lower_bound(wire, column.field.kind))
+        return where.parameter(column, table.dialect.lower_bound(wire, kind, column.places))
 
-    if test.sign == "=" and column.field.kind is Kind.TIMESTAMP:
+    may_drift = kind is Kind.DECIMAL and not table.dialect.has_exact_decimals
+    if test.sign == "=" and (kind is Kind.TIMESTAMP or may_drift):
         return f"{name} >= {limit(test.limit)} AND {name} < {limit(test.limit + 1)}"
     return f"{name} {test.sign} {limit(test.limit)}"
 
@@ -194,6 +217,6 @@ def _bound(table: MappedTable, where: Where, test: Bound) -> str:
 def _sum(table: MappedTable, terms: Terms) -> str:
     number = table.dialect.number
     return " + ".join(
-        f"({factor}) * {number(column.stored, column.field.kind, column.options.places or 0)}"
+        f"({factor}) * {number(column.stored, column.field.kind, column.places)}"
         for column, factor in terms
     )

@@ -128,6 +128,8 @@ class MappedSearcher:
         # A power of two keeps the number of different statements small.
         limit = 1 << (most + len(changed) - 1).bit_length()
         alternatives = translator.alternatives(query)
+        for one in alternatives if kind == "first" else ():
+            one.where.leave_out_null(one.sorted_by)  # which the databases sort differently
         statements = [
             one.where.statement(
                 table.select, f"{one.order if kind == 'first' else ''} LIMIT {limit}"

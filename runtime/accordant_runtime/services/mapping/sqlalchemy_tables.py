@@ -95,6 +95,8 @@ class SQLAlchemy:
         set_by_mapper = _set_by_mapper(column, mapper)
         default = set_by_mapper or _default(column.default)
         is_sequence = getattr(column.default, "is_sequence", False) and dialect.supports_sequences
+        # It reads a text from several forms, like a custom type.
+        is_spelled = isinstance(base, _sql.Uuid) and not base.as_uuid and dialect.name == "sqlite"
         expressions = (
             type_.bind_expression(_sql.bindparam("value")),
             type_.column_expression(column),
@@ -104,7 +106,7 @@ class SQLAlchemy:
             kind=_kind(base),
             to_driver=to_driver,
             from_driver=lambda code: type_.result_processor(dialect, code) or _same,
-            is_custom=base is not type_ or _converts_itself(type_),
+            is_custom=base is not type_ or _converts_itself(type_) or is_spelled,
             is_automatic=column is column.table.autoincrement_column or is_sequence,
             uses_sql=any(one is not None for one in expressions),
             is_required=column is getattr(mapper, "polymorphic_on", None),

@@ -2,16 +2,22 @@
 
 A column can hold a value of any type, and may convert one to its own. So rows are read again after
 the writes. Comparisons name their collation, since a column's own may ignore case.
+
+A library reads many forms as one value, such as a time with a `T`, which a query compares as text.
+So only the forms that the library writes are read. A decimal is a float, which drifts when other
+code adds to it. It is read if it is very near a decimal, and compared with the midpoints between.
 """
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Sequence
 from decimal import Decimal
 from itertools import groupby
 from typing import Any, Final, cast
 
+from accordant_runtime.services.mapping.conversions import Unfit
 from accordant_runtime.services.mapping.dialect import (
     Action,
     Batch,
@@ -26,7 +32,7 @@ from accordant_runtime.services.mapping.dialect import (
     not_as_written,
     quoted,
 )
-from accordant_runtime.services.mapping.models import Convert, Kind, Misfit, Model
+from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
 from accordant_runtime.services.sql.transaction import Result, Statement, Violation
 
 PRAGMAS: Final = ("foreign_keys = ON",)
@@ -50,12 +56,18 @@ _LINKS: Final = """
     WHERE tables.type = 'table' AND lower(?) IN (lower(tables.name), lower(keys."table"))"""
 _RESETS: Final = ("SET NULL", "SET DEFAULT")
 _BITS: Final = 64
+_ONE_FORM: Final = (Kind.INTEGER, Kind.BOOLEAN, Kind.TEXT, Kind.UUID)
+_TIME: Final = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d{3,6})?", re.ASCII)
+_MOST_UNITS: Final = 1e14
+_DRIFT: Final = 1e-4
+"""A float may differ from a decimal by so much of its last place."""
 
 
 class SQLite:
     """A file in which statements `run`."""
 
     has_exact_sums = False  # one that overflows becomes a float
+    has_exact_decimals = False
 
     def __init__(self, run: Run) -> None:
         self.run = run
@@ -189,19 +201,60 @@ class SQLite:
             return f"x'{value.hex()}'"
         return "'" + value.replace("'", "''") + "'" if isinstance(value, str) else repr(value)
 
-    def lower_bound(self, value: Wire, kind: Kind) -> Wire:
-        """Return a timestamp without trailing zeros: `CURRENT_TIMESTAMP` has no fraction."""
+    def lower_bound(self, value: Wire, kind: Kind, places: int) -> Wire:
+        """Return a timestamp without trailing zeros, or a decimal less half a unit.
+
+        `CURRENT_TIMESTAMP` has no fraction, and a decimal may have drifted.
+        """
         if kind is Kind.TIMESTAMP and "." in value:
             return value.rstrip("0").removesuffix(".")
+        if kind is Kind.DECIMAL:
+            if abs(value) * 10**places >= _MOST_UNITS:
+                raise ValueError("no float is reliably between two such decimals")
+            return value - 0.5 / 10**places
         return value
+
+    def finds_equal(self, field: Field) -> bool:
+        """Whether a field reads each value from only one form, apart from those that it refuses."""
+        return field.kind in _ONE_FORM or (field.kind is Kind.OTHER and bool(field.choices))
+
+    def check_form(self, value: Wire, found: Any, kind: Kind, places: int) -> None:
+        """Raise `Unfit` if a query would not take a form for what a plain field has `found`."""
+        if kind is Kind.BOOLEAN and value not in (0, 1):
+            raise Unfit("is neither 0 nor 1; store it as the model does")
+        if kind is Kind.TIMESTAMP and not (isinstance(value, str) and _TIME.fullmatch(value)):
+            raise Unfit("is not written as 2000-01-31 23:59:59.000000; store it as the model does")
+        if kind is Kind.UUID and value != found.hex:
+            raise Unfit("is not 32 hexadecimal digits in lower case; store it as the model does")
+        if kind is Kind.DECIMAL and not _is_near(value, found, places):
+            raise Unfit("has more digits than the model reads; round it")
+
+    def has_other_form(self, column: StoredColumn, kind: Kind, places: int) -> str | None:
+        """Return the SQL that is true of such a form, or None if a column cannot have one."""
+        name = self.compared(column)
+        if kind is Kind.BOOLEAN:
+            return f"{name} NOT IN (0, 1)"
+        if kind is Kind.TIMESTAMP:
+            seconds = "dddd-dd-dd dd:dd:dd"
+            forms = (seconds, *(f"{seconds}.{'d' * digits}" for digits in (6, 3, 4, 5)))
+            return " AND ".join(f"{name} NOT GLOB '{one.replace('d', '[0-9]')}'" for one in forms)
+        if kind is Kind.UUID:
+            return f"{name} NOT GLOB '{'[0-9a-f]' * 32}'"
+        if kind is Kind.DECIMAL:
+            units = f"{name} * 1e{places}"
+            return f"typeof({name}) IN ('text', 'blob') OR abs({units} - round({units})) > 0.03"
+        return None
 
     def number(self, column: StoredColumn, kind: Kind, places: int) -> str:
         """Raise an error; see `has_exact_sums`."""
         raise ValueError("SQLite has no exact sums")
 
-    def milliseconds(self, column: StoredColumn) -> str:
-        """Return SQL that sorts as the whole milliseconds of a timestamp do."""
-        return f"substr({self.selected(column)} || '.000', 1, length('2000-01-01 00:00:00.000'))"
+    def sorted(self, column: StoredColumn, kind: Kind, places: int) -> str:
+        """Return SQL that sorts as the spec's integer in a column does, with the same ties."""
+        name = self.selected(column)
+        if kind is Kind.TIMESTAMP:
+            return f"substr({name} || '.000', 1, length('2000-01-01 00:00:00.000'))"
+        return f"round({name} * 1e{places})" if kind is Kind.DECIMAL else self.compared(column)
 
     def store(self, steps: Sequence[Step]) -> list[Statement]:
         """Write rows, and compare the tables with them. Raises `Violation`."""
@@ -242,6 +295,14 @@ class SQLite:
             changes = ", ".join(f"{quoted(one.name)} = {values[one.name]}" for one in batch.columns)
             text = f"UPDATE OR ABORT {table} AS t SET {changes}"
         return [(f"{text} WHERE {self._has_key(batch.key)}", row) for row in batch.rows]
+
+
+def _is_near(value: Wire, found: Decimal, places: int) -> bool:
+    """Whether only the rounding of floats can have led from a decimal to a stored value."""
+    if not isinstance(value, float):
+        return isinstance(value, int) and value == found
+    unit = 10.0 ** min(int(found.as_tuple().exponent), -places)
+    return abs(value - float(found)) <= min(max(unit * _DRIFT, 4 * math.ulp(value)), unit / 4)
 
 
 def _mentions(definition: str, word: str) -> bool:

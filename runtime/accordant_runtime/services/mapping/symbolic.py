@@ -134,8 +134,9 @@ class UnknownRow:
 
 
 def _require_comparable(table: MappedTable, column: Column) -> None:
-    """A custom field may have several forms of a value. For a key, that is an error anyway."""
-    is_ambiguous = column.field.is_custom and column not in table.key
+    """A field may have several forms of a value. For a key, that is an error anyway."""
+    has_one_form = not column.field.is_custom and table.dialect.finds_equal(column.field)
+    is_ambiguous = not has_one_form and column not in table.key
     if is_ambiguous or not column.stored.compares_exactly:
         raise TypeError("the database compares its values differently")
 
