@@ -11,6 +11,7 @@ import pytest
 from accordant.document.schema import Printed, decode, encode, json_schema
 from accordant.document.status import EXIT_CODES
 from accordant.report import render
+from accordant.verdict import Cause
 
 from tests.command.running import ONCE, ROOT, assert_current, run
 
@@ -58,7 +59,7 @@ def test_the_manual_lists_every_kind_of_document_and_only_keys_that_exist() -> N
     named = set(re.findall(r"`([\w-]+)`", page))
     assert {kind.__struct_config__.tag for kind in get_args(Printed)} <= named
     keys = {key for one in json_schema()["$defs"].values() for key in one.get("properties", ())}
-    assert {name for name in named if "_" in name} <= keys
+    assert {name for name in named if "_" in name} <= {*keys, *Cause}
 
 
 @pytest.mark.slow
