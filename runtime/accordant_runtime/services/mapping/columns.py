@@ -7,15 +7,19 @@ values that differ in the spec never have one form, whatever the field's own cod
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any, Final
 
 from accordant_runtime.services.mapping.conversions import Unfit, conversion
 from accordant_runtime.services.mapping.declared import Converted
 from accordant_runtime.services.mapping.dialect import Dialect, StoredColumn, Wire
-from accordant_runtime.services.mapping.models import Convert, Field, Model
+from accordant_runtime.services.mapping.models import Convert, Field, Misfit, Model
 from accordant_runtime.services.spellings.splitting import canonical
 from accordant_runtime.services.sql.transaction import Violation
-from accordant_runtime.types import OptionShape, Shape
+from accordant_runtime.types import IntegerShape, IntShape, OptionShape, Shape
+
+_MILLISECOND_DIGITS: Final = 3
 
 
 class Column:
@@ -37,14 +41,22 @@ class Column:
     ) -> None:
         self.is_optional = isinstance(shape, OptionShape)
         self.shape = shape.content if isinstance(shape, OptionShape) else shape
+        self.is_number = isinstance(self.shape, IntegerShape | IntShape)
         self.field = field
         self.stored = stored
         self.options = options
+        self.places = options.places or 0
         self._dialect = dialect
         self._respell = respell
         self._load = dialect.loader(stored, model)
         self._from_driver = field.from_driver(stored.type_code)
         self._conversion = conversion(self.shape, field, options, self._survives)
+        digits = stored.fraction_digits
+        if self.is_number and digits is not None and digits < _MILLISECOND_DIGITS:
+            raise Misfit(
+                f"it has the type {stored.type}, which rounds the spec's milliseconds; give it a "
+                f"precision of {_MILLISECOND_DIGITS} or more"
+            )
 
     def encode(self, value: Any) -> Wire:
         """Return a value's form in a statement. Raises `Violation`."""
@@ -61,12 +73,33 @@ class Column:
             reason = f"cannot be converted ({type(error).__name__})"
         raise self._refusal(reason)
 
+    def encode_to_find(self, value: Any) -> Wire:
+        """Like `encode`, if a row that has the value must have this form."""
+        wire = self.encode(value)
+        if self.field.is_custom and self.encode(value) != wire:
+            raise self._refusal(
+                "is stored in another form each time, so no query finds its row; use a column "
+                "without a salt as the key"
+            )
+        return wire
+
     def encode_to_store(self, value: Any) -> Wire:
         """Like `encode`, within the limits of the column's type."""
         wire = self.encode(value)
         if wire is not None and self._dialect.exceeds(self.stored, wire):
             raise self._refusal("is too large")
         return wire
+
+    def check_kept(self, wires: Sequence[Wire]) -> None:
+        """Raise `Violation` if the column's type would turn some forms into other values."""
+        for wire, kept in zip(wires, self._dialect.rewritten(self.stored, wires), strict=True):
+            if kept != wire and not self._have_one_value(wire, kept):
+                raise self._refusal("would be rounded or rewritten")
+
+    def _have_one_value(self, wire: Wire, other: Wire) -> bool:
+        with suppress(Unfit):
+            return bool(canonical(self.decode(wire)) == canonical(self.decode(other)))
+        return False
 
     def decode(self, wire: Wire) -> Any:
         """Return the value of a form. Raises `Unfit`."""
@@ -94,9 +127,13 @@ class Column:
         return bool(own == wire or self._load(own) == self._load(wire))
 
     def _value_of(self, wire: Wire) -> Any:
+        if self.stored.labels is not None and wire not in self.stored.labels:
+            raise Unfit("is no member of the column's enum")  # a query with it would fail
         found = self._from_driver(self._load(wire))
         if found is None or found != found:  # JSON's null, or NaN
             raise Unfit("is None or NaN, which no value of the spec is")
+        if not self.field.is_custom:
+            self._dialect.check_form(wire, found, self.field.kind, self.places)
         return self._conversion.inwards(found)
 
     def _survives(self, value: object) -> bool:

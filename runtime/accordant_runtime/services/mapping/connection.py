@@ -31,6 +31,7 @@ from accordant_runtime.services.indexing.index_rows import IndexRows
 from accordant_runtime.services.indexing.indexes import Indexes, Searcher
 from accordant_runtime.services.lazy_variables import Loader
 from accordant_runtime.services.mapping.changes import RowChanges
+from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.contention import Contention
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.dialect import Dialect
@@ -58,6 +59,7 @@ from accordant_runtime.services.sql.tables import Table, table_name
 from accordant_runtime.services.sql.transaction import (
     Changes,
     Database,
+    Failure,
     Locked,
     Statement,
     Transaction,
@@ -179,6 +181,14 @@ class _Transactions(DatabaseConnection):
                 self._check_history(before, after)
         except Misfit as error:
             raise ServiceError(f"{self._declaration.name}: {error}") from None
+        if before is not None and (shared := self._shared_with_older(before, after)):
+            self._logger.warning(
+                "nodes of the previous version are locked out",
+                service=self._declaration.name,
+                reason=f"the versions would change `{shared}` for each other through its rows",
+            )
+            newest = after.versions[-1]
+            after = msgspec.structs.replace(after, admitted={newest: after.admitted[newest]})
         mapped = tuple(sorted({*after.mapped_variables, *self._given}))
         return msgspec.structs.replace(
             after, format=max(after.format, MAPPED_FORMAT), mapped=mapped
@@ -193,6 +203,9 @@ class _Transactions(DatabaseConnection):
         for index in Indexes(declaration):
             if (found := translator(declaration, index, variables)) is not None:
                 self._translators[index.number] = found
+        checked = set[Column]()
+        for one in self._translators.values():
+            one.check_forms(checked)
         self._entries = {name: Table(declaration, name, None) for name in variables}
         self._variables = variables
 
@@ -215,6 +228,26 @@ class _Transactions(DatabaseConnection):
                 "its `on upgrade` cannot run on the application's tables; take that out of the "
                 "spec, and change those tables with the application's migrations"
             )
+
+    def _shared_with_older(self, before: Identity, after: Identity) -> str | None:
+        """Return a mapped variable that makes a rolling upgrade unsound, if this is one.
+
+        Its proof assumes that a version leaves alone what it does not know. But a row that it
+        creates or deletes has all columns, and a deletion may cascade. The table of a variable that
+        is gone was never recorded, so it may be any.
+        """
+        if before.versions == after.versions or len(after.admitted) == 1:
+            return None
+        old = [name for name in before.variables if name in before.mapped_variables]
+        for name in old:
+            if name not in self._variables or before.records_of(name) != after.records_of(name):
+                return name
+        tables = {self._variables[name].table for name in old}
+        may_cascade = any(table.no_delete for table in tables)
+        for name, variable in self._variables.items():
+            if name not in old and (may_cascade or variable.table in tables):
+                return name
+        return None
 
     def _transaction(self) -> Transaction:
         return MappedTransaction(self._database, self._variables)
@@ -260,13 +293,18 @@ class _Transactions(DatabaseConnection):
         return super()._statements({n: rows for n, rows in changes.items() if n not in listed})
 
     def _transact(self, calls: Sequence[QueuedCall], again: bool) -> SeenDraft[Answers]:
-        draft = super()._transact(calls, again)
-        assert self._changes is not None
-        batches, expected = self._changes.plan()
+        try:
+            draft = super()._transact(calls, again)
+            assert self._changes is not None
+            steps = self._changes.plan()
+        except Failure as error:
+            if error.is_about_data:  # its message may quote the value
+                raise Violation("the database cannot read a value or a row", str(error)) from None
+            raise
         self._changes = None  # which would keep all rows that were read
-        if not batches:
+        if not steps:
             return draft
-        return Draft(draft.value, [*self._dialect.store(batches, expected), *draft.statements])
+        return Draft(draft.value, [*self._dialect.store(steps), *draft.statements])
 
     def _run_calls(self, calls: Sequence[QueuedCall]) -> Answers:
         """A single call is tried again too, since a race can violate a unique index once."""

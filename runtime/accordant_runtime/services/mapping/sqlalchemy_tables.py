@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import enum
 from collections.abc import Callable
+from contextlib import closing
 from importlib import import_module
 from typing import Any, Final
 
@@ -23,7 +25,7 @@ _KINDS: Final = (
 
 
 class SQLAlchemy:
-    """The tables in the database of an engine or a URL. The engine is never used to connect."""
+    """The tables in the database of an engine or a URL. Only `ask` uses the engine."""
 
     def __init__(self, database: Any) -> None:
         url = as_url(getattr(database, "url", database))
@@ -33,6 +35,7 @@ class SQLAlchemy:
                 "URL, as in Tables(engine, stock=Rows(…))"
             )
         self.url = url
+        self._engine = getattr(database, "sync_engine", database)
         options = getattr(database, "get_execution_options", dict)()
         self._schemas = options.get("schema_translate_map") or {}
         driver = "sqlite.pysqlite" if scheme(url) == "sqlite" else "postgresql.psycopg"
@@ -42,9 +45,10 @@ class SQLAlchemy:
     def describe(self, model: Any) -> Model:
         """Return what a model says about its table. Raises `Misfit`."""
         table = _table(model)
-        by_column = {column: self._field(column) for column in table.columns}
+        mapper = _sql.inspect(model)
+        by_column = {column: self._field(column, mapper) for column in table.columns}
         fields = {column.name: field for column, field in by_column.items()}
-        attributes = _sql.inspect(model).columns.items()
+        attributes = mapper.columns.items()
         fields |= {name: by_column[one] for name, one in attributes if one in by_column}
         names = {field: name for name, field in fields.items()}
         return Model(
@@ -62,24 +66,53 @@ class SQLAlchemy:
         found = (name for name, one in _sql.inspect(model).columns.items() if one is columns[0])
         return next(found, None)
 
-    def _field(self, column: Any) -> Field:
+    def ask(self, query: str) -> str | None:
+        """Return the value of a query in a new session of the engine's; None if there is none."""
+        engine = getattr(self._engine, "engine", None)
+        if engine is None:
+            return None
+
+        def run() -> str:
+            # The engine's own pool must not get a connection of another event loop, or keep one
+            # across a fork. The copy has its arguments and events.
+            pool = engine.pool.recreate()
+            try:
+                with closing(pool.connect()) as connection, closing(connection.cursor()) as cursor:
+                    cursor.execute(query)
+                    return str(cursor.fetchone()[0])
+            finally:
+                pool.dispose()
+
+        return str(asyncio.run(_sql.util.greenlet_spawn(run))) if engine.dialect.is_async else run()
+
+    def _field(self, column: Any, mapper: Any) -> Field:
         dialect = self._dialect
         type_ = column.type.dialect_impl(dialect)
         to_driver: Convert = type_.bind_processor(dialect) or _same
         base = type_
         while isinstance(base, _sql.TypeDecorator):
             base = base.impl
-        default = _default(column.default)
+        set_by_mapper = _set_by_mapper(column, mapper)
+        default = set_by_mapper or _default(column.default)
+        is_sequence = getattr(column.default, "is_sequence", False) and dialect.supports_sequences
+        # It reads a text from several forms, like a custom type.
+        is_spelled = isinstance(base, _sql.Uuid) and not base.as_uuid and dialect.name == "sqlite"
+        expressions = (
+            type_.bind_expression(_sql.bindparam("value")),
+            type_.column_expression(column),
+        )
         return Field(
             column=str(column.name),
             kind=_kind(base),
             to_driver=to_driver,
             from_driver=lambda code: type_.result_processor(dialect, code) or _same,
-            is_custom=base is not type_,
-            is_automatic=column is column.table.autoincrement_column,
+            is_custom=base is not type_ or _converts_itself(type_) or is_spelled,
+            is_automatic=column is column.table.autoincrement_column or is_sequence,
+            uses_sql=any(one is not None for one in expressions),
+            is_required=column is getattr(mapper, "polymorphic_on", None),
             choices=_choices(column.type),
             default=None if default is None else lambda: to_driver(default()),
-            default_sql=self._default_sql(column),
+            default_sql=None if set_by_mapper else self._default_sql(column),
         )
 
     def _default_sql(self, column: Any) -> str | None:
@@ -91,8 +124,13 @@ class SQLAlchemy:
         if expression is None:
             return None
         try:
-            options = {"literal_binds": True}
-            return str(expression.compile(dialect=self._dialect, compile_kwargs=options))
+            compiled = expression.compile(
+                dialect=self._dialect,
+                compile_kwargs={"literal_binds": True},
+                schema_translate_map=self._schemas or None,
+                render_schema_translate=bool(self._schemas),
+            )
+            return str(compiled)
         except _sql.exc.SQLAlchemyError:
             raise Misfit(
                 f"the default of {column} cannot be written as plain SQL; give the column a "
@@ -127,6 +165,22 @@ def _choices(type_: Any) -> list[Choice]:
     if class_ is None:
         return [Choice(label, [label]) for label in type_.enums]
     return [Choice(member, [member.name, str(member.value)]) for member in class_]
+
+
+def _converts_itself(type_: Any) -> bool:
+    """Whether a class that is not SQLAlchemy's converts a type's values."""
+    classes = (one for one in type(type_).__mro__ if not one.__module__.startswith("sqlalchemy."))
+    return any(vars(one).keys() & {"bind_processor", "result_processor"} for one in classes)
+
+
+def _set_by_mapper(column: Any, mapper: Any) -> Callable[[], object] | None:
+    """Return what the ORM puts into a new row's discriminator or version counter."""
+    if column is getattr(mapper, "polymorphic_on", None):
+        identity = mapper.polymorphic_identity
+        return None if identity is None else lambda: identity
+    if column is getattr(mapper, "version_id_col", None) and mapper.version_id_generator:
+        return lambda: mapper.version_id_generator(None)
+    return None
 
 
 def _default(default: Any) -> Callable[[], object] | None:
