@@ -1,6 +1,7 @@
 """`accordant audit` evaluates the whole invariant of a proof on the rows of services."""
 
 import json
+from decimal import Decimal
 from functools import cache
 from pathlib import Path
 from types import SimpleNamespace
@@ -12,6 +13,7 @@ from accordant.conformance.audit.search import Searches
 from accordant.deadline import OutOfTime
 from accordant.pipeline.files.modules import module_of
 from accordant_runtime.membership import make_cluster
+from accordant_runtime.payloads import pack
 from accordant_runtime.services import places
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.sql.tables import tables_of
@@ -325,6 +327,13 @@ def test_bad_input_gets_advice_and_creates_nothing(arguments, advice, tmp_path, 
     assert list(files(tmp_path)) == [path]
 
 
+def test_a_python_file_that_is_no_module_gets_advice(tmp_path):
+    (tmp_path / "other.py").write_text("x = 1\n")
+    for name, advice in (("other.py", "accordant build"), ("absent.py", "cannot be read")):
+        result = run("audit", tmp_path / name, "Db", f"sqlite:///{tmp_path}/db.db")
+        assert (result.code, advice in result.err) == (2, True), result.err
+
+
 def adapter(state, outputs=None):
     """Return an adapter of `Db` whose `read_state` calls a function."""
     methods = {"add": lambda key: pytest.fail("the audit made a call"), "read_state": state}
@@ -377,3 +386,33 @@ def test_constants_are_recorded_or_given_and_never_guessed(tmp_path):
     assert audit(path, Db=url).status == "holds"
     plant(service, url, "count", ("a",), 2)
     assert audit(path, Db=url).status == "violation"
+
+
+PAYING = """protocol Paying
+opaque Key
+request Add(key: Key)
+service Db:
+    paid: set Key
+    due: set Key
+    operation add(key: Key):
+        due -= key
+        paid += key
+role Web:
+    async on request Add(key) by key:
+        await Db.add(key)
+safety settled: forall k: Key: k in Db.paid implies k not in Db.due
+"""
+
+
+def test_two_spellings_of_a_value_are_one_key(tmp_path):
+    place = adapter(lambda: {"paid": {Decimal("1.0")}, "due": {Decimal("1.00"), Decimal(2)}})
+    result = audit(spec(tmp_path, PAYING), Db=place)
+    assert "violated\n    at Db.paid[1.0], Db.due[1.0]\n\n" in result.text
+
+
+def test_equal_keys_that_a_service_stores_apart_do_not_pass(tmp_path):
+    path, service, url = counted(tmp_path, PAYING)
+    plant(service, url, "paid", (pack(Decimal("1.0")),), True)
+    assert audit(path, Db=url).status == "holds"
+    plant(service, url, "due", (pack(Decimal("1.00")),), True)
+    assert "stored as different keys" in reason(audit(path, Db=url), "settled")

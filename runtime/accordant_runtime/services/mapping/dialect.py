@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any, NamedTuple, Protocol, TypeAlias
 
-from accordant_runtime.services.mapping.models import Convert, Kind, Model
+from accordant_runtime.services.mapping.models import Convert, Field, Kind, Model
 from accordant_runtime.services.sql.transaction import Result, Statement
 
 Wire: TypeAlias = Any
@@ -23,7 +23,8 @@ class StoredColumn:
 
     It `compares_exactly` if the database finds only the same values equal. `kinds` are the fields
     that its `type` can stand behind; if it is empty, any can. `type_code`, `cast` and `modifier`
-    describe that type to PostgreSQL.
+    describe that type to PostgreSQL, and `labels` are its members if it is an enum. It
+    `is_numbered` by a sequence. A timestamp may keep only so many `fraction_digits` of a second.
     """
 
     name: str
@@ -32,11 +33,14 @@ class StoredColumn:
     is_nullable: bool
     has_default: bool
     is_generated: bool
+    is_numbered: bool = False
+    fraction_digits: int | None = None
     compares_exactly: bool
     kinds: Sequence[Kind] = ()
     type_code: int | None = None
     cast: str = ""
     modifier: int = -1
+    labels: frozenset[str] | None = None
 
 
 class Reference(NamedTuple):
@@ -59,7 +63,9 @@ class StoredTable:
     """A table as the catalog has it. `sql` is its name in a statement, and in a `Reference`.
 
     `unique` has the columns of each index that rules out equal keys. `indexed` are the columns with
-    which some index begins.
+    which some index begins. It `has_rules` if a constraint besides NOT NULL and its only unique
+    index, or a trigger, may refuse a write. `checked_at_commit` are its columns at either end of a
+    foreign key that nothing but the commit can check. It `is_referenced` if one leads to it.
     """
 
     name: str
@@ -68,6 +74,9 @@ class StoredTable:
     unique: Sequence[Sequence[str]]
     indexed: frozenset[str]
     triggers: Sequence[str]
+    has_rules: bool
+    checked_at_commit: frozenset[str] = frozenset()
+    is_referenced: bool = False
 
 
 class Action(Enum):
@@ -102,6 +111,13 @@ class Expected(NamedTuple):
     gone: list[Row]
 
 
+class Step(NamedTuple):
+    """Some `batches` in order, after which the tables must be as `expected`."""
+
+    batches: Sequence[Batch]
+    expected: Sequence[Expected]
+
+
 class Dialect(Protocol):
     """A kind of database, with an open transaction. Its table is called `t` in a statement."""
 
@@ -109,6 +125,9 @@ class Dialect(Protocol):
 
     has_exact_sums: bool
     """Whether `number` exists."""
+
+    has_exact_decimals: bool
+    """Whether a decimal has only one value in a row, and is no float near it."""
 
     def describe(self, model: Model) -> StoredTable:
         """Return a model's table. Raises `Misfit`."""
@@ -125,6 +144,9 @@ class Dialect(Protocol):
     def exceeds(self, column: StoredColumn, value: Wire) -> bool:
         """Whether a value is plainly too large for a column, or too precise."""
 
+    def rewritten(self, column: StoredColumn, values: Sequence[Wire]) -> Sequence[Wire]:
+        """Return the forms in which a later read would return some that `store` has accepted."""
+
     def selected(self, column: StoredColumn) -> str:
         """Return the SQL by which a query returns a column."""
 
@@ -140,19 +162,28 @@ class Dialect(Protocol):
     def literal(self, value: Wire) -> str:
         """Return the SQL for a constant."""
 
-    def lower_bound(self, value: Wire, kind: Kind) -> Wire:
-        """Return the least of the forms that a value can have in a row."""
+    def lower_bound(self, value: Wire, kind: Kind, places: int) -> Wire:
+        """Return what is above all forms of lesser values, and not above any of this one."""
+
+    def finds_equal(self, field: Field) -> bool:
+        """Whether a value's form equals that of each row from which a field reads the value."""
+
+    def check_form(self, value: Wire, found: Any, kind: Kind, places: int) -> None:
+        """Raise `Unfit` if a query would not take a form for what a plain field has `found`."""
+
+    def has_other_form(self, column: StoredColumn, kind: Kind, places: int) -> str | None:
+        """Return the SQL that is true of such a form, or None if a column cannot have one."""
 
     def number(self, column: StoredColumn, kind: Kind, places: int) -> str:
         """Return the SQL for the spec's integer in a column, on which sums never overflow."""
 
-    def milliseconds(self, column: StoredColumn) -> str:
-        """Return SQL that sorts as the whole milliseconds of a timestamp do."""
+    def sorted(self, column: StoredColumn, kind: Kind, places: int) -> str:
+        """Return SQL that sorts as the spec's integer in a column does, with the same ties."""
 
-    def store(self, batches: Sequence[Batch], expected: Sequence[Expected]) -> list[Statement]:
+    def store(self, steps: Sequence[Step]) -> list[Statement]:
         """Write rows, or return the statements that do so with the commit.
 
-        Either raises `Violation` unless the tables end up as `expected`.
+        Either raises `Violation` unless the tables are as expected after each step.
         """
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Callable, Sequence, Set
+from contextlib import closing
 from importlib import import_module
 from typing import Any, Final
 from zoneinfo import ZoneInfo
@@ -28,6 +29,7 @@ _KINDS: Final = (
 _CONVERSIONS: Final = frozenset(
     {"from_db_value", "get_prep_value", "get_db_prep_value", "get_db_prep_save"}
 )
+_EXPRESSIONS: Final = frozenset({"get_placeholder", "get_placeholder_sql", "select_format"})
 
 
 class Django:
@@ -73,6 +75,20 @@ class Django:
         field: Any = getattr(attribute, "field", attribute)
         return field.name if any(field is one for one in model._meta.concrete_fields) else None
 
+    def ask(self, query: str) -> str | None:
+        """Return the value of a query in a new session of Django's."""
+        connection = _db.connections.create_connection(self._connection.alias)
+        # Opening the pool would leave its threads and connections to a process that may yet fork.
+        options = {**connection.settings_dict["OPTIONS"], "pool": None}
+        connection.settings_dict = {**connection.settings_dict, "OPTIONS": options}
+
+        def run() -> str:
+            with closing(connection), connection.cursor() as cursor:
+                cursor.execute(query)
+                return str(cursor.fetchone()[0])
+
+        return call_and_close(run)
+
     def _field(self, field: Any) -> Field:
         connection = self._connection
         column = field.get_col(field.model._meta.db_table)
@@ -106,6 +122,7 @@ class Django:
             from_driver=lambda _: from_driver,
             is_custom=_overrides(target, _CONVERSIONS),
             is_automatic=isinstance(field, _models.AutoField),
+            uses_sql=_uses_sql(field) or _uses_sql(target),
             choices=_choices(field),
             default=None if default is None else default_for_driver,
         )
@@ -115,6 +132,13 @@ def _overrides(field: object, methods: Set[str]) -> bool:
     """Whether a field has one of some methods from a class that is not Django's."""
     classes = (one for one in type(field).__mro__ if not one.__module__.startswith("django."))
     return any(not methods.isdisjoint(vars(one)) for one in classes)
+
+
+def _uses_sql(field: object) -> bool:
+    """Outside its GIS fields, Django's own expressions are mere casts."""
+    plain = ("django.db.models.", "django.contrib.postgres.")
+    classes = (one for one in type(field).__mro__ if not one.__module__.startswith(plain))
+    return any(not _EXPRESSIONS.isdisjoint(vars(one)) for one in classes)
 
 
 def _choices(field: Any) -> list[Choice]:

@@ -11,7 +11,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
-from typing import Final
+from typing import Any, Final
 
 from psycopg import postgres
 from psycopg.adapt import PyFormat, Transformer
@@ -26,13 +26,15 @@ from accordant_runtime.services.mapping.dialect import (
     Reference,
     Row,
     Run,
+    Step,
     StoredColumn,
     StoredTable,
     Wire,
     not_as_written,
     quoted,
 )
-from accordant_runtime.services.mapping.models import Convert, Kind, Misfit, Model
+from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
+from accordant_runtime.services.mapping.sessions import ApplicationSession, location
 from accordant_runtime.services.sql.transaction import Result, Statement
 
 SETTINGS: Final[Mapping[str, str]] = {
@@ -58,8 +60,12 @@ _TABLE: Final = """
 _COLUMNS: Final = """
     SELECT attname, format_type(atttypid, atttypmod), NOT attnotnull,
         atthasdef OR attidentity <> '' OR own.typdefault IS NOT NULL, attgenerated <> '',
-        base.oid, base.typtype = 'e', quote_ident(nspname) || '.' || quote_ident(base.typname),
-        greatest(atttypmod, own.typtypmod), coalesce(collisdeterministic, true)
+        base.oid, (SELECT json_agg(enumlabel) FROM pg_catalog.pg_enum WHERE enumtypid = base.oid),
+        quote_ident(nspname) || '.' || quote_ident(base.typname),
+        greatest(atttypmod, own.typtypmod), coalesce(collisdeterministic, true),
+        attidentity <> '' OR coalesce((
+            SELECT pg_get_expr(adbin, adrelid) FROM pg_catalog.pg_attrdef
+            WHERE adrelid = attrelid AND adnum = attnum), own.typdefault) LIKE '%nextval(%'
     FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type AS own ON own.oid = atttypid
         JOIN pg_catalog.pg_type AS base ON base.oid = coalesce(nullif(own.typbasetype, 0), own.oid)
         JOIN pg_catalog.pg_namespace AS n ON base.typnamespace = n.oid
@@ -75,6 +81,19 @@ _INDEXES: Final = """
 _TRIGGERS: Final = """
     SELECT tgname FROM pg_catalog.pg_trigger
     WHERE tgrelid = $1::oid AND NOT tgisinternal AND tgenabled <> 'D' ORDER BY tgname"""
+_HAS_RULES: Final = """
+    WITH tables (id) AS (
+        SELECT $1::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree($1::oid))
+    SELECT FROM tables
+    WHERE EXISTS (SELECT FROM pg_catalog.pg_constraint
+            WHERE conrelid = id AND contype NOT IN ('p', 'u', 'n'))
+        OR (SELECT count(*) FROM pg_catalog.pg_index WHERE indrelid = id AND indisunique) > 1
+        OR EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = id)
+        OR EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE ev_class = id)
+        OR EXISTS (SELECT FROM pg_catalog.pg_attribute
+                JOIN pg_catalog.pg_type AS own ON own.oid = atttypid
+            WHERE attrelid = id AND (typtype = 'd' OR attgenerated <> ''))"""
+"""Both ends of a foreign key have triggers. A domain may have a check."""
 _REFERENCES: Final = """
     SELECT (SELECT json_build_array(nspname, relname) FROM pg_catalog.pg_class AS c
             JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid WHERE c.oid = conrelid),
@@ -109,13 +128,20 @@ _LARGEST_EXPONENT: Final = 1000
 
 
 class PostgreSQL:
-    """A database in which statements `run`. `path` returns its search path."""
+    """A database in which statements `run`. `path` returns its search path.
+
+    A table must be the one that the `application` finds.
+    """
 
     has_exact_sums = True
+    has_exact_decimals = True
 
-    def __init__(self, run: Run, path: Callable[[], Sequence[str]]) -> None:
+    def __init__(
+        self, run: Run, path: Callable[[], Sequence[str]], application: ApplicationSession
+    ) -> None:
         self.run = run
         self._path = path
+        self._application = application
         self._transformer = Transformer()
 
     def describe(self, model: Model) -> StoredTable:
@@ -125,7 +151,8 @@ class PostgreSQL:
         if not found:
             raise Misfit(
                 f"the database has no table {model.table} in the schema {' or '.join(path)}; "
-                "run the application's migrations, or correct the database"
+                "run the application's migrations, or correct the database or the search path in "
+                "its URL"
             )
         [(number, schema, name, is_plain)] = found
         if is_plain != "t":
@@ -133,9 +160,11 @@ class PostgreSQL:
                 f"{name} is a view or has tables that inherit from it, so no index keeps its keys "
                 "apart; map a plain or a partitioned table"
             )
+        [[(own,)]] = self.run([(location(_qualified(schema, model.table)), ())])
+        self._application.check(model, own)
         check_tables(self.run, schema, [model.table])
-        columns, indexes, triggers = self.run(
-            [(text, [number]) for text in (_COLUMNS, _INDEXES, _TRIGGERS)]
+        columns, indexes, triggers, rules = self.run(
+            [(text, [number]) for text in (_COLUMNS, _INDEXES, _TRIGGERS, _HAS_RULES)]
         )
         parts = [(is_unique == "t", json.loads(names)) for is_unique, names in indexes]
         return StoredTable(
@@ -145,6 +174,7 @@ class PostgreSQL:
             unique=[names for is_unique, names in parts if is_unique],
             indexed=frozenset(names[0] for _, names in parts),
             triggers=[trigger for (trigger,) in triggers],
+            has_rules=bool(rules),
         )
 
     def references(self) -> list[Reference]:
@@ -193,6 +223,19 @@ class PostgreSQL:
             return places <= digits and number.adjusted() >= digits - places
         return False
 
+    def rewritten(self, column: StoredColumn, values: Sequence[Wire]) -> Sequence[Wire]:
+        """Return the texts in which a later read would return some that `store` has accepted.
+
+        `store` compares a column with the value after its cast, which may already round. Only the
+        casts to the types that compare exactly are known to keep what psycopg reads back.
+        """
+        if column.compares_exactly:
+            return values
+        numbered = "jsonb_array_elements($1::jsonb) WITH ORDINALITY AS given (parts, position)"
+        query = f"SELECT concat({_given(0, column)}) FROM {numbered} ORDER BY position"
+        [result] = self.run([_with_rows(query, [(value,) for value in values])])
+        return [text for (text,) in result]
+
     def selected(self, column: StoredColumn) -> str:
         """Return the SQL for a column. A mark tells the empty text from NULL."""
         name = self.compared(column)
@@ -214,30 +257,47 @@ class PostgreSQL:
         """Return the SQL for a constant."""
         return literal(value)
 
-    def lower_bound(self, value: Wire, kind: Kind) -> Wire:
+    def lower_bound(self, value: Wire, kind: Kind, places: int) -> Wire:
         """Return a value as it is, since the server compares values and not their forms."""
         return value
+
+    def finds_equal(self, field: Field) -> bool:
+        """Return True, for the same reason."""
+        return True
+
+    def check_form(self, value: Wire, found: Any, kind: Kind, places: int) -> None:
+        """Accept any form, since the server has written it."""
+
+    def has_other_form(self, column: StoredColumn, kind: Kind, places: int) -> str | None:
+        """Return None, for the same reason."""
+        return None
 
     def number(self, column: StoredColumn, kind: Kind, places: int) -> str:
         """Return the SQL for the spec's integer in a column, on which sums never overflow."""
         if kind is Kind.TIMESTAMP:
-            return f"round(extract(epoch FROM {self.milliseconds(column)}) * 1000)::numeric"
+            return f"round(extract(epoch FROM {self.sorted(column, kind, 0)}) * 1000)::numeric"
         return f"{self.compared(column)}::numeric * {10**places}"
 
-    def milliseconds(self, column: StoredColumn) -> str:
-        """Return SQL that sorts as the whole milliseconds of a timestamp do."""
-        return f"date_trunc('milliseconds', {self.compared(column)})"
+    def sorted(self, column: StoredColumn, kind: Kind, places: int) -> str:
+        """Return SQL that sorts as the spec's integer in a column does, with the same ties."""
+        name = self.compared(column)
+        return f"date_trunc('milliseconds', {name})" if kind is Kind.TIMESTAMP else name
 
-    def store(self, batches: Sequence[Batch], expected: Sequence[Expected]) -> list[Statement]:
+    def store(self, steps: Sequence[Step]) -> list[Statement]:
         """Return the statements that write rows, and then compare the tables with them."""
-        return [
-            (_GIVE_WAY, ()),
-            *(_with_rows(_writing(batch), batch.rows) for batch in batches),
-            # Deferred constraints and triggers would otherwise run outside the block.
-            ("SET CONSTRAINTS ALL IMMEDIATE", ()),
-            *(_with_rows(_comparing(one), one.rows) for one in expected if one.rows),
-            *(_with_rows(_missing(one), one.gone) for one in expected if one.gone),
-        ]
+        return [(_GIVE_WAY, ()), *(statement for step in steps for statement in _storing(step))]
+
+
+def _storing(step: Step) -> list[Statement]:
+    """Deferred constraints and triggers run at the end of each step, and so inside the block."""
+    batches, expected = step
+    return [
+        ("SET CONSTRAINTS ALL DEFERRED", ()),
+        *(_with_rows(_writing(batch), batch.rows) for batch in batches),
+        ("SET CONSTRAINTS ALL IMMEDIATE", ()),
+        *(_with_rows(_comparing(one), one.rows) for one in expected if one.rows),
+        *(_with_rows(_missing(one), one.gone) for one in expected if one.gone),
+    ]
 
 
 def _qualified(schema: str, table: str) -> str:
@@ -255,8 +315,10 @@ def _built_in(code: int) -> str:
 
 
 def _column(table: str, row: Sequence[str]) -> StoredColumn:
-    name, type_, nullable, default, generated, code, is_enum, cast, modifier, deterministic = row
+    name, type_, nullable, default, generated, code, labels, cast, *rest = row
+    modifier, deterministic, numbered = rest
     built_in = _built_in(int(code))
+    is_rounded = built_in in ("timestamp", "timestamptz") and int(modifier) >= 0
     return StoredColumn(
         name=name,
         label=f"{table}.{name}",
@@ -264,11 +326,14 @@ def _column(table: str, row: Sequence[str]) -> StoredColumn:
         is_nullable=nullable == "t",
         has_default=default == "t",
         is_generated=generated == "t",
-        compares_exactly=is_enum == "t" or (built_in in _EXACT and deterministic == "t"),
+        is_numbered=numbered == "t",
+        fraction_digits=int(modifier) if is_rounded else None,
+        compares_exactly=bool(labels) or (built_in in _EXACT and deterministic == "t"),
         kinds=_KINDS.get(built_in, ()),
         type_code=int(code),
         cast="pg_catalog.int8" if built_in in _BITS else cast,
         modifier=int(modifier),
+        labels=frozenset(json.loads(labels)) if labels else None,
     )
 
 
@@ -284,6 +349,18 @@ def _given(position: int, column: StoredColumn) -> str:
     return f"(given.parts ->> {position})::{column.cast}"
 
 
+def _in_local_time(position: int, column: StoredColumn) -> str:
+    """A default may have an offset, which the cast of a text would drop.
+
+    The application's driver sends it as a `timestamptz`, which the session's time zone converts.
+    """
+    text = f"(given.parts ->> {position})"
+    return (
+        f"CASE WHEN {text} ~ ':[0-9.]+[+-][0-9]' THEN {text}::timestamptz::{column.cast} "
+        f"ELSE {_given(position, column)} END"
+    )
+
+
 def _has_key(key: Sequence[StoredColumn]) -> str:
     return " AND ".join(f"t.{quoted(one.name)} = {_given(at, one)}" for at, one in enumerate(key))
 
@@ -297,6 +374,9 @@ def _writing(batch: Batch) -> str:
     if batch.action is Action.UPDATE:
         changes = ", ".join(f"{quoted(one.name)} = {values[one.name]}" for one in batch.columns)
         return f"UPDATE {table} AS t SET {changes} FROM {_GIVEN} WHERE {_has_key(batch.key)}"
+    for at, column in enumerate(batch.columns, len(batch.key)):
+        if _type_name(column) in ("timestamp", "date"):
+            values[column.name] = _in_local_time(at, column)
     values |= batch.expressions
     key = ", ".join(quoted(column.name) for column in batch.key)
     # If another transaction has just inserted the key, this clause makes that a serialization
