@@ -402,3 +402,32 @@ def test_a_search_passes_over_null_in_a_column_that_it_only_sorts(url):
     assert answers(tables, ("least",)) == ["b"]
     sql(url, "DELETE FROM items WHERE id = 'b'")
     assert answers(tables, ("least",)) == [None]
+
+
+# --- triggers ---
+
+
+@pytest.mark.ci
+def test_any_error_of_a_trigger_refuses_only_its_call(postgresql):
+    codes = ["23514", "45000", "42501", "42P01", "P0004"]
+    tables = items(
+        postgresql,
+        ITEMS,
+        """CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            RAISE 'no stock for %', NEW.id USING ERRCODE = left(NEW.id, 5); END $$""",
+        "CREATE TRIGGER refuse AFTER INSERT ON items FOR EACH ROW WHEN (NEW.stock < 0) "
+        "EXECUTE FUNCTION refuse()",
+    )
+    calls = [("add", code + SECRET, -1) for code in codes]
+    *refusals, answer = outcomes(tables, *calls, ("add", "a", 1))
+    assert answer == 1
+    for code, refused in zip(codes, refusals, strict=True):
+        assert (type(refused), refused.detail) == (CallRefused, f"no stock for {code}{SECRET}")
+        assert code in str(refused)
+        assert SECRET not in str(refused)
+
+
+def test_a_failing_statement_in_a_trigger_refuses_only_its_call(sqlite):
+    trigger = "CREATE TRIGGER parse AFTER INSERT ON items BEGIN SELECT json(NEW.id); END"
+    tables = items(sqlite, ITEMS, trigger)
+    assert answers(tables, ("add", "{", 1), ("add", "{}", 1)) == [REFUSED, 1]

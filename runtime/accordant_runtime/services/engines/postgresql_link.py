@@ -6,6 +6,7 @@ that hangs. postgresql_script.py says why statements travel as they do.
 
 from __future__ import annotations
 
+import json
 import math
 import selectors
 from collections.abc import Sequence
@@ -22,7 +23,6 @@ from accordant_runtime.services.engines.postgresql_script import (
     CHECK,
     CONFLICTS,
     LOCK_TIMEOUT,
-    NOT_AS_WRITTEN,
     OVERLAPPED,
     REFUSED,
     VERIFY,
@@ -54,7 +54,7 @@ _ADVICE: Final = {
     "42P01": "correct the URL, or restore the service's tables",
     "42P07": "it does not belong to this state; drop it, or use another schema or database",
 }
-_CONSTRAINTS: Final = ("23001", "23502", "23503", "23505", "23514", "23P01")
+_NOT_NULL: Final = "23502"
 _OF_DATA: Final = ("22", "23", "54", "42601")
 """Some types report a text that they cannot parse as a syntax error."""
 _KEPT_SCRIPTS: Final = 256
@@ -298,13 +298,18 @@ class Link:
 
 
 def _violation(report: str) -> Violation:
-    """The server's own messages about constraints have no values. Any other may have some."""
-    code, _, message = report.removeprefix(REFUSED).partition(" ")
-    if code == NOT_AS_WRITTEN or code in _CONSTRAINTS:
-        return Violation(one_line(message))
-    return Violation(
-        f"a column or a trigger has refused a row (SQLSTATE {code})", one_line(message)
-    )
+    """Only names are repeated, since a trigger may put values into a message with any code."""
+    problem, code, table, column, constraint, message = json.loads(report.removeprefix(REFUSED))
+    if problem is not None:
+        return Violation(problem)
+    reason = "a column or a trigger has refused a row"
+    if constraint:
+        reason = f"a row violates the constraint {constraint}{f' of {table}' if table else ''}"
+    elif code == _NOT_NULL and column:
+        reason = f"a row violates the constraint NOT NULL of {table}.{column}"
+    elif code == _DENIED:
+        reason = "a trigger has refused a row, or the user lacks a right to write it"
+    return Violation(f"{reason} (SQLSTATE {code})", one_line(message))
 
 
 def one_line(text: str) -> str:

@@ -49,10 +49,8 @@ A commit with such a query writes to the application's tables. Its block also ca
 constraints and triggers raise, since the server would log that with the row's values."""
 
 REFUSED: Final = "refused "
-"""The beginning of the report of such an error. Its code, a space and its message follow."""
-
-NOT_AS_WRITTEN: Final = "23Z00"
-"""The code for the row of a `VERIFY`."""
+"""The beginning of the report of such an error. A JSON array follows: the row of a `VERIFY` or
+null, and the error's code, table, column, constraint and message."""
 
 OVERLAPPED: Final = "the transaction has overlapped another one"
 
@@ -110,23 +108,35 @@ _CATCHING_BLOCK: Final = f"""DO $commit$ {_STEPS}
         PERFORM set_config('{_OUTCOME}', SQLERRM || ' (' || SQLSTATE || ')', true);
     END $commit$"""
 _IS_VERIFY: Final = "/* verify */"
-_REFUSING_BLOCK: Final = f"""DO $commit$ DECLARE step text; problem text; BEGIN
+_IS_OWN: Final = "/* own */"
+"""The mark of a statement after the last `VERIFY`, which writes the service's own tables."""
+_OF_SERVER: Final = "'08', '25', '53', '57', '58', 'XX'"
+"""The classes of errors that say nothing about a row. A trigger may raise any other."""
+_OF_VALUES: Final = "'22', '23', '54'"
+_REFUSING_BLOCK: Final = f"""DO $commit$
+    DECLARE step text; problem text; its_table text; its_column text; its_constraint text; BEGIN
     PERFORM set_config('{_OUTCOME}', '', true);
     FOREACH step IN ARRAY current_setting('accordant.value_1')::text[] LOOP
         IF starts_with(step, '{_IS_VERIFY}') THEN
             EXECUTE step INTO problem;
             IF problem IS NOT NULL THEN
-                RAISE SQLSTATE '{NOT_AS_WRITTEN}' USING MESSAGE = problem;
+                RAISE integrity_constraint_violation;
             END IF;
         ELSE
             EXECUTE step;
         END IF;
     END LOOP;
     EXCEPTION WHEN {" OR ".join(f"SQLSTATE '{code}'" for code in CONFLICTS)} THEN
-        PERFORM set_config('{_OUTCOME}', SQLERRM || ' (' || SQLSTATE || ')', true);
-    WHEN integrity_constraint_violation OR data_exception OR program_limit_exceeded
-        OR plpgsql_error THEN
-        PERFORM set_config('{_OUTCOME}', '{REFUSED}' || SQLSTATE || ' ' || SQLERRM, true);
+        PERFORM set_config('{_OUTCOME}', '{OVERLAPPED} (' || SQLSTATE || ')', true);
+    WHEN OTHERS OR assert_failure THEN
+        IF left(SQLSTATE, 2) IN ({_OF_SERVER})
+            OR starts_with(step, '{_IS_OWN}') AND left(SQLSTATE, 2) NOT IN ({_OF_VALUES}) THEN
+            RAISE;
+        END IF;
+        GET STACKED DIAGNOSTICS
+            its_table = TABLE_NAME, its_column = COLUMN_NAME, its_constraint = CONSTRAINT_NAME;
+        PERFORM set_config('{_OUTCOME}', '{REFUSED}' || json_build_array(
+            problem, SQLSTATE, its_table, its_column, its_constraint, SQLERRM), true);
     END $commit$"""
 
 
@@ -236,11 +246,14 @@ class Script:
         """Return the first setting: the array of the block's statements. The others have values."""
         numbers = count(2)
         steps = []
-        for text, types in forms:
+        verifying = [at for at, (text, _) in enumerate(forms) if text.startswith(VERIFY)]
+        for at, (text, types) in enumerate(forms):
             settings = [(next(numbers), "text[]" if one is list else "text") for one in types]
             step = self._running(text, settings).replace("\\", "\\\\").replace('"', '\\"')
             if text.startswith(VERIFY):
                 step = f"{_IS_VERIFY} {step}"
+            elif verifying and at > verifying[-1]:
+                step = f"{_IS_OWN} {step}"
             steps.append(f'"{_IS_CHECK} {step}"' if text.startswith(CHECK) else f'"{step}"')
         return f"{{{','.join(steps)}}}".encode()
 

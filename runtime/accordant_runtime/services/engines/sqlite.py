@@ -225,10 +225,12 @@ class _SQLite:
             if code == sqlite3.SQLITE_CONSTRAINT:
                 raise Violation(str(error)) from None
             if code in _PERMANENT:
-                raise Unusable(f"{text}; {_INTACT}") from None
+                unusable = Unusable(f"{text}; {_INTACT}")
+                unusable.is_about_statement = code == sqlite3.SQLITE_ERROR
+                raise unusable from None
             failure = Failure(text)
             # Python's own error for a text that is not UTF-8 has no code.
-            failure.is_about_data = code == sqlite3.SQLITE_TOOBIG or (
+            failure.is_about_data = code in (sqlite3.SQLITE_TOOBIG, sqlite3.SQLITE_MISMATCH) or (
                 not code and isinstance(error, sqlite3.OperationalError)
             )
             raise failure from None

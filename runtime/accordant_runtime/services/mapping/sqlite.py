@@ -33,7 +33,13 @@ from accordant_runtime.services.mapping.dialect import (
     quoted,
 )
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
-from accordant_runtime.services.sql.transaction import Result, Statement, Violation
+from accordant_runtime.services.sql.transaction import (
+    Failure,
+    Result,
+    Statement,
+    Unusable,
+    Violation,
+)
 
 PRAGMAS: Final = ("foreign_keys = ON",)
 
@@ -259,9 +265,19 @@ class SQLite:
     def store(self, steps: Sequence[Step]) -> list[Statement]:
         """Write rows, and compare the tables with them. Raises `Violation`."""
         for batches, expected in steps:
-            self.run([statement for batch in batches for statement in self._writing(batch)])
+            self._write(batches)
             self._compare(expected)
         return []
+
+    def _write(self, batches: Sequence[Batch]) -> None:
+        """An error in a trigger or a check, such as malformed JSON, must not stop the node."""
+        try:
+            self.run([statement for batch in batches for statement in self._writing(batch)])
+        except Failure as error:
+            if error.is_about_data or (isinstance(error, Unusable) and error.is_about_statement):
+                reason = str(error).rpartition("; ")[0] or str(error)  # without advice on the file
+                raise Violation("a column or a trigger has refused a row", reason) from None
+            raise
 
     def _compare(self, expected: Sequence[Expected]) -> None:
         for table, key, columns, rows, gone in expected:

@@ -60,7 +60,9 @@ class Conflict(Failure):
 
 
 class Unusable(Failure):
-    """Trying again will not help."""
+    """Trying again will not help. If it `is_about_statement`, the database itself is intact."""
+
+    is_about_statement = False
 
 
 class Unreadable(Unusable):
