@@ -431,3 +431,24 @@ def test_a_failing_statement_in_a_trigger_refuses_only_its_call(sqlite):
     trigger = "CREATE TRIGGER parse AFTER INSERT ON items BEGIN SELECT json(NEW.id); END"
     tables = items(sqlite, ITEMS, trigger)
     assert answers(tables, ("add", "{", 1), ("add", "{}", 1)) == [REFUSED, 1]
+
+
+def test_a_trigger_keeps_its_own_conflict_clause(sqlite):
+    tables = items(
+        sqlite,
+        ITEMS,
+        "CREATE TABLE dirty (id text PRIMARY KEY)",
+        "INSERT INTO dirty VALUES ('a')",
+        *(
+            f"CREATE TRIGGER on_{event} AFTER {event} ON items "
+            "BEGIN INSERT OR IGNORE INTO dirty VALUES (NEW.id); END"
+            for event in ("insert", "update")
+        ),
+    )
+    assert answers(tables, ("add", "a", 1), ("add", "a", 1)) == [1, 2]
+
+
+def test_a_tables_conflict_clause_deletes_no_other_row(sqlite):
+    table = table_of(sqlite, "stock int UNIQUE ON CONFLICT REPLACE", "('a', 1)")
+    assert answers(Tables(sqlite, stock=Rows(table)), ("add", "b", 1)) == [REFUSED]
+    assert sql(sqlite, "SELECT * FROM items") == [("a", 1)]

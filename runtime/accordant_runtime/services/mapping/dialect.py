@@ -65,7 +65,8 @@ class StoredTable:
     `unique` has the columns of each index that rules out equal keys. `indexed` are the columns with
     which some index begins. It `has_rules` if a constraint besides NOT NULL and its only unique
     index, or a trigger, may refuse a write. `checked_at_commit` are its columns at either end of a
-    foreign key that nothing but the commit can check. It `is_referenced` if one leads to it.
+    foreign key that nothing but the commit can check. It `is_referenced` if one leads to it. It
+    `resolves_conflicts` if a constraint may replace or skip rows instead of refusing them.
     """
 
     name: str
@@ -77,6 +78,7 @@ class StoredTable:
     has_rules: bool
     checked_at_commit: frozenset[str] = frozenset()
     is_referenced: bool = False
+    resolves_conflicts: bool = False
 
 
 class Action(Enum):

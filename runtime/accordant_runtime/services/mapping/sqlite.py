@@ -141,6 +141,7 @@ class SQLite:
             has_rules=bool(has_checks or triggers or links or len(unique) > 1),
             checked_at_commit=frozenset(linked),
             is_referenced=bool(referenced),
+            resolves_conflicts=_mentions(definition, "CONFLICT"),
         )
 
     def references(self) -> list[Reference]:
@@ -297,19 +298,23 @@ class SQLite:
         return " AND ".join(f"{self.compared(one)} = ?{at}" for at, one in enumerate(key, 1))
 
     def _writing(self, batch: Batch) -> list[Statement]:
-        """`OR ABORT` overrides a table's `ON CONFLICT REPLACE`, which would delete other rows."""
+        """`OR ABORT` overrides a table's `ON CONFLICT REPLACE`, which would delete other rows.
+
+        But it also overrides the clauses in triggers, so no other table gets it.
+        """
+        policy = " OR ABORT" if batch.table.resolves_conflicts else ""
         table = batch.table.sql
         everything = enumerate((*batch.key, *batch.columns), 1)
         values = {column.name: f"?{at}" for at, column in everything}
         if batch.action is Action.INSERT:
             values |= {name: f"({text})" for name, text in batch.expressions.items()}
             names = ", ".join(map(quoted, values))
-            text = f"INSERT OR ABORT INTO {table} ({names}) VALUES ({', '.join(values.values())})"
+            text = f"INSERT{policy} INTO {table} ({names}) VALUES ({', '.join(values.values())})"
             return [(text, [list(column) for column in zip(*batch.rows, strict=True)])]
         text = f"DELETE FROM {table} AS t"
         if batch.action is Action.UPDATE:
             changes = ", ".join(f"{quoted(one.name)} = {values[one.name]}" for one in batch.columns)
-            text = f"UPDATE OR ABORT {table} AS t SET {changes}"
+            text = f"UPDATE{policy} {table} AS t SET {changes}"
         return [(f"{text} WHERE {self._has_key(batch.key)}", row) for row in batch.rows]
 
 
