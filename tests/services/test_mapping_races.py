@@ -202,6 +202,34 @@ def test_a_row_that_the_caller_has_locked_holds_up_no_other_call(service, url, m
     assert sql(url, "SELECT quantity FROM stock") == [(8,)]
 
 
+def test_many_calls_for_a_locked_row_wait_for_it_only_once(service, url, monkeypatch):
+    async def main():
+        async with opened(service, created_stock(url)) as connection:
+            sql(url, RESET)
+            database = connection._inner._database
+            run = database.run
+
+            def noting(statements):
+                waits.extend(text for text, _ in statements if "'50ms'" in text)
+                return run(statements)
+
+            database.run = noting
+            with closing(application(url)) as caller, caller.transaction():
+                caller.execute("UPDATE stock SET quantity = 10")
+                calls = (connection.call("restock", ("lamp", f"d{n}", 1)) for n in range(20))
+                waiting = asyncio.gather(*calls)
+                await asyncio.sleep(0)
+                assert await connection.call("confirm", ("o1",))
+            await waiting
+
+    waits = []
+    monkeypatch.setattr(mapped, "LOCK_PATIENCE", 600)
+    monkeypatch.setattr(mapped, "_IMPATIENCE", 600)
+    asyncio.run(main())
+    assert len(waits) == 1
+    assert sql(url, "SELECT quantity FROM stock") == [(30,)]
+
+
 def test_a_deadlock_with_the_application_does_not_end_its_transaction(service, url, monkeypatch):
     """`release` writes the hold and then the stock, and the application does the opposite."""
 

@@ -17,6 +17,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
 from typing import Any, Final, cast
 
@@ -74,6 +75,9 @@ LOCK_PATIENCE = 3.0
 
 _FIRST_PAUSE: Final = 0.02
 _LONGEST_PAUSE: Final = 0.5
+_IMPATIENCE: Final = 1.0
+"""For so many seconds after a wait for a row was in vain, no transaction waits for one. Otherwise
+the thread would wait again for each call that wants the row."""
 
 
 class _RowLocked(Unknown):
@@ -95,6 +99,7 @@ class MappedConnection:
         caller: Caller,
     ) -> None:
         self.instance = caller.instance
+        self._retrying = asyncio.Lock()
         self._compared = compared = Compared(declaration.module, [declaration.name])
         self._spellings = compared.spellings(compared.held_by(declaration.code()))
         operations = declaration.operations.items()
@@ -124,12 +129,15 @@ class MappedConnection:
             )
         deadline = time.monotonic() + LOCK_PATIENCE
         pause = _FIRST_PAUSE
+        turn: AbstractAsyncContextManager[object] = nullcontext()
         while True:
             try:
-                return await self._inner.call(operation, arguments)
+                async with turn:
+                    return await self._inner.call(operation, arguments)
             except _RowLocked:
                 if time.monotonic() >= deadline:
                     raise
+            turn = self._retrying  # so that other calls queue behind only one of those that wait
             await asyncio.sleep(pause)
             pause = min(2 * pause, _LONGEST_PAUSE)
 
@@ -167,6 +175,8 @@ class _Transactions(DatabaseConnection):
         self._translators: dict[int, Translator] = {}
         self._changes: RowChanges | None = None
         self._contention = Contention()
+        self._waits_from = 0.0
+        self._has_waited = False
         super().__init__(declaration, database, caller, tables.variables)
 
     def log_notices(self) -> None:
@@ -304,13 +314,21 @@ class _Transactions(DatabaseConnection):
         self._changes = None  # which would keep all rows that were read
         if not steps:
             return draft
-        return Draft(draft.value, [*self._dialect.store(steps), *draft.statements])
+        self._has_waited = time.monotonic() >= self._waits_from
+        writes = self._dialect.store(steps, waits=self._has_waited)
+        return Draft(draft.value, [*writes, *draft.statements])
+
+    def _note_lock(self, error: Violation) -> None:
+        """Only a real wait counts, so the brief locks of other nodes never prolong impatience."""
+        if isinstance(error, Locked) and self._has_waited:
+            self._waits_from = time.monotonic() + _IMPATIENCE
 
     def _run_calls(self, calls: Sequence[QueuedCall]) -> Answers:
         """A single call is tried again too, since a race can violate a unique index once."""
         try:
             return self._commit(partial(self._transact, calls))
-        except Violation:
+        except Violation as error:
+            self._note_lock(error)
             for call in calls:
                 self._answer(self._run_alone(call))
             return []
@@ -323,6 +341,7 @@ class _Transactions(DatabaseConnection):
         try:
             return self._commit(lambda _: self._transact([call], again=True))
         except Locked as error:
+            self._note_lock(error)
             outcome = _RowLocked(
                 f"{name}: {error}. If that is the caller's own, as under Django's "
                 "ATOMIC_REQUESTS, make the call outside it"

@@ -182,10 +182,11 @@ class Dialect(Protocol):
     def sorted(self, column: StoredColumn, kind: Kind, places: int) -> str:
         """Return SQL that sorts as the spec's integer in a column does, with the same ties."""
 
-    def store(self, steps: Sequence[Step]) -> list[Statement]:
+    def store(self, steps: Sequence[Step], *, waits: bool) -> list[Statement]:
         """Write rows, or return the statements that do so with the commit.
 
-        Either raises `Violation` unless the tables are as expected after each step.
+        Either raises `Violation` unless the tables are as expected after each step. It raises
+        `Locked` at once for a locked row, unless it `waits` a moment.
         """
 
 

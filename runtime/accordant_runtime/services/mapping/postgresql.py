@@ -50,6 +50,8 @@ _GIVE_WAY: Final = "SET LOCAL lock_timeout = '50ms'"
 """Our writes may deadlock with the application's. We give up long before the server looks for that,
 since it might end the other transaction."""
 
+_GIVE_WAY_AT_ONCE: Final = "SET LOCAL lock_timeout = '1ms'"
+
 _TABLE: Final = """
     SELECT c.oid, nspname, c.oid::regclass::text,
         relkind = 'p' OR relkind = 'r' AND NOT EXISTS (
@@ -283,9 +285,10 @@ class PostgreSQL:
         name = self.compared(column)
         return f"date_trunc('milliseconds', {name})" if kind is Kind.TIMESTAMP else name
 
-    def store(self, steps: Sequence[Step]) -> list[Statement]:
+    def store(self, steps: Sequence[Step], *, waits: bool) -> list[Statement]:
         """Return the statements that write rows, and then compare the tables with them."""
-        return [(_GIVE_WAY, ()), *(statement for step in steps for statement in _storing(step))]
+        limit = _GIVE_WAY if waits else _GIVE_WAY_AT_ONCE
+        return [(limit, ()), *(statement for step in steps for statement in _storing(step))]
 
 
 def _storing(step: Step) -> list[Statement]:

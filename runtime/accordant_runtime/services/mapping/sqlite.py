@@ -263,7 +263,7 @@ class SQLite:
             return f"substr({name} || '.000', 1, length('2000-01-01 00:00:00.000'))"
         return f"round({name} * 1e{places})" if kind is Kind.DECIMAL else self.compared(column)
 
-    def store(self, steps: Sequence[Step]) -> list[Statement]:
+    def store(self, steps: Sequence[Step], *, waits: bool) -> list[Statement]:
         """Write rows, and compare the tables with them. Raises `Violation`."""
         for batches, expected in steps:
             self._write(batches)
