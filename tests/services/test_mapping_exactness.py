@@ -10,7 +10,7 @@ from uuid import UUID
 
 import pytest
 import sqlalchemy as sa
-from accordant_runtime import Converted, Rows, Tables
+from accordant_runtime import Converted, Rows, Tables, start
 from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import CallRefused, ServiceError
 from sqlalchemy.ext.asyncio import create_async_engine
@@ -452,3 +452,31 @@ def test_a_tables_conflict_clause_deletes_no_other_row(sqlite):
     table = table_of(sqlite, "stock int UNIQUE ON CONFLICT REPLACE", "('a', 1)")
     assert answers(Tables(sqlite, stock=Rows(table)), ("add", "b", 1)) == [REFUSED]
     assert sql(sqlite, "SELECT * FROM items") == [("a", 1)]
+
+
+# --- tasks ---
+
+TWICE = """\
+protocol Twice
+opaque Key
+request Both(key: Key)
+output Done(key: Key)
+service Store:
+    stock: map Key to int
+    operation take(key: Key, n: int):
+        stock[key] -= n
+role Front:
+    async on request Both(key) by key:
+        try: await Store.take(key, 1)
+        except Unknown: pass
+        try: await Store.take(key, 2)
+        except Unknown: pass
+        output Done(key)
+"""
+
+
+def test_two_different_refused_calls_are_no_repetition(sqlite):
+    module = service_in(built(TWICE)).module
+    tables = Tables(sqlite, stock=Rows(table_of(sqlite, "stock int CHECK (stock >= 0)")))
+    with start(module, role="Front", services={"Store": tables}) as front:
+        assert front.call(module.Both("a"), module.Done, timeout=30) == module.Done("a")

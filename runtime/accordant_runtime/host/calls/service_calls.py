@@ -75,6 +75,8 @@ _LONGEST_WAIT: Final = 1.0
 _LOG_EVERY: Final = 1.0
 _SAVE_EVERY: Final = 5.0
 _REFUSED_WAIT: Final = 60.0
+_MOST_REFUSED: Final = 100
+"""After so many refusals a task counts as repeating a call, even if its arguments change."""
 _FAILING_AFTER: Final = 10.0
 
 
@@ -104,7 +106,7 @@ class ServiceCalls:
         self._unanswered: dict[str, tuple[float, float]] = {}  # the first and last unknown outcome
         self.places: dict[str, tuple[object, Path]] = {}
         """Where each service of the role runs, and the directory from which a path starts."""
-        self._refused: set[Task] = set()  # those that no request has started
+        self._refused: dict[Task, list[Call]] = {}  # of the tasks that no request has started
         self._older_states: dict[str, int] = {}
         self._seen: SeenStates | None = None
         self._saving: asyncio.TimerHandle | None = None
@@ -382,7 +384,7 @@ class ServiceCalls:
                 self._waits.pop(label, None)
                 self._unanswered.pop(label, None)
                 if self._refused:
-                    self._refused.discard(call.task)
+                    self._refused.pop(call.task, None)
             except Unknown as error:
                 request, outcome = call.unknown(), "unknown"
                 self._log(call, str(error))
@@ -461,13 +463,12 @@ class ServiceCalls:
             host.logger.error("call too large", call=name, reason=problem)
             kind = "can never run, until the node restarts"
         run = host.callers.tasks.waiting_for(call)
-        if run is None:
-            is_repeated = call.task in self._refused
-            self._refused.add(call.task)
-        else:
-            is_repeated = run.problem is not None
+        earlier = self._refused.setdefault(call.task, []) if run is None else run.refused
+        if run is not None:
             run.problem = problem
-        if is_repeated:
+        if not _is_repetition(call, earlier, error):
+            earlier.append(call)
+        else:
             if run is not None:
                 host.callers.give_up(run, kind)
             await asyncio.sleep(_REFUSED_WAIT)
@@ -552,3 +553,14 @@ class ServiceCalls:
         yield GaugeMetricFamily(
             "accordant_open_calls", "Calls to services that are still under way.", len(self._open)
         )
+
+
+def _is_repetition(call: Call, earlier: list[Call], error: CallTooLarge | CallRefused) -> bool:
+    """Whether a task that had some `earlier` calls refused seems to insist on one.
+
+    Calls that are too large are not told apart, since their arguments are too large to collect.
+    """
+    most = 1 if isinstance(error, CallTooLarge) else _MOST_REFUSED
+    return len(earlier) >= most or any(
+        one.site is call.site and one.arguments == call.arguments for one in earlier
+    )

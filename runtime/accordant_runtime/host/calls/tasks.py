@@ -62,7 +62,8 @@ class Origin:
     outcome no `except` has caught. A module of an earlier compiler does not say which are caught,
     so there it is any call whose unknown outcome was the run's last step. It has `met_outage` once
     it has waited for a service whose latest outcome was unknown. `context` is its caller's, and
-    `adapter_error` the latest exception that an adapter has raised for it.
+    `adapter_error` the latest exception that an adapter has raised for it. `refused` has the
+    different calls that could not be made.
     """
 
     request: Message | None
@@ -70,6 +71,7 @@ class Origin:
     task: Task | None = None
     ended: bool = False
     problem: str | None = None
+    refused: list[Call] = field(default_factory=list)
     ended_by_unknown: str | None = None
     met_outage: bool = False
     context: Context | None = None
