@@ -20,7 +20,7 @@ from tests.servers.postgresql import shared
 from tests.services import test_mapping
 from tests.services.mapped.support import built, opened, service_in, sql
 from tests.services.mapped.with_sqlalchemy import engine_for
-from tests.services.test_mapping import ITEMS, SECRET, SHOP, items, reflected
+from tests.services.test_mapping import ITEMS, SECRET, items, reflected
 
 url = test_mapping.url
 
@@ -173,13 +173,11 @@ def test_a_value_that_its_type_rounds_or_rewrites_is_refused(postgresql):
     for type_, (first, second, *changed) in cases.items():
         sql(postgresql, "DROP TABLE IF EXISTS items")
         tables = Tables(postgresql, kept=Rows(table_of(postgresql, f"kept {type_}")))
-        puts = [("put", "a", pack(value)) for value in (first, second)]
-        assert answers(tables, *puts) == [None, None], type_
-        for value in changed:
-            [refused] = outcomes(tables, ("put", "a", pack(value)))
-            assert type(refused) is CallRefused, value
-            assert SECRET not in str(refused)
-        assert answers(tables, ("get", "a")) == [pack(second)]
+        puts = (("put", "a", pack(value)) for value in (first, second, *changed))
+        one, other, *refusals, kept = outcomes(tables, *puts, ("get", "a"))
+        assert (one, other, kept) == (None, None, pack(second)), type_
+        assert {type(refused) for refused in refusals} == {CallRefused}, type_
+        assert SECRET not in str(refusals)
 
 
 @pytest.mark.ci
@@ -203,13 +201,27 @@ def test_a_text_that_is_not_utf8_refuses_only_its_call(sqlite):
 
 # --- upgrades ---
 
+SMALL = """\
+protocol Small
+opaque Key
+request Add(key: Key)
+service Store:
+    stock: map Key to int
+    operation add(key: Key, n: int): int:
+        stock[key] += n
+        return stock[key]
+role Front:
+    async on request Add(key) by key:
+        await Store.add(key, 1)
+"""
+
 
 @pytest.mark.parametrize("change", ["added", "removed"])
 def test_versions_that_share_rows_unknowingly_do_not_run_together(sqlite, change):
     rows = Rows(table_of(sqlite, "stock int NOT NULL DEFAULT 0, most int NOT NULL DEFAULT 0"))
-    more = SHOP.replace("    total: int", "    total: int\n    most: map Key to int = 5")
+    more = SMALL.replace("    operation", "    most: map Key to int = 5\n    operation")
     more = more.replace("return stock[key]", "return stock[key] + 0 * most[key]")
-    versions = [(SHOP, Tables(sqlite, stock=rows)), (more, Tables(sqlite, stock=rows, most=rows))]
+    versions = [(SMALL, Tables(sqlite, stock=rows)), (more, Tables(sqlite, stock=rows, most=rows))]
     (old, old_tables), (new, new_tables) = versions if change == "added" else versions[::-1]
 
     async def main():
