@@ -10,7 +10,7 @@ from uuid import UUID
 
 import pytest
 import sqlalchemy as sa
-from accordant_runtime import Converted, Rows, Tables
+from accordant_runtime import Converted, Rows, Tables, start
 from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import CallRefused, ServiceError
 from sqlalchemy.ext.asyncio import create_async_engine
@@ -20,7 +20,7 @@ from tests.servers.postgresql import shared
 from tests.services import test_mapping
 from tests.services.mapped.support import built, opened, service_in, sql
 from tests.services.mapped.with_sqlalchemy import engine_for
-from tests.services.test_mapping import ITEMS, SECRET, SHOP, items, reflected
+from tests.services.test_mapping import ITEMS, SECRET, items, reflected
 
 url = test_mapping.url
 
@@ -173,13 +173,11 @@ def test_a_value_that_its_type_rounds_or_rewrites_is_refused(postgresql):
     for type_, (first, second, *changed) in cases.items():
         sql(postgresql, "DROP TABLE IF EXISTS items")
         tables = Tables(postgresql, kept=Rows(table_of(postgresql, f"kept {type_}")))
-        puts = [("put", "a", pack(value)) for value in (first, second)]
-        assert answers(tables, *puts) == [None, None], type_
-        for value in changed:
-            [refused] = outcomes(tables, ("put", "a", pack(value)))
-            assert type(refused) is CallRefused, value
-            assert SECRET not in str(refused)
-        assert answers(tables, ("get", "a")) == [pack(second)]
+        puts = (("put", "a", pack(value)) for value in (first, second, *changed))
+        one, other, *refusals, kept = outcomes(tables, *puts, ("get", "a"))
+        assert (one, other, kept) == (None, None, pack(second)), type_
+        assert {type(refused) for refused in refusals} == {CallRefused}, type_
+        assert SECRET not in str(refusals)
 
 
 @pytest.mark.ci
@@ -203,13 +201,27 @@ def test_a_text_that_is_not_utf8_refuses_only_its_call(sqlite):
 
 # --- upgrades ---
 
+SMALL = """\
+protocol Small
+opaque Key
+request Add(key: Key)
+service Store:
+    stock: map Key to int
+    operation add(key: Key, n: int): int:
+        stock[key] += n
+        return stock[key]
+role Front:
+    async on request Add(key) by key:
+        await Store.add(key, 1)
+"""
+
 
 @pytest.mark.parametrize("change", ["added", "removed"])
 def test_versions_that_share_rows_unknowingly_do_not_run_together(sqlite, change):
     rows = Rows(table_of(sqlite, "stock int NOT NULL DEFAULT 0, most int NOT NULL DEFAULT 0"))
-    more = SHOP.replace("    total: int", "    total: int\n    most: map Key to int = 5")
+    more = SMALL.replace("    operation", "    most: map Key to int = 5\n    operation")
     more = more.replace("return stock[key]", "return stock[key] + 0 * most[key]")
-    versions = [(SHOP, Tables(sqlite, stock=rows)), (more, Tables(sqlite, stock=rows, most=rows))]
+    versions = [(SMALL, Tables(sqlite, stock=rows)), (more, Tables(sqlite, stock=rows, most=rows))]
     (old, old_tables), (new, new_tables) = versions if change == "added" else versions[::-1]
 
     async def main():
@@ -402,3 +414,81 @@ def test_a_search_passes_over_null_in_a_column_that_it_only_sorts(url):
     assert answers(tables, ("least",)) == ["b"]
     sql(url, "DELETE FROM items WHERE id = 'b'")
     assert answers(tables, ("least",)) == [None]
+
+
+# --- triggers ---
+
+
+@pytest.mark.ci
+def test_any_error_of_a_trigger_refuses_only_its_call(postgresql):
+    codes = ["23514", "45000", "42501", "42P01", "P0004"]
+    tables = items(
+        postgresql,
+        ITEMS,
+        """CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            RAISE 'no stock for %', NEW.id USING ERRCODE = left(NEW.id, 5); END $$""",
+        "CREATE TRIGGER refuse AFTER INSERT ON items FOR EACH ROW WHEN (NEW.stock < 0) "
+        "EXECUTE FUNCTION refuse()",
+    )
+    calls = [("add", code + SECRET, -1) for code in codes]
+    *refusals, answer = outcomes(tables, *calls, ("add", "a", 1))
+    assert answer == 1
+    for code, refused in zip(codes, refusals, strict=True):
+        assert (type(refused), refused.detail) == (CallRefused, f"no stock for {code}{SECRET}")
+        assert code in str(refused)
+        assert SECRET not in str(refused)
+
+
+def test_a_failing_statement_in_a_trigger_refuses_only_its_call(sqlite):
+    trigger = "CREATE TRIGGER parse AFTER INSERT ON items BEGIN SELECT json(NEW.id); END"
+    tables = items(sqlite, ITEMS, trigger)
+    assert answers(tables, ("add", "{", 1), ("add", "{}", 1)) == [REFUSED, 1]
+
+
+def test_a_trigger_keeps_its_own_conflict_clause(sqlite):
+    tables = items(
+        sqlite,
+        ITEMS,
+        "CREATE TABLE dirty (id text PRIMARY KEY)",
+        "INSERT INTO dirty VALUES ('a')",
+        *(
+            f"CREATE TRIGGER on_{event} AFTER {event} ON items "
+            "BEGIN INSERT OR IGNORE INTO dirty VALUES (NEW.id); END"
+            for event in ("insert", "update")
+        ),
+    )
+    assert answers(tables, ("add", "a", 1), ("add", "a", 1)) == [1, 2]
+
+
+def test_a_tables_conflict_clause_deletes_no_other_row(sqlite):
+    table = table_of(sqlite, "stock int UNIQUE ON CONFLICT REPLACE", "('a', 1)")
+    assert answers(Tables(sqlite, stock=Rows(table)), ("add", "b", 1)) == [REFUSED]
+    assert sql(sqlite, "SELECT * FROM items") == [("a", 1)]
+
+
+# --- tasks ---
+
+TWICE = """\
+protocol Twice
+opaque Key
+request Both(key: Key)
+output Done(key: Key)
+service Store:
+    stock: map Key to int
+    operation take(key: Key, n: int):
+        stock[key] -= n
+role Front:
+    async on request Both(key) by key:
+        try: await Store.take(key, 1)
+        except Unknown: pass
+        try: await Store.take(key, 2)
+        except Unknown: pass
+        output Done(key)
+"""
+
+
+def test_two_different_refused_calls_are_no_repetition(sqlite):
+    module = service_in(built(TWICE)).module
+    tables = Tables(sqlite, stock=Rows(table_of(sqlite, "stock int CHECK (stock >= 0)")))
+    with start(module, role="Front", services={"Store": tables}) as front:
+        assert front.call(module.Both("a"), module.Done, timeout=30) == module.Done("a")

@@ -33,7 +33,13 @@ from accordant_runtime.services.mapping.dialect import (
     quoted,
 )
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
-from accordant_runtime.services.sql.transaction import Result, Statement, Violation
+from accordant_runtime.services.sql.transaction import (
+    Failure,
+    Result,
+    Statement,
+    Unusable,
+    Violation,
+)
 
 PRAGMAS: Final = ("foreign_keys = ON",)
 
@@ -135,6 +141,7 @@ class SQLite:
             has_rules=bool(has_checks or triggers or links or len(unique) > 1),
             checked_at_commit=frozenset(linked),
             is_referenced=bool(referenced),
+            resolves_conflicts=_mentions(definition, "CONFLICT"),
         )
 
     def references(self) -> list[Reference]:
@@ -256,12 +263,22 @@ class SQLite:
             return f"substr({name} || '.000', 1, length('2000-01-01 00:00:00.000'))"
         return f"round({name} * 1e{places})" if kind is Kind.DECIMAL else self.compared(column)
 
-    def store(self, steps: Sequence[Step]) -> list[Statement]:
+    def store(self, steps: Sequence[Step], *, waits: bool) -> list[Statement]:
         """Write rows, and compare the tables with them. Raises `Violation`."""
         for batches, expected in steps:
-            self.run([statement for batch in batches for statement in self._writing(batch)])
+            self._write(batches)
             self._compare(expected)
         return []
+
+    def _write(self, batches: Sequence[Batch]) -> None:
+        """An error in a trigger or a check, such as malformed JSON, must not stop the node."""
+        try:
+            self.run([statement for batch in batches for statement in self._writing(batch)])
+        except Failure as error:
+            if error.is_about_data or (isinstance(error, Unusable) and error.is_about_statement):
+                reason = str(error).rpartition("; ")[0] or str(error)  # without advice on the file
+                raise Violation("a column or a trigger has refused a row", reason) from None
+            raise
 
     def _compare(self, expected: Sequence[Expected]) -> None:
         for table, key, columns, rows, gone in expected:
@@ -281,19 +298,23 @@ class SQLite:
         return " AND ".join(f"{self.compared(one)} = ?{at}" for at, one in enumerate(key, 1))
 
     def _writing(self, batch: Batch) -> list[Statement]:
-        """`OR ABORT` overrides a table's `ON CONFLICT REPLACE`, which would delete other rows."""
+        """`OR ABORT` overrides a table's `ON CONFLICT REPLACE`, which would delete other rows.
+
+        But it also overrides the clauses in triggers, so no other table gets it.
+        """
+        policy = " OR ABORT" if batch.table.resolves_conflicts else ""
         table = batch.table.sql
         everything = enumerate((*batch.key, *batch.columns), 1)
         values = {column.name: f"?{at}" for at, column in everything}
         if batch.action is Action.INSERT:
             values |= {name: f"({text})" for name, text in batch.expressions.items()}
             names = ", ".join(map(quoted, values))
-            text = f"INSERT OR ABORT INTO {table} ({names}) VALUES ({', '.join(values.values())})"
+            text = f"INSERT{policy} INTO {table} ({names}) VALUES ({', '.join(values.values())})"
             return [(text, [list(column) for column in zip(*batch.rows, strict=True)])]
         text = f"DELETE FROM {table} AS t"
         if batch.action is Action.UPDATE:
             changes = ", ".join(f"{quoted(one.name)} = {values[one.name]}" for one in batch.columns)
-            text = f"UPDATE OR ABORT {table} AS t SET {changes}"
+            text = f"UPDATE{policy} {table} AS t SET {changes}"
         return [(f"{text} WHERE {self._has_key(batch.key)}", row) for row in batch.rows]
 
 
