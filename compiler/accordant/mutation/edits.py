@@ -245,7 +245,8 @@ class _Editor:
         last = [one for one in _last_statements(body) if isinstance(one, tree.Return)]
         ends = (one for loop in loops for one in _last_statements(loop.body))
         continues = (one for one in ends if isinstance(one, tree.Jump) and one.word == "continue")
-        places = frozenset(place_of(jump.span) for jump in (*last, *continues))
+        jumps: list[tree.Return | tree.Jump] = [*last, *continues]
+        places = frozenset(place_of(jump.span) for jump in jumps)
         return replace(self, last_jumps=places)._block(body, ())
 
     def _block(self, body: Block, after: Block) -> Iterator[Edit]:

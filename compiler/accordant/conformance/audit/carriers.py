@@ -18,7 +18,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
-from typing import Any, Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -83,7 +83,7 @@ def carrier_of(tables: Tables, sort: Sort, variables: int) -> tuple[Value, ...]:
     if sort not in tables.model.orders:
         further = (Further(sort.name, number) for number in range(variables))
         return (blank, *values.seen[sort], *further)
-    stored = cast(set[Any], {blank, *values.seen[sort]})
+    stored: set[Any] = {blank, *values.seen[sort]}
     if sort in tables.model.counters:
         steps = range(-2 * variables, 2 * variables + 1)
         stored = {value + step for value in stored for step in steps if value + step >= 0}

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from typing import cast
-
 from accordant.document.proofs import Cause
 from accordant.verdict import Unknown
 
 
 def cause_of(verdict: object) -> Cause | None:
     """Return why a verdict is unknown, or None if it is not."""
-    return cast(Cause, verdict.cause.value) if isinstance(verdict, Unknown) else None
+    return verdict.cause.value if isinstance(verdict, Unknown) else None

@@ -10,7 +10,7 @@ turns. The solver has to show that no other value exists; see `known_state`.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
 
 import z3
@@ -175,7 +175,7 @@ class FairRequest:
             cases.append(z3.And(typed, first != second))
         return self._values.any(cases)
 
-    def _effects(self, action: Action) -> Mapping[_Effect, Update]:
+    def _effects(self, action: Action) -> dict[_Effect, Update]:
         """Return what matters of a step. Fairness depends on resending, and on restarted timers."""
         effects = {_Effect(one.symbol): one for one in (*action.updates, *action.arming)}
         sends = (one for one in action.updates if one.symbol.kind == "sent")

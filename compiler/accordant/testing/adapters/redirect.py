@@ -76,7 +76,8 @@ class Redirect:
             def connect(class_: type, conninfo: str = "", **options: Any) -> Any:
                 return method.__func__(class_, conninfo, **self._libpq(parse(conninfo), options))
 
-            return classmethod(connect)
+            wrapped: Any = connect
+            return classmethod(wrapped)
 
         for class_ in (psycopg.Connection, psycopg.AsyncConnection):
             stack.enter_context(_replaced(class_, "connect", for_class))

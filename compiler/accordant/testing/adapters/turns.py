@@ -62,7 +62,7 @@ def rough(value: Any) -> Hashable:
         return "positive" if value > 0 else "negative" if value else "zero"
     if isinstance(value, frozenset | dict):
         return "some" if value else "empty"
-    return type(value), tuple(map(rough, parts_of(value)[:6]))
+    return type(value).__name__, tuple(map(rough, parts_of(value)[:6]))
 
 
 def path(step: Step | None) -> Hashable:

@@ -164,7 +164,7 @@ def _row_after(
 ) -> Row | None:
     owner = table.owner
     exists = row is not None
-    if owner in writes:
+    if owner is not None and owner in writes:
         value = writes[owner].value
         exists = value is not None if owner.value is not None else bool(value)
     if not exists:

@@ -36,7 +36,7 @@ class SQLAlchemy:
             )
         self.url = url
         self._engine = getattr(database, "sync_engine", database)
-        options = getattr(database, "get_execution_options", dict)()
+        options: dict[str, Any] = getattr(database, "get_execution_options", dict)()
         self._schemas = options.get("schema_translate_map") or {}
         driver = "sqlite.pysqlite" if scheme(url) == "sqlite" else "postgresql.psycopg"
         # In this style, a `%` in an expression is not doubled.

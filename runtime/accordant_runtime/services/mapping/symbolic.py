@@ -241,10 +241,11 @@ class Number(_StandIn):
         return self * -1
 
     def __sub__(self, other: Any) -> Number:
-        return self + -other
+        difference: Number = self + -other
+        return difference
 
     def __rsub__(self, other: Any) -> Number:
-        return -self + other
+        return (-self).__add__(other)
 
     def _is(self, sign: str) -> bool:
         """Compare with 0."""
@@ -258,10 +259,10 @@ class Number(_StandIn):
         return other is not None and (self - other)._is("=")
 
     def __ge__(self, other: Any) -> bool:
-        return (self - other)._is(">=")
+        return self.__sub__(other)._is(">=")
 
     def __gt__(self, other: Any) -> bool:
-        return self >= other + 1
+        return self.__ge__(other + 1)
 
     def __lt__(self, other: Any) -> bool:
         return not self >= other
