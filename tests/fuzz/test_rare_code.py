@@ -10,6 +10,11 @@ from tests.fuzz.rare_specs import fair_spec, rare_spec
 pytestmark = pytest.mark.ci
 
 
+@pytest.fixture(autouse=True)
+def in_a_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
 @pytest.mark.ci_cases("0", "1")
 @pytest.mark.parametrize("seed", range(24))
 def test_the_default_sizes_give_the_verdict_of_a_larger_instance(seed):
