@@ -59,7 +59,8 @@ def test_the_manual_lists_every_kind_of_document_and_only_keys_that_exist() -> N
     named = set(re.findall(r"`([\w-]+)`", page))
     assert {kind.__struct_config__.tag for kind in get_args(Printed)} <= named
     keys = {key for one in json_schema()["$defs"].values() for key in one.get("properties", ())}
-    assert {name for name in named if "_" in name} <= {*keys, *Cause}
+    methods_of_adapters = {"read_state", "recorded_outputs"}
+    assert {name for name in named if "_" in name} <= {*keys, *Cause, *methods_of_adapters}
 
 
 @pytest.mark.slow

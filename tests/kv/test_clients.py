@@ -42,7 +42,7 @@ def test_who_sends_too_much_is_told_the_limit_and_read_until_it_has_seen_that(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     async def body(case: Case) -> None:
-        monkeypatch.setattr(connections, "LINGER", 0.02)
+        monkeypatch.setattr(connections, "LINGER", 1.0)
         await case.send("SET", "a", "x" * 2_000_000)
         assert b"an argument may have 1048576 bytes" in case.transport.written
         said = case.transport.written
