@@ -49,7 +49,7 @@ Claims: `agreement`, `a_commit_had_every_vote`, `commits_are_true`, `aborts_are_
 `only_the_old_is_forgotten`, `needed_decisions_are_kept`, `names_are_new`,
 `one_transaction_at_a_time`, `no_branch_stays_in_doubt`, `a_commit_is_purged`, `a_database_refuses`,
 `a_sweeper_completes_a_commit`, `a_commit_outlasts_the_purge_of_another_site`,
-`a_paused_writer_is_too_late`.
+`a_recent_abort_outlasts_a_purge`, `a_paused_writer_is_too_late`.
 Proof checked: yes. The proof checker has confirmed every obligation with cvc5.
 Validated: yes. Z3 has shown that every step of this code is a step of the spec's model.
 Trusted: these checks rely on the spec's translation to the model; the validator's semantics of
