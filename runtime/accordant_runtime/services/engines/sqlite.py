@@ -114,13 +114,17 @@ async def connect(declaration: Declaration, place: str, caller: Caller) -> Conne
 
 
 def of_service(
-    declaration: Declaration, place: str, caller: Caller, pragmas: Sequence[str] = ()
+    declaration: Declaration, place: str, caller: Caller, *, is_mapped: bool = False
 ) -> Database:
-    """Return a service's database, whose connections also get `pragmas`. Raises `ServiceError`."""
+    """Return a service's database. Raises `ServiceError`.
+
+    If it `is_mapped`, foreign keys are enforced, and a constraint raises `Violation`. The service's
+    own tables have no constraints that a call could violate, so there that is an error of the file.
+    """
     try:
         if caller.instance is not None and not _exists(sqlite_file(place, caller.directory)):
             admit(declaration, None, caller.instance)  # refuses, before the file is created
-        return open_database(place, caller.directory, pragmas)
+        return open_database(place, caller.directory, is_mapped=is_mapped)
     except Unusable as error:
         raise ServiceError(f"{declaration.name}: {error}") from None
 
@@ -165,14 +169,14 @@ def snapshot(reading: Reading, place: str) -> Iterator[Snapshot]:
         ) from None
 
 
-def open_database(url: str, directory: Path, pragmas: Sequence[str] = ()) -> Database:
+def open_database(url: str, directory: Path, *, is_mapped: bool = False) -> Database:
     """Return the database at a URL, whose file is created if necessary. Raises `Unusable`."""
     path = sqlite_file(url, directory)
     try:
         create(path)
         if problem := other_name(path):
             raise Unusable(f"{path}: {problem}")
-        return _SQLite(path, pragmas)
+        return _SQLite(path, is_mapped=is_mapped)
     except OSError as error:
         raise _unusable(path, error) from None
 
@@ -201,9 +205,9 @@ def _without_triggers(
 class _SQLite:
     sql: Mapping[str, str] = _SQL
 
-    def __init__(self, path: Path, pragmas: Sequence[str] = ()) -> None:
+    def __init__(self, path: Path, *, is_mapped: bool = False) -> None:
         self._path = path
-        self._pragmas = pragmas
+        self._is_mapped = is_mapped
         self._location = Locations(path)
         self._file: SharedFile | None = None
         self._moved: str | None = None
@@ -220,9 +224,9 @@ class _SQLite:
             code, text = getattr(error, "sqlite_errorcode", 0) & 0xFF, f"{self._path}: {error}"
             if code == sqlite3.SQLITE_BUSY:
                 raise Conflict(f"{text}; is a process that uses it paused?") from None
-            if getattr(error, "sqlite_errorcode", 0) == sqlite3.SQLITE_CONSTRAINT_TRIGGER:
-                raise Violation("a trigger has refused a row", str(error)) from None
-            if code == sqlite3.SQLITE_CONSTRAINT:
+            if self._is_mapped and code == sqlite3.SQLITE_CONSTRAINT:
+                if error.sqlite_errorcode == sqlite3.SQLITE_CONSTRAINT_TRIGGER:
+                    raise Violation("a trigger has refused a row", str(error)) from None
                 raise Violation(str(error)) from None
             if code in _PERMANENT:
                 unusable = Unusable(f"{text}; {_INTACT}")
@@ -240,8 +244,8 @@ class _SQLite:
         self._file = file = SharedFile(self._path)
         file.connection.create_function("microseconds", 0, lambda: time.time_ns() // 1000)
         file.connection.set_authorizer(_without_triggers)
-        for pragma in self._pragmas:
-            file.connection.execute(f"PRAGMA {pragma}")
+        if self._is_mapped:
+            file.connection.execute("PRAGMA foreign_keys = ON")
         return file
 
     def _execute(self, file: SharedFile, text: str, values: Sequence[str | list[str]]) -> Result:

@@ -41,7 +41,7 @@ async def connect(declaration: Declaration, place: str | Tables, caller: Caller)
             raise Misfit("a bucket has no variables to map; give it a URL")
         if scheme(library.url) == "sqlite":
             _require_file(library.url, caller.directory)
-            file = sqlite_engine.of_service(declaration, library.url, caller, sqlite.PRAGMAS)
+            file = sqlite_engine.of_service(declaration, library.url, caller, is_mapped=True)
             dialect = sqlite.SQLite(file.run)
             opening = MappedConnection(declaration, tables, library, file, dialect, caller)
             return await opening.opened(SQLiteViews())

@@ -41,8 +41,6 @@ from accordant_runtime.services.sql.transaction import (
     Violation,
 )
 
-PRAGMAS: Final = ("foreign_keys = ON",)
-
 _TABLE: Final = "SELECT name, type, sql FROM sqlite_master WHERE name = ? COLLATE NOCASE"
 _COLUMNS: Final = 'SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?)'
 _INDEXES: Final = """
