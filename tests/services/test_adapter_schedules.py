@@ -23,7 +23,7 @@ from accordant_common.processes import python
 
 from examples.jobs.stand_in import payment_server
 from generated import job_queue
-from tests.command.running import run
+from tests.command.running import hear_interrupts, run
 from tests.kv.reference import REDIS_SERVER
 from tests.manual import ROOT
 from tests.servers import postgresql
@@ -381,7 +381,9 @@ def test_tls_verifies_the_servers_own_name(tmp_path, monkeypatch):
 def test_ctrl_c_ends_the_callers_and_what_they_have_started(provider, tmp_path):
     arguments = "check-adapter", job_queue.__file__, "Payments", f"{HOME}.payments_http:Hangs"
     command = python("accordant.command.main", *arguments, "--call-timeout", "600")
-    with subprocess.Popen(command, cwd=tmp_path, stderr=subprocess.PIPE, text=True) as check:
+    with subprocess.Popen(
+        command, cwd=tmp_path, stderr=subprocess.PIPE, text=True, preexec_fn=hear_interrupts
+    ) as check:
         try:
             wait_until((tmp_path / "pids").exists)
             started = psutil.Process(check.pid).children(recursive=True)
