@@ -22,10 +22,10 @@ from typing import Any, Final
 from accordant.frontend import compile_file
 from accordant.pipeline.files.modules import module_of
 from accordant_runtime import EmbeddedNode, HostOptions, start
+from accordant_runtime.sharded.command.layout import new_layout
 
 from examples.sharding import rebalancing
 from examples.sharding.client import Client
-from examples.sharding.layout import new_layout
 from examples.sharding.placement import SLOTS, moves, slot_and_page
 
 GROUPS: Final = "a", "b", "c"

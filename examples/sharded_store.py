@@ -1,6 +1,6 @@
 """A store of JSON values and balances on groups, which you can add and remove while it is in use.
 
-It is the command line of `accordant_runtime.sharded`; see docs/sharding.md. Any number of these
+It is the earlier spelling of `accordant store`; see docs/sharding.md. Any number of these
 processes can use one store at the same time.
 
     python examples/sharded_store.py put ada 100
@@ -10,14 +10,10 @@ processes can use one store at the same time.
 
 from __future__ import annotations
 
-import asyncio
 import gc
 import io
 import sys
-from argparse import Namespace
-from collections.abc import Sequence
 from pathlib import Path
-from typing import Final
 
 # A checkout will do in place of an installed Accordant.
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
@@ -28,92 +24,14 @@ if __name__ == "__main__":
 from examples.programs.starting import not_installed, start
 
 try:
-    from accordant_common.errors import AccordantError, without_passwords
-    from accordant_runtime.sharded.errors import (
-        Damaged,
-        DataLoss,
-        OutcomeUnknown,
-        Unavailable,
-        UsageError,
-    )
+    from accordant_runtime.sharded.command.commands import DECLINED as DECLINED
+    from accordant_runtime.sharded.command.commands import DONE as DONE
+    from accordant_runtime.sharded.command.main import UNKNOWN as UNKNOWN
+    from accordant_runtime.sharded.command.main import WRONG_INPUT as WRONG_INPUT
+    from accordant_runtime.sharded.command.main import main as main
     from accordant_runtime.sharded.membership import FIRST_GROUP as FIRST_GROUP
-    from accordant_runtime.sharded.urls import absolute
 except ModuleNotFoundError as missing:
     not_installed(missing)
-
-from examples.sharding.arguments import parser
-from examples.sharding.commands import DECLINED as DECLINED
-from examples.sharding.commands import DONE, answer
-from examples.sharding.folder import FolderStore
-from examples.sharding.layout import new_layout, read_layout
-from examples.sharding.lines import lines, words
-
-WRONG_INPUT: Final = 2
-UNKNOWN: Final = 3
-
-
-def _report(error: Exception, place: str = "") -> int:
-    message = without_passwords(str(error))
-    if isinstance(error, Unavailable):
-        sys.stderr.write(f"unknown: {message}\n")
-        return UNKNOWN
-    if isinstance(error, DataLoss):
-        message += "\nTo accept that, repeat the command with --accept-loss"
-    sys.stderr.write(f"error: {place}{message}\n")
-    return WRONG_INPUT
-
-
-async def _execute(store: FolderStore, order: Namespace) -> int:
-    try:
-        code, text = await answer(store, order)
-    except (Unavailable, OutcomeUnknown) as error:
-        code = UNKNOWN
-        text = f"unknown: {without_passwords(str(error))}"
-    if text:
-        print(text, flush=True)
-    return code
-
-
-async def _batch(store: FolderStore) -> int:
-    """Run the lines of standard input up to the first wrong one; return the highest exit code."""
-    of_line = parser(for_batch=True)
-    code = DONE
-    number = 1
-    try:
-        async for line in lines():
-            if given := list(words(line)):
-                try:
-                    code = max(code, await _execute(store, of_line.parse_args(given)))
-                except Damaged as error:  # the line is right, and other groups may still serve
-                    print("error:", *without_passwords(str(error)).splitlines(), flush=True)
-                    code = max(code, WRONG_INPUT)
-            number += 1
-    except (AccordantError, OSError) as error:
-        return max(code, _report(error, f"line {number}: "))
-    return code
-
-
-async def _run(options: Namespace) -> int:
-    directory = None if options.directory is None else absolute(options.directory, Path())
-    layout = read_layout(options.data) or new_layout(directory, options.slots)
-    if directory not in (None, absolute(layout.directory, options.data)):
-        raise UsageError(
-            f"the store in {options.data} exists, so --directory cannot change; give another "
-            "--data, or edit the URL in its layout.json"
-        )
-    async with FolderStore(options.data, layout, options.timeout) as store:
-        if await store.exists() and options.slots not in (None, store.session.layout.slots):
-            raise UsageError("the store exists, so --slots cannot change")
-        return await (_batch(store) if options.command == "batch" else _execute(store, options))
-
-
-def main(arguments: Sequence[str] | None = None) -> int:
-    """Run the command line, and return its exit code."""
-    try:
-        return asyncio.run(_run(parser(for_batch=False).parse_args(arguments)))
-    except (AccordantError, OSError) as error:
-        return _report(error)
-
 
 if __name__ == "__main__":
     gc.freeze()

@@ -1,1 +1,5 @@
-"""The parts of the program `sharded_store.py`."""
+"""The earlier interface to the sharded store."""
+
+from accordant_common import aliases
+
+aliases.install()  # for the modules that are now in `accordant_runtime.sharded.command`

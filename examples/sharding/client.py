@@ -21,11 +21,11 @@ from accordant_runtime.sharded import (
     rebalancing,
     values,
 )
+from accordant_runtime.sharded.command.folder import FolderStore
+from accordant_runtime.sharded.command.layout import Layout, read_layout
 from accordant_runtime.sharded.protocol import has_ended as has_ended
 from accordant_runtime.sharded.routing import Keys
 
-from examples.sharding.folder import FolderStore
-from examples.sharding.layout import Layout, read_layout
 from examples.sharding.placement import slot_and_page
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
+from accordant_runtime.sharded.command.folder import FolderStore
 from accordant_runtime.sharded.urls import absolute
 
 from examples.sharding.client import Client
-from examples.sharding.folder import FolderStore
 
 
 async def add(client: Client, group: str, url: str | None = None) -> int:

@@ -332,6 +332,10 @@ _MOVES = {
         "declared=server declared_client=client declared_commands=commands "
         "declared_machine=service_machine declared_rows=rows declared_snapshots=snapshots"
     ),
+    ("examples.sharding", "accordant_runtime.sharded.command"): (
+        "arguments commands folder layout lines"
+    ),
+    ("accordant.command", "accordant_common.command_line"): "streams",
     ("accordant_runtime.cluster", "accordant_runtime.cluster.faults"): (
         "nemesis disk message_faults proxy steering call_steering steered_calls"
     ),

@@ -1,5 +1,6 @@
 """What a sweeper finishes, spares and purges, and the commands."""
 
+import json
 import re
 import signal
 import subprocess
@@ -13,6 +14,7 @@ from accordant_runtime.atomic import Databases, Outcome, UsageError, command, lo
 from accordant_runtime.atomic.protocol import spec
 
 from tests.atomic.bank import abandon, sql
+from tests.command.running import run
 from tests.processes import started
 from tests.servers.postgresql import PASSWORD, wait_until
 
@@ -159,6 +161,9 @@ def test_the_commands_list_and_sweep(bank, databases, servers, capsys):
     assert re.fullmatch(f"east: {line}west: {line}", capsys.readouterr().out)
 
     servers["west"].stop()
+    listed = json.loads(run("commit", "in-doubt", *bank.arguments(), "--json").out)
+    assert [(one["id"], one["database"]) for one in listed["branches"]] == [(id, "east")]
+    assert not listed["complete"]
     assert command.main(["in-doubt", *bank.arguments()]) == 1
     printed = capsys.readouterr()
     assert re.fullmatch(f"east: {line}", printed.out)
@@ -174,6 +179,17 @@ def test_the_commands_list_and_sweep(bank, databases, servers, capsys):
     assert (sweeper.returncode, bank.moved()) == (0, (1, 1))
     assert command.main(["in-doubt", *bank.arguments()]) == 0
     assert capsys.readouterr().out == "nothing is in doubt\n"
+
+
+def test_a_sweep_prints_what_it_has_finished_as_json(bank, databases):
+    id = abandon(bank, databases, 3)
+    result = run("commit", "sweep", *bank.arguments(), "--grace", "0", "--json")
+    swept = json.loads(result.out)
+    assert (result.code, swept["complete"]) == (0, True)
+    assert [(one["id"], one["database"], one["outcome"]) for one in swept["finished"]] == [
+        (id, "east", "committed"),
+        (id, "west", "committed"),
+    ]
 
 
 def test_bad_arguments_are_explained_without_a_password(bank, capsys):

@@ -15,11 +15,11 @@ from subprocess import PIPE
 import psycopg
 import pytest
 from accordant_runtime import ConfigError, start
+from examples.sharding.layout import Layout, new_layout, write_layout
 
 from examples import sharded_store
 from examples.sharding import rebalancing
 from examples.sharding.client import Client
-from examples.sharding.layout import Layout, new_layout, write_layout
 from examples.sharding.placement import SLOTS, moves, slot_and_page
 from generated import sharded_store as first_version
 from tests.command.running import run
@@ -60,7 +60,7 @@ def test_only_the_share_of_a_new_or_removed_group_moves():
 def test_the_manuals_session(store):
     for text in blocks("docs/sharding.md", "console"):
         for command, shown in session(text):
-            line = command.removeprefix("accordant example sharded_store ")
+            line = command.removeprefix("accordant store ")
             assert store(line).splitlines() == shown
 
 

@@ -52,7 +52,9 @@ def run(options: argparse.Namespace) -> int:
         print(f"{needed.text}pytest")
     if needed.caveat:
         print(f"note: {needed.caveat}; the comment for {requirements} says what to do")
-    building = command_line().parse_args(["build", str(spec), "--output", str(module.parent)])
+    building = command_line(with_products=False).parse_args(
+        ["build", str(spec), "--output", str(module.parent)]
+    )
     code = run_published(building.run, building)
     if code == 0:
         print(f"next: `pytest`, then change {spec} and run `accordant verify {spec}`")

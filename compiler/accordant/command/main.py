@@ -21,9 +21,10 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 from accordant_common import hangups
+from accordant_common.command_line.streams import discard, errors_deferred
 from accordant_common.errors import without_passwords
+from accordant_runtime.products.table import PRODUCTS
 
-from accordant.command.streams import discard, errors_deferred
 from accordant.interrupts import INTERRUPTED, end_now, whole_process
 
 if TYPE_CHECKING:
@@ -45,6 +46,11 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command; return its exit code."""
     if arguments is None and sys.argv[1:2] == ["node"]:
         hangups.defer()  # before the imports, which take a while
+    given = sys.argv[1:] if arguments is None else arguments
+    if given and given[0] in PRODUCTS:
+        from accordant_runtime.products import main as products
+
+        return products.main(arguments, "accordant")
     # Python has no stream where the caller has closed one; these stay open to the end.
     sys.stdout = sys.stdout or open(os.devnull, "w")  # noqa: SIM115  open until exit
     sys.stderr = sys.stderr or open(os.devnull, "w")  # noqa: SIM115  open until exit
@@ -106,7 +112,7 @@ def _run(arguments: Sequence[str] | None) -> int:
             # A terminal that cannot show a letter of a spec shows its number instead.
             stream.reconfigure(errors="backslashreplace")
     try:
-        options = command_line().parse_args(arguments)
+        options = command_line(with_products=False).parse_args(arguments)
         if getattr(options, "cache", None) is not None:
             os.environ["ACCORDANT_CACHE"] = str(options.cache)  # for our processes as well
         check_cache_limit()

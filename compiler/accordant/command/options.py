@@ -15,6 +15,7 @@ from textwrap import fill
 from typing import Any, NoReturn
 
 from accordant_runtime.node_command.options import DESCRIPTION, add_options
+from accordant_runtime.products.table import PRODUCTS
 
 from accordant import library
 from accordant.command.arguments import Parser, Version
@@ -33,6 +34,7 @@ _GROUPS = {
     "write specs": "check fmt step show export",
     "model check and prove": "coverage explore infer check-proof validate",
     "operate": "cluster members state audit indexes certs",
+    "products": " ".join(PRODUCTS),
     "test real systems": "torture check-trace check-history check-adapter",
 }
 """The commands in the order of the help. The others are listed as tools."""
@@ -73,8 +75,11 @@ def lazily(module: str, function: str = "run") -> Callable[[argparse.Namespace],
 
 
 @cache
-def command_line() -> argparse.ArgumentParser:
-    """Return the parser of the whole command line. Callers share it, and must not change it."""
+def command_line(*, with_products: bool = True) -> argparse.ArgumentParser:
+    """Return the parser of the whole command line. Callers share it, and must not change it.
+
+    Without `with_products`, it only lists the runtime's commands, and loads none of them.
+    """
     parser = _Overview(
         prog="accordant",
         description=(
@@ -103,6 +108,11 @@ def command_line() -> argparse.ArgumentParser:
     add_cluster(commands, lazily("operating.cluster"))
     add_members(commands, lazily("operating.members"))
     add_torture(commands, lazily("operating.torture"))
+    for name, product in PRODUCTS.items():
+        command = commands.add_parser(name, help=product.summary)
+        command.set_defaults(run=product.run)
+        if with_products:
+            product.add_options(command)
     return parser
 
 

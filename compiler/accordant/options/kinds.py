@@ -13,6 +13,11 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, TypeAlias
 
+from accordant_common.command_line.numbers import amount as amount
+from accordant_common.command_line.numbers import positive as positive
+from accordant_common.command_line.numbers import seconds as seconds
+from accordant_common.command_line.numbers import whole as whole
+
 from accordant import library
 from accordant.errors import UsageError
 
@@ -31,38 +36,6 @@ class Kind:
     parse: Callable[[str], object] = str
     choices: tuple[str, ...] | None = None
     repeatable: bool = False
-
-
-def whole(text: str) -> int:
-    """Parse an integer."""
-    try:
-        return int(text)
-    except ValueError:
-        raise ArgumentTypeError(f"`{text}` is not a whole number") from None
-
-
-def positive(text: str) -> int:
-    """Parse an integer of at least 1."""
-    value = whole(text)
-    if value < 1:
-        raise ArgumentTypeError("must be at least 1")
-    return value
-
-
-def seconds(text: str) -> float:
-    """Parse a duration above 0."""
-    return amount(text, "a number of seconds")
-
-
-def amount(text: str, what: str = "a number") -> float:
-    """Parse a finite number above 0."""
-    try:
-        value = float(text)
-    except ValueError:
-        value = math.nan
-    if not 0 < value < math.inf:
-        raise ArgumentTypeError(f"`{text}` is not {what} above 0")
-    return value
 
 
 def path_of(name: str, value: PathLike, resolve: Callable[[str], Path] = Path) -> Path:

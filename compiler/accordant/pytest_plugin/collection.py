@@ -68,7 +68,7 @@ class SpecFile(pytest.File):
         """What `accordant verify` says of the spec. Raises `Refused` if it says nothing."""
         arguments = ["verify", *self.config.getini("accordant_options"), str(self._named)]
         try:
-            options = command_line().parse_args(arguments)
+            options = command_line(with_products=False).parse_args(arguments)
             with page_file(options.report, "verify") as page:
                 # The options are shared by all specs, which have different sizes.
                 settings = settings_of(VerifySettings, options)

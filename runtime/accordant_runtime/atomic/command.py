@@ -1,8 +1,9 @@
-"""The commands that sweep, and list what is in doubt."""
+"""`accordant commit`: the commands that sweep, and list what is in doubt."""
 
 from __future__ import annotations
 
 import argparse
+import json
 import logging
 import signal
 import sys
@@ -11,12 +12,15 @@ from collections.abc import Sequence
 from contextlib import closing
 from typing import Final, NoReturn
 
+from accordant_common.command_line.progress import progress
 from accordant_common.errors import without_passwords
 
 from accordant_runtime.atomic import names
-from accordant_runtime.atomic.databases import GRACE, RETENTION, Databases
+from accordant_runtime.atomic.databases import Databases
 from accordant_runtime.atomic.errors import Unavailable, UsageError
 from accordant_runtime.atomic.log import Log
+from accordant_runtime.atomic.options import add_options
+from accordant_runtime.atomic.results import Branch, Outcome
 
 _UNAVAILABLE: Final = 1
 _BAD_INPUT: Final = 2
@@ -26,36 +30,6 @@ _INTERRUPTED: Final = 130
 class _Parser(argparse.ArgumentParser):
     def error(self, message: str) -> NoReturn:
         super().error(without_passwords(message))
-
-
-def _parser() -> argparse.ArgumentParser:
-    parser = _Parser(
-        prog="python -m accordant_runtime.atomic",
-        description="Look after transactions that commit across PostgreSQL databases.",
-    )
-    parser.set_defaults(grace=GRACE, retention=RETENTION)
-    commands = parser.add_subparsers(required=True, metavar="COMMAND")
-
-    def add(name: str, summary: str) -> argparse.ArgumentParser:
-        command = commands.add_parser(name, help=summary, description=summary)
-        command.add_argument(
-            "databases", nargs="+", metavar="NAME=URL", help="as the application names them"
-        )
-        command.add_argument(
-            "--decisions", required=True, metavar="URL", help="the database of the decisions"
-        )
-        return command
-
-    add("in-doubt", "list the prepared branches, and since when").set_defaults(run=_list)
-    sweep = add("sweep", "finish the transactions of dead processes, and purge old decisions")
-    sweep.set_defaults(run=_sweep)
-    for option, default, summary in (
-        ("--grace", GRACE, "spare younger branches (default: %(default)g)"),
-        ("--retention", RETENTION, "keep younger decisions (default: %(default)g)"),
-        ("--every", None, "keep sweeping, with this pause (default: sweep once)"),
-    ):
-        sweep.add_argument(option, type=float, default=default, metavar="SECONDS", help=summary)
-    return parser
 
 
 def _urls(arguments: Sequence[str]) -> dict[str, str]:
@@ -99,34 +73,69 @@ def _compare_names(options: argparse.Namespace) -> bool:
 
 def _list(databases: Databases, options: argparse.Namespace) -> None:
     """List all that can be reached, since this is needed most while a server is down."""
-    is_complete = _compare_names(options)
     branches = []
     failures = []
-    for name in _urls(options.databases):
-        try:
-            branches += databases.in_doubt(name)
-        except Unavailable as error:
-            failures.append(str(error))
-    for branch in branches:
-        since = f"{branch.since:%Y-%m-%d %H:%M:%S} UTC ({branch.age.total_seconds():.0f} s)"
-        print(f"{branch.database}: {branch.id} is in doubt since {since}")
+    with progress("listing branches"):
+        is_complete = _compare_names(options)
+        for name in _urls(options.databases):
+            try:
+                branches += databases.in_doubt(name)
+            except Unavailable as error:
+                failures.append(str(error))
+    if options.json:
+        listed = [_fields(branch) for branch in branches]
+        print(json.dumps({"branches": listed, "complete": is_complete and not failures}, indent=2))
+    else:
+        for branch in branches:
+            since = f"{branch.since:%Y-%m-%d %H:%M:%S} UTC ({branch.age.total_seconds():.0f} s)"
+            print(f"{branch.database}: {branch.id} is in doubt since {since}")
     if failures:
         raise Unavailable("\n".join(dict.fromkeys(failures)))
-    if not branches:
+    if not branches and not options.json:
         given = ", ".join(_urls(options.databases))
         print("nothing is in doubt" if is_complete else f"no branch is in doubt in {given}")
 
 
-def _sweep(databases: Databases, options: argparse.Namespace) -> None:
-    if options.every is None:
-        _compare_names(options)
-        databases.sweep()
-        return
-    sweeping = databases.sweeping(options.every)
+def _fields(branch: Branch) -> dict[str, object]:
+    return {
+        "id": branch.id,
+        "database": branch.database,
+        "since": branch.since.isoformat(),
+        "age_seconds": branch.age.total_seconds(),
+    }
+
+
+def _sweep_once(databases: Databases, options: argparse.Namespace) -> None:
+    finished: list[dict[str, object]] = []
+    is_complete = False
+    with progress("sweeping; branches finished") as show:
+
+        def report(branch: Branch, outcome: Outcome) -> None:
+            finished.append(_fields(branch) | {"outcome": outcome.value})
+            show(len(finished))
+
+        show(0)
+        covers_all = _compare_names(options)
+        try:
+            databases.sweep(report=report)
+            is_complete = covers_all
+        finally:  # what has been finished stays so, whatever fails afterwards
+            if options.json:
+                print(json.dumps({"finished": finished, "complete": is_complete}, indent=2))
+
+
+def _keep_sweeping(databases: Databases, options: argparse.Namespace) -> None:
+    def report(branch: Branch, outcome: Outcome) -> None:
+        if options.json:
+            # One write, since each database has a thread of its own.
+            sys.stdout.write(json.dumps(_fields(branch) | {"outcome": outcome.value}) + "\n")
+            sys.stdout.flush()
+
+    sweeping = databases.sweeping(options.every, report=report)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     try:
         _compare_names(options)
-        databases.sweep()  # a wrong URL or name ends the command here
+        databases.sweep(report=report)  # a wrong URL or name ends the command here
     except Unavailable as error:
         print(error, file=sys.stderr)
     with sweeping:
@@ -134,9 +143,8 @@ def _sweep(databases: Databases, options: argparse.Namespace) -> None:
             time.sleep(3600)
 
 
-def main(arguments: Sequence[str] | None = None) -> int:
-    """Run a command, and return its exit code."""
-    options = _parser().parse_args(arguments)
+def run(options: argparse.Namespace) -> int:
+    """Run a parsed command line, and return its exit code."""
     logging.basicConfig(level=logging.INFO, format="%(message)s")
     try:
         with Databases(
@@ -146,7 +154,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
             retention=options.retention,
             create=False,
         ) as databases:
-            options.run(databases, options)
+            if options.command == "in-doubt":
+                _list(databases, options)
+            elif options.every is None:
+                _sweep_once(databases, options)
+            else:
+                _keep_sweeping(databases, options)
     except UsageError as error:
         print(error, file=sys.stderr)
         return _BAD_INPUT
@@ -156,3 +169,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except KeyboardInterrupt:
         return _INTERRUPTED
     return 0
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Run the command line of `python -m accordant_runtime.atomic`, and return its exit code."""
+    parser = _Parser(prog="python -m accordant_runtime.atomic")
+    add_options(parser)
+    return run(parser.parse_args(arguments))

@@ -10,18 +10,17 @@ from typing import Final, Self
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.atomic import names
+from accordant_runtime.atomic.defaults import GRACE as GRACE
+from accordant_runtime.atomic.defaults import INTERVAL as INTERVAL
+from accordant_runtime.atomic.defaults import RETENTION as RETENTION
 from accordant_runtime.atomic.errors import UsageError
 from accordant_runtime.atomic.log import Log
 from accordant_runtime.atomic.protocol import Node, spec
 from accordant_runtime.atomic.results import Branch, Outcome, Transaction
 from accordant_runtime.atomic.signals import Signals
 from accordant_runtime.atomic.sites import Sites
-from accordant_runtime.atomic.sweeping import Sweeper, in_background
+from accordant_runtime.atomic.sweeping import Report, Sweeper, in_background
 from accordant_runtime.atomic.writing import Writer
-
-GRACE: Final = 10.0
-RETENTION: Final = 86400.0
-INTERVAL: Final = 5.0
 
 _LONGEST: Final = 1e9
 _logger: Final = logging.getLogger("accordant_runtime.atomic")
@@ -122,13 +121,14 @@ class Databases:
                 )
         return sorted(branches, key=lambda branch: branch.age, reverse=True)
 
-    def sweep(self) -> None:
+    def sweep(self, *, report: Report | None = None) -> None:
         """Finish the branches that are older than `grace`, and purge old decisions.
 
         If a database fails, this sweeps the others and then raises `Unavailable` or `UsageError`.
+        `report` is called with each `Branch` that has been finished, and its `Outcome`.
         """
         failures = []
-        for sweeper in self._sweepers():
+        for sweeper in self._sweepers(report):
             try:
                 Signals().watch(sweeper.sweep)
             except AccordantError as error:
@@ -136,12 +136,15 @@ class Databases:
         if failures:
             raise type(failures[0])("\n".join(dict.fromkeys(map(str, failures))))
 
-    def sweeping(self, interval: float = INTERVAL) -> AbstractContextManager[None]:
+    def sweeping(
+        self, interval: float = INTERVAL, *, report: Report | None = None
+    ) -> AbstractContextManager[None]:
         """Return a block during which threads sweep, with a pause of `interval` seconds.
 
-        They log to `accordant_runtime.atomic`. Start them after any fork.
+        They log to `accordant_runtime.atomic`, and call `report` as `sweep` does. Start them after
+        any fork.
         """
-        return in_background(self._sweepers(), _seconds("interval", interval))
+        return in_background(self._sweepers(report), _seconds("interval", interval))
 
     def close(self) -> None:
         """Close the connections that this object has opened."""
@@ -154,9 +157,10 @@ class Databases:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _sweepers(self) -> list[Sweeper]:
+    def _sweepers(self, report: Report | None = None) -> list[Sweeper]:
         return [
-            Sweeper(site, self._log, self._grace, self._retention) for site in self._sites.values()
+            Sweeper(site, self._log, self._grace, self._retention, report)
+            for site in self._sites.values()
         ]
 
 

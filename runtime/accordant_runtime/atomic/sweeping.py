@@ -5,17 +5,19 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.atomic.errors import UsageError
 from accordant_runtime.atomic.log import Log
 from accordant_runtime.atomic.protocol import Node, spec
-from accordant_runtime.atomic.results import Branch
+from accordant_runtime.atomic.results import Branch, Outcome
 from accordant_runtime.atomic.sites import Site
+
+Report: TypeAlias = Callable[[Branch, Outcome], object]
 
 _logger: Final = logging.getLogger("accordant_runtime.atomic")
 
@@ -23,11 +25,14 @@ _logger: Final = logging.getLogger("accordant_runtime.atomic")
 class Sweeper:
     """The sweeper of one site, and its node's adapter for `Db`. Times are in seconds."""
 
-    def __init__(self, site: Site, log: Log, grace: float, retention: float) -> None:
+    def __init__(
+        self, site: Site, log: Log, grace: float, retention: float, report: Report | None = None
+    ) -> None:
         self._site = site
         self._log = log
         self._grace = grace
         self._retention = retention
+        self._report = report
         self._found: dict[Any, Branch] = {}
         self._misnamed: list[Branch] = []
         self._is_purging = False
@@ -65,6 +70,8 @@ class Sweeper:
         self._site.finish(tx, commit)
         outcome = "committed" if commit else "rolled back"
         _logger.info("%s: %s is %s", site, self._found[tx].id, outcome)
+        if self._report:
+            self._report(self._found[tx], Outcome.COMMITTED if commit else Outcome.ABORTED)
 
     def _is_overdue(self, site: str, tx: Any) -> bool:
         return self._found[tx].age.total_seconds() >= self._grace

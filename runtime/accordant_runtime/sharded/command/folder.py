@@ -6,15 +6,15 @@ from contextlib import suppress
 from pathlib import Path
 
 from accordant_common.errors import AccordantError
+
 from accordant_runtime.services.sql.database_urls import scheme
 from accordant_runtime.sharded import membership
+from accordant_runtime.sharded.command.layout import FILE, Layout, read_layout, write_layout
 from accordant_runtime.sharded.errors import Damaged, UsageError
 from accordant_runtime.sharded.links import log
 from accordant_runtime.sharded.session import NoLayout, Session
 from accordant_runtime.sharded.store import AsyncStore
 from accordant_runtime.sharded.urls import Urls, absolute
-
-from examples.sharding.layout import FILE, Layout, read_layout, write_layout
 
 
 class _FolderUrls(Urls):

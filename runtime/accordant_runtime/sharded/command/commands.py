@@ -5,15 +5,14 @@ from __future__ import annotations
 import json
 import sys
 from argparse import Namespace
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from typing import Final
 
+from accordant_common.command_line.progress import progress
+
+from accordant_runtime.sharded.command.folder import FolderStore
 from accordant_runtime.sharded.errors import UsageError
 from accordant_runtime.sharded.membership import FIRST_GROUP
 from accordant_runtime.sharded.results import MISSING, Totals
-
-from examples.sharding.folder import FolderStore
 
 DONE: Final = 0
 DECLINED: Final = 1
@@ -90,29 +89,15 @@ async def _on_groups(store: FolderStore, order: Namespace) -> str:
         case "abandon":
             moved = await store.abandon(*order.groups, accept_loss=order.accept_loss)
             return f"abandoned; {moved} of {slots} slots were assigned again"
-    with _progress() as progress:
+    with progress("moving slots") as report:
         if order.command == "add":
             url = order.url or store.default_url(order.group)
-            moved = await store.add(order.group, url, progress=progress)
+            moved = await store.add(order.group, url, progress=report)
         elif order.command == "remove":
-            moved = await store.remove(order.group, progress=progress)
+            moved = await store.remove(order.group, progress=report)
         else:
-            moved = await store.rebalance(progress=progress)
+            moved = await store.rebalance(progress=report)
     return f"moved {moved} of {slots} slots"
-
-
-@contextmanager
-def _progress() -> Iterator[Callable[[int, int], object] | None]:
-    if not sys.stderr.isatty():
-        yield None
-        return
-    from rich.console import Console  # which is slow to import
-    from rich.progress import MofNCompleteColumn, Progress
-
-    columns = *Progress.get_default_columns(), MofNCompleteColumn()
-    with Progress(*columns, console=Console(stderr=True)) as progress:
-        bar = progress.add_task("moving slots", total=None)
-        yield lambda done, total: progress.update(bar, completed=done, total=total)
 
 
 async def _on_store(store: FolderStore, order: Namespace) -> tuple[int, str]:

@@ -21,6 +21,7 @@ from select import select
 from typing import Final
 
 from accordant_common.text_files import encoding_of
+
 from accordant_runtime.sharded.errors import UsageError
 
 _QUOTED: Final = re.compile(r"""(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\')+(?=\s|$)""")

@@ -10,10 +10,11 @@ import json
 from pathlib import Path
 from typing import Annotated, Final
 
-import accordant_runtime
 import msgspec
 from accordant_common.files import write_atomically
 from accordant_common.text_files import TextError, read_data
+
+import accordant_runtime
 from accordant_runtime.sharded.layout import MOST_SLOTS as MOST_SLOTS
 from accordant_runtime.sharded.placement import SLOTS
 

@@ -1,4 +1,4 @@
-"""The program's options and commands, as they are written."""
+"""The store's options and commands, as they are written."""
 
 from __future__ import annotations
 
@@ -9,6 +9,8 @@ from contextlib import suppress
 from decimal import Decimal
 from pathlib import Path
 from typing import NoReturn
+
+from accordant_common.command_line.spelling import spelled
 
 from accordant_runtime.sharded.errors import UsageError
 from accordant_runtime.sharded.placement import SLOTS
@@ -49,11 +51,15 @@ def _value_or_missing(text: str) -> object:
 
 def parser(*, for_batch: bool) -> ArgumentParser:
     """Return the parser of the command line, or of a line of `batch`, where help is an error."""
-    whole = _Parser(
-        prog="accordant example sharded_store",
-        description="A store of JSON values and balances on many databases.",
-        add_help=not for_batch,
-    )
+    whole = _Parser(prog=spelled("store"), add_help=not for_batch)
+    add_options(whole, for_batch=for_batch)
+    return whole
+
+
+def add_options(whole: ArgumentParser, *, for_batch: bool = False) -> None:
+    """Give a parser the description, the options and the commands."""
+    whole.description = "A store of JSON values and balances on many databases."
+    whole.set_defaults(encoding="utf-8")  # as `batch` reads, whatever the locale
     commands = whole.add_subparsers(dest="command", required=True, metavar="COMMAND")
 
     def command(name: str, text: str) -> ArgumentParser:
@@ -62,14 +68,13 @@ def parser(*, for_batch: bool) -> ArgumentParser:
     _for_keys(command)
     _for_groups(command)
     if for_batch:
-        return whole
-    command("batch", "run a command for each line of standard input")
+        return
+    command("batch", "run a command for each line of standard input").set_defaults(endless=True)
     option = whole.add_argument
     option("--data", type=Path, default="sharded-store", help="its folder (default %(default)s)")
     option("--directory", metavar="URL", help="where its directory runs (default: in the folder)")
     option("--slots", type=_positive, help=f"how many slots a new store has (default {SLOTS})")
     option("--timeout", type=_positive, default=30, help="seconds without progress (default 30)")
-    return whole
 
 
 def _for_keys(command: Callable[[str, str], ArgumentParser]) -> None:

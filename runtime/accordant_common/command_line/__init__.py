@@ -1,0 +1,1 @@
+"""What the command lines of the compiler and of the runtime have in common."""

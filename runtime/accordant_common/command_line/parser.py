@@ -1,0 +1,80 @@
+"""A parser of command lines that suggests corrections."""
+
+from __future__ import annotations
+
+import argparse
+import re
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any, NoReturn
+
+from accordant_common.command_line.numbers import positive, seconds, whole
+from accordant_common.errors import AccordantError
+
+
+class CommandError(AccordantError):
+    """A command cannot do what it was asked; the message says why."""
+
+
+def _option(type_: Callable[[str], object], metavar: str) -> Callable[..., None]:
+    """Return a method of `Parser` that adds an option with a value of this type."""
+
+    def add(parser: Parser, name: str, help: str, default: object = None) -> None:
+        parser.add_argument(name, type=type_, default=default, metavar=metavar, help=help)
+
+    return add
+
+
+class Parser(argparse.ArgumentParser):
+    """Takes options by their whole names, and says which one was meant.
+
+    A shortened `--seed` would be taken for `--seeds`, and mean something else.
+    """
+
+    refusal: type[AccordantError] = CommandError
+
+    def __init__(self, **arguments: Any) -> None:
+        super().__init__(**arguments, allow_abbrev=False)
+
+    integer, count = _option(whole, "N"), _option(positive, "N")
+    seconds = _option(seconds, "SECONDS")
+    file, directory = _option(Path, "FILE"), _option(Path, "DIRECTORY")
+
+    def flag(self, name: str, help: str) -> None:
+        """Add an option without a value."""
+        self.add_argument(name, action="store_true", help=help)
+
+    def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
+        """Refuse here what is unknown: the parser of a command knows what it could be."""
+        found, unknown = super().parse_known_args(args, namespace)
+        if unknown:
+            options = [name for action in self._actions for name in action.option_strings]
+            self.error(f"unrecognized arguments: {' '.join(unknown)}{_meant(unknown[0], options)}")
+        return found, unknown
+
+    def error(self, message: str) -> NoReturn:
+        """Raise `refusal`, which the program reports; argparse would end the process."""
+        if match := re.fullmatch(r".*invalid choice: '?(.*?)'? \(choose from (.*)\)", message):
+            known = re.findall(r"[\w-]+", match[2])
+            message = message.rpartition(" (choose")[0] if known[12:] else message
+            message += _meant(match[1], known)
+        raise self.refusal(f"{message}\nrun `{self.prog} --help` for usage")
+
+
+def check_text(options: argparse.Namespace, refusal: type[AccordantError] = CommandError) -> None:
+    """Raise `refusal` if an argument is not UTF-8, for commands that pass them on as JSON."""
+    for name, value in vars(options).items():
+        for argument in value if isinstance(value, list) else [value]:
+            try:
+                str(argument).encode()
+            except UnicodeEncodeError:
+                shown = "--service" if name == "service" else repr(str(argument))  # no password
+                raise refusal(f"{shown} is not UTF-8") from None
+
+
+def _meant(word: str, known: Sequence[str]) -> str:
+    """Return the question whether one of the `known` words is meant, or nothing."""
+    from difflib import get_close_matches  # seldom needed, and slow to load
+
+    close = get_close_matches(word.partition("=")[0], known, 1)
+    return f"; did you mean `{close[0]}`?" if close else ""

@@ -1,0 +1,1 @@
+"""`accordant store`: the command line of the sharded store."""

@@ -1,0 +1,101 @@
+"""Running one command of the store, or a batch of them, and reporting its errors."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from argparse import Namespace
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from accordant_common.errors import AccordantError, without_passwords
+
+from accordant_runtime.sharded.command.arguments import parser
+from accordant_runtime.sharded.command.commands import DONE, answer
+from accordant_runtime.sharded.command.folder import FolderStore
+from accordant_runtime.sharded.command.layout import new_layout, read_layout
+from accordant_runtime.sharded.command.lines import lines, words
+from accordant_runtime.sharded.errors import (
+    Damaged,
+    DataLoss,
+    OutcomeUnknown,
+    Unavailable,
+    UsageError,
+)
+from accordant_runtime.sharded.urls import absolute
+
+WRONG_INPUT: Final = 2
+UNKNOWN: Final = 3
+
+
+def _report(error: Exception, place: str = "") -> int:
+    message = without_passwords(str(error))
+    if isinstance(error, Unavailable):
+        sys.stderr.write(f"unknown: {message}\n")
+        return UNKNOWN
+    if isinstance(error, DataLoss):
+        message += "\nTo accept that, repeat the command with --accept-loss"
+    sys.stderr.write(f"error: {place}{message}\n")
+    return WRONG_INPUT
+
+
+async def _execute(store: FolderStore, order: Namespace) -> int:
+    try:
+        code, text = await answer(store, order)
+    except (Unavailable, OutcomeUnknown) as error:
+        code = UNKNOWN
+        text = f"unknown: {without_passwords(str(error))}"
+    if text:
+        print(text, flush=True)
+    return code
+
+
+async def _batch(store: FolderStore) -> int:
+    """Run the lines of standard input up to the first wrong one; return the highest exit code."""
+    of_line = parser(for_batch=True)
+    code = DONE
+    number = 1
+    try:
+        async for line in lines():
+            if given := list(words(line)):
+                try:
+                    code = max(code, await _execute(store, of_line.parse_args(given)))
+                except Damaged as error:  # the line is right, and other groups may still serve
+                    print("error:", *without_passwords(str(error)).splitlines(), flush=True)
+                    code = max(code, WRONG_INPUT)
+            number += 1
+    except (AccordantError, OSError) as error:
+        return max(code, _report(error, f"line {number}: "))
+    return code
+
+
+async def _run(options: Namespace) -> int:
+    directory = None if options.directory is None else absolute(options.directory, Path())
+    layout = read_layout(options.data) or new_layout(directory, options.slots)
+    if directory not in (None, absolute(layout.directory, options.data)):
+        raise UsageError(
+            f"the store in {options.data} exists, so --directory cannot change; give another "
+            "--data, or edit the URL in its layout.json"
+        )
+    async with FolderStore(options.data, layout, options.timeout) as store:
+        if await store.exists() and options.slots not in (None, store.session.layout.slots):
+            raise UsageError("the store exists, so --slots cannot change")
+        return await (_batch(store) if options.command == "batch" else _execute(store, options))
+
+
+def run(options: Namespace) -> int:
+    """Run a parsed command line, and return its exit code."""
+    try:
+        return asyncio.run(_run(options))
+    except (AccordantError, OSError) as error:
+        return _report(error)
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Run the command line of `accordant example sharded_store`, and return its exit code."""
+    try:
+        options = parser(for_batch=False).parse_args(arguments)
+    except UsageError as error:
+        return _report(error)
+    return run(options)
