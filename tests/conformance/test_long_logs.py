@@ -16,13 +16,14 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.conformance.logs import decide, files, spool, unpack, values
+from accordant.conformance.logs import decide, files, spool, values
 from accordant.conformance.logs.events import Line
 from accordant.conformance.logs.execution_search import Search
 from accordant.conformance.logs.files import Reader, Source
 from accordant.conformance.logs.moves import State
 from accordant.conformance.logs.network import Packet
 from accordant.conformance.logs.rotation import listing
+from accordant_common import compression
 
 from benchmarks.logs import CASES, ORDERS, log_of, orders, repeats
 
@@ -215,7 +216,7 @@ def test_blocks_may_end_anywhere(monkeypatch: pytest.MonkeyPatch, pack, encoding
     data = "".join(text + end for text, end in zip(texts, ends, strict=True)).encode(encoding)
     Path("a.log").write_bytes(pack(data[:501]) + pack(data[501:]))
     for size in range(16, 24):
-        for module in files, unpack:
+        for module in files, compression:
             monkeypatch.setattr(module, "BLOCK", size)
         sources = [source for source, _ in Reader().files(listing([Path("a.log")]))]
         assert [(source.line, source.text) for source in sources] == list(enumerate(texts, 1))

@@ -12,6 +12,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from accordant_runtime.cluster.faults import killer
 
 from examples import bank, common, shards, wordcount
 
@@ -101,7 +102,7 @@ def test_no_write_to_a_moving_shard_is_lost(tmp_path: Path) -> None:
 @pytest.fixture(autouse=True)
 def patience(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let a killer wait for its victim however slow the machine is."""
-    monkeypatch.setattr(common, "PATIENCE", 60.0)
+    monkeypatch.setattr(killer, "PATIENCE", 60.0)
 
 
 @pytest.mark.parametrize("mistake", ["Forgetful", "Careless"])

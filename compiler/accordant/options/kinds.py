@@ -17,6 +17,7 @@ from accordant_common.command_line.numbers import amount as amount
 from accordant_common.command_line.numbers import positive as positive
 from accordant_common.command_line.numbers import seconds as seconds
 from accordant_common.command_line.numbers import whole as whole
+from accordant_common.workers.address import scheduler_address
 
 from accordant import library
 from accordant.errors import UsageError
@@ -81,13 +82,10 @@ def sizes_of(option: str, value: Mapping[str, int] | str | None) -> dict[str, in
 
 def dask_address(text: str) -> tuple[str, int]:
     """Return the host and port of `dask://HOST:PORT`."""
-    pattern = r"dask://(?:\[([0-9a-fA-F:.]+)\]|([^\s/:\[\]]+)):([0-9]{1,5})/?"
-    found = re.fullmatch(pattern, str(text))
-    if found is None or not 0 < int(found[3]) < 65536:
-        raise UsageError(
-            f"`{text}` is not of the form dask://HOST:PORT, the address of a Dask scheduler"
-        )
-    return found[1] or found[2], int(found[3])
+    try:
+        return scheduler_address(str(text))
+    except ValueError as error:
+        raise UsageError(str(error)) from None
 
 
 def one_of(*choices: str) -> Kind:

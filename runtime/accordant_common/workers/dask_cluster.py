@@ -61,6 +61,17 @@ class Machines(WorkerPool):
         """How many pieces are handed out: two a thread, so that none waits for the next."""
         return max(1, 2 * sum(self._client.nthreads().values()))
 
+    @property
+    def client(self) -> Any:
+        """Dask's client, for work that is a graph of tasks."""
+        return self._client
+
+    def fetch(self, asked: Any) -> Future[Any]:
+        """Return the result of one of Dask's futures, as one that can be waited for in steps."""
+        answer: Future[Any] = Future()
+        self._client.loop.add_callback(_hand_on, asked, answer)
+        return answer
+
     def close(self) -> None:
         """Leave the cluster as it was."""
         self._client.close(timeout=_PATIENCE)
@@ -92,11 +103,9 @@ class Machines(WorkerPool):
         kept = self._client.submit(guest.same, job, pure=False)
 
         def ask(piece: bytes, half: int) -> Future[bytes | None]:
-            answer: Future[bytes | None] = Future()
             asked = self._client.submit(guest.answer, IDENTITY, name, kept, piece, half, pure=False)
             given.add(asked)
-            self._client.loop.add_callback(_hand_on, asked, answer)
-            return answer
+            return self.fetch(asked)
 
         try:
             yield ask
@@ -128,7 +137,7 @@ class Machines(WorkerPool):
             ) from None
 
 
-async def _hand_on(asked: Any, answer: Future[bytes | None]) -> None:
+async def _hand_on(asked: Any, answer: Future[Any]) -> None:
     """Pass on what comes of a piece.
 
     Dask's own executor looks again at what has become of the piece once it has the answer, and
