@@ -67,6 +67,16 @@ def meter() -> Meter:
     return own
 
 
+@contextmanager
+def uncounted() -> Iterator[None]:
+    """Give the body a meter of its own, so that its work counts against no limit around it."""
+    token = METER.set(Meter())
+    try:
+        yield
+    finally:
+        METER.reset(token)
+
+
 def _exact(work: float) -> float:
     """Round work so that sums are exact, and no limit depends on what was spent before it."""
     return work + _ROUNDING - _ROUNDING

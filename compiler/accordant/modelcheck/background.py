@@ -1,4 +1,4 @@
-"""The search for counterexamples that runs beside inference. The first to succeed ends the other.
+"""The search for counterexamples beside a search for lemmas. The first to succeed ends the other.
 
 With one job the two take turns in this process. With more, the search has a process of its own,
 whose executions are replayed here. Either way, nothing that inference does changes its course.
@@ -28,7 +28,7 @@ from accordant.verdict import NotReached, Reachable
 
 if TYPE_CHECKING:
     from accordant.modelcheck.evaluated import EvaluatedSearch
-    from accordant.modelcheck.portfolio import Search
+    from accordant.modelcheck.portfolio import Engine, Search
 
 _AFTERWARDS = 1.5
 """The work for a shorter execution, and for the other claims, once one is violated."""
@@ -36,6 +36,9 @@ _AFTERWARDS = 1.5
 _HEAD_START, _EQUAL, _LATER = 3.0, 40.0, 0.5
 """On one core, inference does so much work first. Then the search has an equal share for so much
 work, which finds most bugs, and after that a smaller one."""
+
+_OTHER_SEED = 50_000
+"""The distance to a seed that no other search of the same run has."""
 
 _Result = TypeVar("_Result")
 
@@ -46,7 +49,8 @@ class Question:
 
     `hints`: see `Search`. `endless`, `seed`: see `SearchOptions`. `jobs`: the cores
     of the search and inference together. `ahead`: the work that the search has had before, for
-    which inference is compensated on one core.
+    which inference is compensated on one core. `first_pass`: engines with the work of their turns,
+    which are taken in place of the long search.
     """
 
     model: Model
@@ -57,6 +61,7 @@ class Question:
     seed: int = 0
     jobs: int = 1
     ahead: float = 0.0
+    first_pass: tuple[tuple[Engine, float], ...] = ()
 
 
 class Beside:
@@ -166,7 +171,12 @@ def answers(
 
     if not (names := question.names):
         return
-    options = SearchOptions(shorter=_AFTERWARDS, seed=question.seed, endless=question.endless)
+    if question.first_pass:
+        yield from _first_pass(question)
+        return
+    # A search that begins anew would repeat the random choices of the one that was ahead.
+    seed = question.seed + (_OTHER_SEED if question.ahead and question.jobs > 1 else 0)
+    options = SearchOptions(shorter=_AFTERWARDS, seed=seed, endless=question.endless)
     search = Search(question.model, options, question.hints, begun)
     search.on_violation = on_violation
     for found in search.turns(names, question.work):
@@ -176,6 +186,20 @@ def answers(
         yield found.name, found
         for name, share in search.shares([name for name in names if name != found.name]):
             yield name, search.find_violation(name, max(0.1, share * _AFTERWARDS))
+
+
+def _first_pass(question: Question) -> Iterator[tuple[str, Reachable | NotReached]]:
+    """Take some turns until one finds violations. After each other, say how far it has looked."""
+    from accordant.modelcheck.portfolio import Search, SearchOptions
+    from accordant.modelcheck.shallow import SHORTER
+
+    options = SearchOptions(shorter=SHORTER, seed=question.seed)
+    search = Search(question.model, options, question.hints)
+    for engine, work in question.first_pass:
+        if found := [*search.violations(engine, question.names, work)]:
+            yield from ((one.name, one) for one in found)
+            return
+        yield from ((name, search.not_reached(name)) for name in question.names)
 
 
 def main() -> None:

@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass
+from enum import Enum
 from functools import cached_property
 from typing import TYPE_CHECKING, TypeVar
 from weakref import finalize
@@ -96,6 +97,13 @@ _COMPILATION = 0.03
 _ENDS = "the only one found violates it only because a finite instance lacks further values or sets"
 
 _Name = TypeVar("_Name", bound=str | None)
+
+
+class Engine(Enum):
+    """An engine in C that can be given a turn by itself, and what it searches."""
+
+    DEEP = "deep executions"
+    SMALL = "small instances"
 
 
 @dataclass(frozen=True, slots=True)
@@ -201,6 +209,13 @@ class Search:
         for name in sorted(met, key=lambda name: name in invariants):
             shortest = self._shortened(met[name], name, deadline)
             yield self._with_armed_timers(shortest, self._shorter)
+
+    def violations(
+        self, engine: Engine, names: Collection[str], work: float
+    ) -> Iterator[Reachable]:
+        """Yield an execution for each claim that one engine violates."""
+        search = self.deep_violations if engine is Engine.DEEP else self.small_violations
+        return search(names, work)
 
     def deep_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
         """Yield an execution for each claim that novelty search violates."""

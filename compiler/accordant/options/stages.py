@@ -24,7 +24,8 @@ class Stage(StrEnum):
     """Search for a bug for a moment, since no lemma helps a spec that is wrong."""
 
     DERIVED = "derived-lemmas"
-    """Read candidate lemmas off the code, and select those that the claims need."""
+    """Read candidate lemmas off the code, and select those that the claims need. After a head
+    start, the selection gives way to the second search, the deep one and the small instances."""
 
     SECOND_SEARCH = "second-search"
     """Continue the search in a large spec, if a claim is still open."""
@@ -33,8 +34,7 @@ class Stage(StrEnum):
     """Try the provenance lemmas, which need no samples from C."""
 
     DEEP_SEARCH = "deep-search"
-    """Search large instances by novelty. A large spec gets a first turn while lemmas are derived,
-    as soon as the first ones are seen not to suffice."""
+    """Search large instances by novelty."""
 
     SMALL_INSTANCES = "small-instances"
     """Search small instances exhaustively, before anything slow is spent on a proof."""

@@ -34,8 +34,13 @@ _RESERVE: Final = 0.1
 _FIRST_SEARCH: Final = 0.4
 """The most work for a search before lemmas are derived. It is all that a small spec gets."""
 
-_LARGE: Final = 25
-"""With so many actions, selecting lemmas takes much longer than compiling an instance."""
+_HEAD_START: Final = 1.0
+_HEAD_START_PER_ACTION: Final = 0.05
+"""The work of selecting lemmas before the first pass. It suffices for most right specs that have no
+outlines, and is less than that of compiling an instance."""
+
+_FIRST_PASS: Final = 0.45
+"""The share of the time that is left for the first pass, which is part of the selection's."""
 
 _SMALL_INSTANCES: Final = 3.5
 """The work of the exhaustive search before inference: enough to compile about four instances."""
@@ -110,9 +115,15 @@ class Budget:
         """Return the work of a turn of novelty search before inference."""
         return min(deep_work(model), self.options.search_seconds)
 
-    def interrupts_derivation(self, model: Model) -> bool:
-        """Whether novelty search is worth a turn before all lemmas have been tried."""
-        return len(model.actions) >= _LARGE
+    def head_start(self, model: Model, *, has_failed: bool) -> float:
+        """Return the selection's work before the first pass; less if a claim `has_failed` in it."""
+        if has_failed:
+            return _HEAD_START
+        return max(_HEAD_START, _HEAD_START_PER_ACTION * len(model.actions))
+
+    def first_pass_seconds(self) -> float:
+        """Return how long the first pass may take from now on."""
+        return _FIRST_PASS * min(self.options.timeout, time_left())
 
     @property
     def small_instances(self) -> float:

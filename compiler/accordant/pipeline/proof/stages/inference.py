@@ -75,7 +75,8 @@ def inference(state: SpecState) -> None:
     names = tuple(result.property.name for result in unproved if result.execution is not None)
     if state.findings.search is not None and names and not state.first_options.claim_search_seconds:
         begun = Search(state.one.model, begun=state.findings.search)  # the verdicts had none
-        state.report = report = with_answers(report, {n: begun.not_reached(n) for n in names})
+        answers = {name: state.not_reached.get(name) or begun.not_reached(name) for name in names}
+        state.report = report = with_answers(report, answers)
     if not (is_open and state.uses_inferred and options.policy.has_slow_stages):
         return
     if _waiting_liveness(report):

@@ -4,7 +4,7 @@ Scenarios come first, then a search on the evaluator in two parts. The first is 
 delays the proof of every right spec that needs a derived lemma. The second continues it only if
 these lemmas do not suffice. A quick run has only the second, after its answer. If inference is
 next, novelty search and the exhaustive search of small instances come before it, and the search
-beside inference continues from there.
+beside inference continues from there. If lemmas take long, `first_pass` runs these stages early.
 
 `build` has only these searches, and only if the written proof and the cached lemmas have failed.
 
@@ -14,9 +14,8 @@ verdicts then leave open are left to `past_invariants`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from msgspec import structs
 
@@ -24,54 +23,49 @@ from accordant.deadline import budget, meter
 from accordant.model.claims import assertions_of, selects_all
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.instances.needs import Needs, counterexample_sizes
+from accordant.modelcheck.portfolio import Engine, Search, SearchOptions
+from accordant.modelcheck.shallow import SHORTER, first_look
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import FIRST_CHECK
 from accordant.pipeline.proof.stages.state import SpecState
-from accordant.stopwatch import timed
 from accordant.verdict import NotReached, Reachable, Report, ScenarioResult
-
-if TYPE_CHECKING:
-    from accordant.modelcheck.portfolio import Search
 
 
 def first_search(state: SpecState) -> None:
     """Check the scenarios that expect a violation, and begin the search."""
-    if names := _searched_claims(state):
+    if names := searched_claims(state):
         with budget(state.budget.seconds(Stage.FIRST_SEARCH)):
             state.findings.scenarios = tuple(_scenarios(state, names))
             _search(state, names, Stage.FIRST_SEARCH)
 
 
-def second_search(state: SpecState) -> None:
-    """Continue the search."""
-    if names := _searched_claims(state):
-        with budget(state.budget.seconds(Stage.SECOND_SEARCH)):
-            _search(state, names, Stage.SECOND_SEARCH)
+def later_search(stage: Stage, state: SpecState) -> None:
+    """Continue the search with the engines of a stage, unless the first pass has done that."""
+    if stage not in state.searched:
+        with budget(state.budget.seconds(stage)):
+            take_turn(state, stage)
 
 
-def early_deep_search(state: SpecState) -> None:
-    """Give novelty search a turn in a large spec, whose first derived lemmas have just failed."""
-    # Most specs that are built are right, and the remaining lemmas may well prove this one.
-    is_wanted = state.options.search and Stage.DEEP_SEARCH not in state.options.skipped
-    if is_wanted and state.budget.interrupts_derivation(state.one.model):
-        with timed(Stage.DEEP_SEARCH):
-            deep_search(state)
+def take_turn(state: SpecState, stage: Stage) -> None:
+    """Give the work of a stage to its engines."""
+    if not (names := searched_claims(state)):
+        return
+    if stage is Stage.SECOND_SEARCH:
+        _search(state, names, stage)
+    elif may_compile(state):
+        _compiled(state, names, stage)
 
 
-def deep_search(state: SpecState) -> None:
-    """Search large instances by novelty, if inference would follow."""
-    work = state.budget.deep_search(state.one.model)
-    activity = "searching deep executions for a counterexample"
-    _compiled(state, Stage.DEEP_SEARCH, activity, lambda s, names: s.deep_violations(names, work))
+def may_compile(state: SpecState) -> bool:
+    """Whether the engines in C get turns: if inference would follow, so in no quick round."""
+    return state.uses_inferred and state.options.policy.has_slow_stages
 
 
-def small_instances(state: SpecState) -> None:
-    """Search small instances with the native engine, if inference would follow."""
-    work = state.budget.small_instances
-    activity = "searching small instances for a counterexample"
-    _compiled(
-        state, Stage.SMALL_INSTANCES, activity, lambda s, names: s.small_violations(names, work)
-    )
+def compiled_turn(state: SpecState, stage: Stage) -> tuple[Engine, float]:
+    """Return the engine of the deep search or of the small instances, and its work."""
+    if stage is Stage.DEEP_SEARCH:
+        return Engine.DEEP, state.budget.deep_search(state.one.model)
+    return Engine.SMALL, state.budget.small_instances
 
 
 def with_answers(report: Report, answers: Mapping[str, Reachable | NotReached]) -> Report:
@@ -90,39 +84,28 @@ def with_answers(report: Report, answers: Mapping[str, Reachable | NotReached]) 
     return structs.replace(report, properties=properties)
 
 
-def _compiled(
-    state: SpecState,
-    stage: Stage,
-    activity: str,
-    violations: Callable[[Search, list[str]], Iterator[Reachable]],
-) -> None:
-    """Continue the search with an engine that has to be compiled, which no quick round does."""
+def _compiled(state: SpecState, names: list[str], stage: Stage) -> None:
+    """Continue the search with an engine that has to be compiled."""
     model = state.one.model
     findings = state.findings
-    names = _searched_claims(state)
-    if not (names and state.uses_inferred and state.options.policy.has_slow_stages):
-        return
-    from accordant.modelcheck.portfolio import Search, SearchOptions
-    from accordant.modelcheck.shallow import SHORTER
-
-    state.progress(0, 1, activity)
+    engine, work = compiled_turn(state, stage)
+    state.progress(0, 1, f"searching {engine.value} for a counterexample")
     before = meter().done
-    with budget(state.budget.seconds(stage)):
-        chosen = SearchOptions(shorter=SHORTER, seed=state.options.seed)
-        search = Search(model, chosen, _hints(state), findings.search)
-        found = {one.name: confirmed(model, one) for one in violations(search, names)}
+    chosen = SearchOptions(shorter=SHORTER, seed=state.options.seed)
+    search = Search(model, chosen, hints(state), findings.search)
+    found = {one.name: confirmed(model, one) for one in search.violations(engine, names, work)}
     known = (one for one in findings.executions if one.name not in found)
     findings.executions = (*known, *found.values())
     findings.search = search
     state.budget = replace(state.budget, searched=state.budget.searched + meter().done - before)
 
 
-def _hints(state: SpecState) -> tuple[Needs, ...]:
+def hints(state: SpecState) -> tuple[Needs, ...]:
     """Return the sizes of the written proof's failing step."""
     return counterexample_sizes(state.one.model, [] if state.failure is None else [state.failure])
 
 
-def _searched_claims(state: SpecState) -> list[str]:
+def searched_claims(state: SpecState) -> list[str]:
     """Return the names of the claims to search for; none if no search is wanted."""
     model, options = state.one.model, state.options
     is_wanted = options.search or options.searches_before_lemmas
@@ -135,20 +118,19 @@ def _searched_claims(state: SpecState) -> list[str]:
 def _search(state: SpecState, names: list[str], stage: Stage) -> None:
     """Add the executions that are found to the findings."""
     from accordant.modelcheck.evaluated import EvaluatedSearch
-    from accordant.modelcheck.shallow import first_look
 
     model = state.one.model
     findings = state.findings
     seed = state.options.seed
     if findings.has_violation or not state.budget.has_first_searches(model):
         return
-    hints = _hints(state)
+    sizes = hints(state)
     work = state.budget.search(stage, model)
     if work > 0 or stage is Stage.SECOND_SEARCH:  # a report says how far it has looked
-        findings.search = findings.search or EvaluatedSearch(model, hints, seed)
+        findings.search = findings.search or EvaluatedSearch(model, sizes, seed)
     if work > 0:
         state.progress(0, 1, "searching the smallest instances for a counterexample")
-        found = first_look(model, names, hints, work, seed, findings.search)
+        found = first_look(model, names, sizes, work, seed, findings.search)
         findings.executions = tuple(found.values())
 
 

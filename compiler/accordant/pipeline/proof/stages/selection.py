@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import partial
 
 from msgspec import structs
 
@@ -71,14 +70,14 @@ def select(
     *,
     optional: Sequence[str] = (),
     earlier: Sequence[Declaration] = (),
-    after_failure: Callable[[], None] = lambda: None,
+    between_attempts: Callable[[bool], None] = lambda has_failed: None,
 ) -> Selected:
     """Return the lemmas that the claims use. They are proved, unless they are postponed.
 
     The `optional` invariants of the spec stay in its model only where no derived lemma will do.
     The `earlier` invariants, of another version of the spec, are candidates too. The facts among
-    them must be proved; they are kept if any of these invariants is. `after_failure` is called
-    whenever an obligation of a claim fails. If it adds a bug to the `findings`, the selection ends.
+    them must be proved; they are kept if any of these invariants is. `between_attempts` is called
+    before each attempt at an obligation, and with True when one of a claim has failed.
     """
     budget = Budget(options)
     deadline = Deadline(budget.seconds(Stage.DERIVED))
@@ -95,7 +94,7 @@ def select(
         unknown = Property("invariant", "the lemmas that were not derived", FALSE)
         return Selected(one, known=DerivedLemmas(unsettled=Unsettled((unknown,))), cut_short=True)
     findings = findings or Findings()
-    selector = _Selector(one, required, options, observer, findings, deadline, after_failure)
+    selector = _Selector(one, required, options, observer, findings, deadline, between_attempts)
     offers = selector.offers_of(found, earlier)
     if not offers.lemmas:
         return Selected(one)
@@ -127,14 +126,14 @@ class _Selector:
         observer: Observer,
         findings: Findings,
         deadline: Deadline,
-        after_failure: Callable[[], None],
+        between_attempts: Callable[[bool], None],
     ) -> None:
         self._one = one
         self._options = options
-        self._advance = partial(observer.progress, 0, 1)
+        self._progress = observer.progress
         self._findings = findings
         self._deadline = deadline
-        self._after_failure = after_failure
+        self._between_attempts = between_attempts
         self._roots = _roots(required, options.only)
         self._states = FailingStates(required, options, observer)
         self._optional = [p.name for p in one.model.properties if p not in required.properties]
@@ -166,7 +165,7 @@ class _Selector:
 
         def examine(obligation: Obligation, assumed: Set[str]) -> Set[str] | None:
             false = self._states.false_candidates(model, facts, obligation, assumed)
-            self._after_failure()
+            self._between_attempts(True)
             return false
 
         selection = self._selection(model, offers, reserve)
@@ -179,6 +178,10 @@ class _Selector:
 
     def _run(self, selection: OnDemand, roots: Sequence[str]) -> set[str]:
         return selection.select(roots, self._deadline, self._advance, self._examine)
+
+    def _advance(self, activity: str) -> None:
+        self._between_attempts(False)
+        self._progress(0, 1, activity)
 
     def _abstraction(self, offers: _Offers) -> Model | None:
         """Return the model with opaque payloads, without the terms that read a payload."""

@@ -1,9 +1,9 @@
 """The state of a proof, and the one loop that takes it through the stages.
 
-A stage is a function that changes the state. It does nothing if it does not apply, and it never
-calls another stage. So each one can be timed, tested and skipped alone. Skipping one can only leave
-a claim undecided: whatever a stage finds is a hint, and every verdict comes from `decide_claims` or
-from `Houdini` on the whole model.
+A stage is a function that changes the state. It does nothing if it does not apply, and only
+`first_pass` runs one out of turn. So each one can be timed, tested and skipped alone. Skipping one
+can only leave a claim undecided: whatever a stage finds is a hint, and every verdict comes from
+`decide_claims` or from `Houdini` on the whole model.
 """
 
 from __future__ import annotations
@@ -21,7 +21,15 @@ from accordant.prove.lemmas.declaration import Declaration
 from accordant.prove.observer import Observer, Progress
 from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import timed
-from accordant.verdict import FactResult, Inferred, ObligationResult, PropertyResult, Report, Result
+from accordant.verdict import (
+    FactResult,
+    Inferred,
+    NotReached,
+    ObligationResult,
+    PropertyResult,
+    Report,
+    Result,
+)
 
 if TYPE_CHECKING:
     from accordant.pipeline.proof.stages.last_run import LastRun
@@ -115,6 +123,10 @@ class SpecState(ProofState):
     postponed: Guess | None = None
     """A proof with the last run's lemmas, which waits until the written one has been tried."""
     failure: ObligationResult | None = None
+    searched: set[Stage] = field(default_factory=set)
+    """The stages of the search that the first pass has taken ahead of their place."""
+    not_reached: Mapping[str, NotReached] = field(default_factory=dict)
+    """How far the first pass has looked for each claim, if it had a process of its own."""
     selected: Selected | None = None
     derived: Inferred = field(default_factory=Inferred)
     """What the stage of the verdicts has to say about derived lemmas."""

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from functools import cache, partial
+from collections.abc import Sequence
 
 from msgspec import structs
 
@@ -45,30 +44,27 @@ def written_proof(state: SpecState) -> None:
         state.observer.step(spec.model, found.step)
 
 
-def derived_lemmas(
-    state: SpecState, after_failure: Callable[[SpecState], None] = lambda state: None
-) -> None:
+def derived_lemmas(state: SpecState) -> None:
     """Select among the derived lemmas, and among the inferred ones of the last run.
 
-    `after_failure` is called when a claim first fails with them. It may find a bug, which ends the
-    selection.
+    If that takes long, the first pass of the search may find a bug, which ends the selection.
     """
     if not state.needs_lemmas:
         return
-    from accordant.pipeline.proof.stages import selection
+    from accordant.pipeline.proof.stages import first_pass, selection
 
-    chosen = selection.select(
-        state.one,
-        state.first_options,
-        state.observer,
-        state.findings,
-        earlier=guesses.earlier_lemmas(state),
-        after_failure=cache(partial(after_failure, state)),
-    )
+    with first_pass.beside_selection(state) as search:
+        state.selected = selection.select(
+            state.one,
+            state.first_options,
+            state.observer,
+            state.findings,
+            earlier=guesses.earlier_lemmas(state),
+            between_attempts=search.between_attempts,
+        )
     if state.findings.has_violation:
-        return
-    state.selected = chosen
-    if chosen.suffice and chosen.earlier:
+        state.selected = None  # the report is the same, whichever process was faster
+    elif (chosen := state.selected) is not None and chosen.suffice and chosen.earlier:
         guesses.try_inferred(state, chosen.lemmas)
 
 
