@@ -18,6 +18,7 @@ from accordant_runtime.sharded import (
     rebalancing,
     repairing,
     session,
+    snapshots,
     waiting,
 )
 from accordant_runtime.sharded.placement import moves
@@ -145,11 +146,13 @@ def test_a_directory_that_goes_back_is_reminded_of_a_restore(store, other, calls
     store.close()
     copy("saved", "directory.db")
     if first == "check":
-        assert other.check() == ["a `restore` was interrupted; run it again"]
+        assert other.check() == [
+            "a `restore` was interrupted; run it again, or call it off with `restore --abort`"
+        ]
     else:
         with pytest.raises(Damaged, match="`restore` was interrupted"):
             other.keys() if first == "keys" else getattr(other, first)("k0")
-    store.restore("file")
+    store.restore("file", accept_loss=True)
     store.close()
     copy("saved", "directory.db")
     assert (store.check(), everything(store)) == ([], FULL)
@@ -251,23 +254,24 @@ def test_a_backup_completes_transfers_and_a_restore_keeps_their_ids(store, calls
         store.restore("saved", accept_loss=True)
     with pytest.raises(Damaged, match="`restore` was interrupted"):
         store.get("k0")
-    store.restore("saved")
+    store.restore("saved", accept_loss=True)
     assert store.transfer("k0", "k1", 30, id="decided")
     assert store.outcome("k3", "later") is None
     assert everything(store) == FULL | {"k0": 70, "k1": 130}
 
 
-def test_a_stalled_backup_blocks_nobody_and_leaves_no_file(store, calls, monkeypatch):
-    async def stall(run):
-        del calls.instead["scan"]
+def test_a_stalled_backup_blocks_nobody_and_leaves_no_file(store, monkeypatch):
+    take = snapshots.Snapshots.take
+
+    async def stall(self):
         with Store(URL, timeout=0.5) as hasty, pytest.raises(Unavailable, match="no effect"):
             hasty.put("k0", 2)
         later = locking.time() + locking.LEASE
         monkeypatch.setattr("accordant_runtime.sharded.layout.time", lambda: later)
         store.put("k0", 1)
-        return await run()
+        await take(self)
 
-    calls.instead["scan"] = stall
+    monkeypatch.setattr(snapshots.Snapshots, "take", stall)
     with Store(URL) as operator, pytest.raises(Unavailable, match="lost its lock"):
         operator.backup("saved")
     assert (store.get("k0"), Path("saved").exists()) == (1, False)
@@ -312,10 +316,10 @@ def test_a_note_that_has_failed_is_repeated(store, calls, monkeypatch):
 
 def test_a_directory_that_goes_back_is_reminded_that_a_restore_has_ended(store, calls):
     store.backup("file")
-    with calls.dying("scan"):
+    with calls.dying("annotate", 1):
         store.restore("file", accept_loss=True)
     copy("directory.db", "saved")
-    store.restore("file")
+    store.restore("file", accept_loss=True)
     store.put("later", 5)
     store.close()
     copy("saved", "directory.db")
@@ -357,6 +361,7 @@ def test_remove_keeps_a_group_that_gets_data_while_it_seems_lost(store, calls, m
     real = repairing._survey
 
     async def survey_and_move_on(*arguments):
+        monkeypatch.setattr(repairing, "_survey", real)
         states = await real(*arguments)
         copy("away", "group-b.db")
         async with AsyncStore(URL) as client:
@@ -420,7 +425,7 @@ def test_an_idle_client_forgets_that_the_directory_was_down(store, other, calls)
     calls.instead["describe"] = down
     assert other.get("k0") == 100
     del calls.instead["describe"]
-    with calls.dying("scan"):
+    with calls.dying("annotate", 1):
         store.restore("saved", accept_loss=True)
     with pytest.raises(Damaged, match="interrupted"):
         other.put("k0", 5)

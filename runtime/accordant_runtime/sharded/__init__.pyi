@@ -7,7 +7,7 @@ from accordant_runtime.sharded.errors import (
     Unavailable,
     UsageError,
 )
-from accordant_runtime.sharded.results import MISSING, GroupStatus, Receipt, Totals
+from accordant_runtime.sharded.results import MISSING, GroupStatus, Loss, Plan, Receipt, Totals
 from accordant_runtime.sharded.store import AsyncStore
 
 __all__ = [
@@ -16,7 +16,9 @@ __all__ = [
     "Damaged",
     "DataLoss",
     "GroupStatus",
+    "Loss",
     "OutcomeUnknown",
+    "Plan",
     "Receipt",
     "Store",
     "StoreError",

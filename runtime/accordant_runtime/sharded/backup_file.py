@@ -16,7 +16,7 @@ from typing import Any, Final
 from accordant_common.files import Draft
 from accordant_common.text_files import TextError, read_text
 
-from accordant_runtime.sharded import values
+from accordant_runtime.sharded import replaced, values
 from accordant_runtime.sharded.errors import UsageError
 from accordant_runtime.sharded.protocol import spec
 from accordant_runtime.sharded.results import Receipt, Totals
@@ -81,7 +81,9 @@ def read(path: Path) -> tuple[dict[str, Any], Totals]:
     if last.pop("sha256", None) != sha256("\n".join([*lines, ""]).encode()).hexdigest():
         raise damaged
     try:
-        return dict(_entry(_object(line)) for line in lines[1:]), Totals(**last)
+        entries = (_entry(_object(line)) for line in lines[1:])
+        # To an earlier version, what a restore had left behind were receipts.
+        return {name: one for name, one in entries if not replaced.is_row(name)}, Totals(**last)
     except (KeyError, TypeError):
         raise damaged from None
 
@@ -97,7 +99,8 @@ def _object(line: str) -> dict[str, Any]:
 def _entry(data: dict[str, Any]) -> tuple[str, Any]:
     if "key" not in data:
         receipt = Receipt(**data)
-        return values.receipt_name(receipt.payer, receipt.id), values.note_of(receipt)
+        name = values.receipt_name(receipt.payer, receipt.id)
+        return name, spec.Missing() if replaced.is_row(name) else values.note_of(receipt)
     value = data["value"]
     # Transfers can take a balance beyond the limit of a put.
     return data["key"], spec.Balance(value) if type(value) is int else values.content_of(value)

@@ -1,45 +1,46 @@
-"""Backups and restores of a store that is in use.
+"""Backups of a store that is in use.
 
 While all groups are paused, no put and no transfer commits, so the spec's `balance` is constant.
-Locks are still resolved, and a row without one has that balance (`transfers_are_atomic`). So a scan
-sees one moment, however long it takes.
+The pause lasts only until each group has begun a snapshot (snapshots.py). A group without snapshots
+is scanned within the pause. That resolves its locks, and a row without one has its balance
+(`transfers_are_atomic`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Sequence
+from contextlib import aclosing
 from pathlib import Path
 from typing import Any
 
 from accordant_common.files import drafting, sync_directory
 
-from accordant_runtime.sharded import backup_file
+from accordant_runtime.sharded import backup_file, replaced
 from accordant_runtime.sharded.checking import require_agreement
-from accordant_runtime.sharded.errors import Damaged, DataLoss, UsageError
-from accordant_runtime.sharded.layout import Layout
+from accordant_runtime.sharded.errors import Damaged, Unavailable, UsageError
+from accordant_runtime.sharded.layout import interrupted
+from accordant_runtime.sharded.links import log
 from accordant_runtime.sharded.locking import Lock
-from accordant_runtime.sharded.notes import Notes
-from accordant_runtime.sharded.protocol import spec
-from accordant_runtime.sharded.results import Totals
-from accordant_runtime.sharded.routing import Keys
+from accordant_runtime.sharded.protocol import has_ended
+from accordant_runtime.sharded.results import Progress, Totals
+from accordant_runtime.sharded.routing import Keys, settled_pages
 from accordant_runtime.sharded.scanning import contents
+from accordant_runtime.sharded.snapshots import Snapshots, has_snapshots
 from accordant_runtime.sharded.waiting import answered, each
 
 
-async def backup(lock: Lock, path: Path) -> Totals:
+async def backup(lock: Lock, path: Path, progress: Progress | None = None) -> Totals:
     """Write all values and receipts to a file, which appears only if it is whole."""
     session = lock.session
     await require_agreement(session)
     if session.layout.is_restoring:
-        raise Damaged("a `restore` was interrupted; run it again")
+        raise Damaged(interrupted("restore"))
     try:
         if path.exists():
             raise UsageError(f"{path} exists; give each backup a new name")
         with drafting(path.resolve(), mode=0o600) as draft:
             writer = backup_file.Writer(draft)
-            async with lock.paused():
-                async for name, content in contents(Keys(session, lock.token)):
-                    writer.add(name, content)
+            await _copy(lock, writer, progress)
             totals = writer.finish()
             draft.commit()
         sync_directory(draft.target.parent)
@@ -48,51 +49,42 @@ async def backup(lock: Lock, path: Path) -> Totals:
     return totals
 
 
-async def restore(lock: Lock, wanted: Mapping[str, Any], *, accept_loss: bool) -> None:
-    """Make the store hold exactly the `wanted` contents."""
+async def _copy(lock: Lock, writer: backup_file.Writer, progress: Progress | None) -> None:
     session = lock.session
-    keys = Keys(session, lock.token)
-    await require_agreement(session)
-    number = session.layout.restores + 1
+    total = session.layout.slots
+    reached: set[int] = set()
 
-    async def require_empty() -> None:
-        if not accept_loss and not session.layout.is_restoring:
-            async for _ in contents(keys):
-                raise DataLoss("the store is not empty, and a restore replaces all that it holds")
+    def reach(*slots: int) -> None:
+        before = len(reached)
+        reached.update(slots)
+        if progress is not None and len(reached) > before:
+            progress(len(reached), total)
 
-    def begin(layout: Layout) -> None:
-        layout.restores = number
-        layout.is_restoring = True
+    async def settled(slot: int) -> Any:
+        while not has_ended(route := await session.route(slot)):
+            await answered(lambda: settled_pages(session, slot), session.timeout)
+        return route
 
-    def end(layout: Layout) -> None:
-        layout.is_restoring = False
+    async def scan(slots: Sequence[int]) -> None:
+        keys = Keys(session, lock.token)
+        async for name, content in contents(keys, None, slots, lambda n, _: reach(*slots[:n])):
+            writer.add(name, content)
 
-    async def tell_groups(*, is_restoring: bool) -> None:
-        def change(notes: Notes) -> None:
-            if notes.restores <= number:  # or else this restore has stalled, and another has begun
-                notes.restores = number
-                notes.is_restoring = is_restoring
-
-        async def tell(group: str) -> None:
-            await answered(lambda: session.annotate(group, change), session.timeout)
-
-        await each(tell, session.layout.groups)
-
-    async def write(name: str) -> None:
-        # A late copy of this call writes the same, or finds the pause ended.
-        await keys.swap(name, None, wanted.get(name, spec.Missing()), may_repeat=True)
-
-    async with lock.paused():
-        await require_empty()
-        await lock.update(begin)
-        await tell_groups(is_restoring=True)
-        await session.wait_for_clients()
-        changed = set(wanted)
-        async for name, content in contents(keys):
-            if wanted.get(name) == content:
-                changed.remove(name)
-            else:
-                changed.add(name)
-        await each(write, changed, 128)
-        await tell_groups(is_restoring=False)
-        await lock.update(end)
+    routes = await each(settled, range(total))
+    members = session.layout.groups
+    later = {slot: one for slot, one in enumerate(routes) if has_snapshots(members[one.target].url)}
+    async with aclosing(Snapshots(lock, later)) as snapshots:
+        async with lock.paused():
+            await scan([slot for slot in range(total) if slot not in later])
+            try:
+                await snapshots.take()
+            except Unavailable as error:
+                await snapshots.aclose()
+                await lock.update()
+                log.warning("%s; so writes wait until the backup has read everything", error)
+                await scan(list(later))
+                return
+        async for name, content in snapshots.contents(reach):
+            if not replaced.is_row(name):
+                writer.add(name, content)
+    reach(*later)

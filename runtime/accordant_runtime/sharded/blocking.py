@@ -118,3 +118,4 @@ class Store:
     abandon = _blocking(AsyncStore.abandon)
     backup = _blocking(AsyncStore.backup)
     restore = _blocking(AsyncStore.restore)
+    abort_restore = _blocking(AsyncStore.abort_restore)

@@ -8,16 +8,21 @@ from typing import Any, Final
 
 from accordant_runtime.sharded import health
 from accordant_runtime.sharded.errors import Damaged, Unavailable
-from accordant_runtime.sharded.holdings import SlotState
-from accordant_runtime.sharded.layout import NOWHERE, Layout
+from accordant_runtime.sharded.holdings import SlotState, look
+from accordant_runtime.sharded.layout import NOWHERE, Layout, interrupted
+from accordant_runtime.sharded.results import Progress
 from accordant_runtime.sharded.session import Session
+from accordant_runtime.sharded.stuck_moves import stuck_moves
 from accordant_runtime.sharded.waiting import each
 
 _SHOWN: Final = 8
 
 
 async def survey(
-    session: Session, groups: Collection[str], ask: Callable[..., Awaitable[Any]] | None = None
+    session: Session,
+    groups: Collection[str],
+    ask: Callable[..., Awaitable[Any]] | None = None,
+    progress: Progress | None = None,
 ) -> list[SlotState]:
     """Return the state of each slot in some groups. `ask` stands in for `Session.ask`."""
 
@@ -30,25 +35,10 @@ async def survey(
             state = await look(session, groups, slot, ask)
         return state
 
-    return await each(stable, range(session.layout.slots))
+    return await each(stable, range(session.layout.slots), progress=progress)
 
 
-async def look(
-    session: Session,
-    groups: Collection[str],
-    slot: int,
-    ask: Callable[..., Awaitable[Any]] | None = None,
-) -> SlotState:
-    """Read the route of a slot, and then what each group has of it."""
-    route = await session.route(slot)
-    holdings = {}
-    pages = {}
-    for group in groups:
-        holdings[group], pages[group] = await (ask or session.ask)(group, "survey", slot)
-    return SlotState(slot, route, holdings, pages)
-
-
-async def check(session: Session) -> list[str]:
+async def check(session: Session, progress: Progress | None = None) -> list[str]:
     """Return all problems of a store, each with advice."""
     await session.reconnect()
     groups = await health.status(session)
@@ -62,17 +52,23 @@ async def check(session: Session) -> list[str]:
                 f"{group.reason}. Bring it back, or give its new URL to `set-url`. If it is lost "
                 f"for good, run `abandon {group.name}`"
             )
-    states = await survey(session, usable)
+    states = await survey(session, usable, progress=progress)
     layout = await session.read()
     if layout.unfinished and not layout.is_locked:
-        problems.append(f"a `{layout.unfinished}` was interrupted; run it again")
+        problems.append(interrupted(layout.unfinished))
+    if not (layout.is_locked or layout.is_repairing):
+        for slot, reason in (await stuck_moves(session, usable)).items():
+            problems.append(f"the move of slot {slot} is stuck: {reason}. `repair` calls it off")
+    for state in states:
+        if group := state.awaited:
+            problems.append(f"the move of slot {state.slot} is stuck until {group} is back")
     return [*problems, *contradictions(layout, states)]
 
 
 async def require_agreement(session: Session) -> list[SlotState]:
     """Return the state of each slot. Raises `Damaged` if a group contradicts the directory."""
     if session.layout.is_repairing:
-        raise Damaged("a `repair` was interrupted; run it again")
+        raise Damaged(interrupted("repair"))
     try:
         states = await survey(session, list(session.layout.groups))
     except Unavailable as error:

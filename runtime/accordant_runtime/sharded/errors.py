@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from accordant_common.errors import AccordantError
 
+from accordant_runtime.sharded.results import Plan
+
 
 class StoreError(AccordantError):
     """The base class of the store's exceptions."""
@@ -11,6 +13,14 @@ class StoreError(AccordantError):
 
 class UsageError(StoreError, ValueError):
     """An argument is invalid, or does not fit the store. No value has changed."""
+
+
+class TooLarge(UsageError):
+    """A call has not run and never can, since it exceeds a limit of the `group`."""
+
+    def __init__(self, message: str, group: str | None = None) -> None:
+        super().__init__(message)
+        self.group = group
 
 
 class Unavailable(StoreError):
@@ -33,7 +43,12 @@ class Damaged(StoreError):
 
 
 class DataLoss(StoreError):
-    """Nothing was done, since data would be given up. The message says which.
+    """Nothing was done, since the `plan` has losses, or is not the one that was approved.
 
-    To act anyway, repeat the call with `accept_loss=True`.
+    To carry out exactly that plan, repeat the call with `plan=error.plan`. With `accept_loss=True`,
+    the call accepts whichever losses it finds then.
     """
+
+    def __init__(self, message: str, plan: Plan | None = None) -> None:
+        super().__init__(message)
+        self.plan = plan

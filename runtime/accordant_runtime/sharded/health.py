@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 from collections import Counter
+from collections.abc import Collection
 from contextlib import suppress
 from typing import Final, Literal, TypeAlias
 
@@ -41,15 +42,15 @@ async def probe(session: Session, group: str) -> tuple[State, str]:
     return ("paused", "a command has paused its writes") if paused else ("ok", "")
 
 
-async def status(session: Session) -> list[GroupStatus]:
-    """Return the groups in the order of their names."""
+async def status(session: Session, but: Collection[str] = ()) -> list[GroupStatus]:
+    """Return the groups, `but` some, in the order of their names."""
 
     async def recall(name: str) -> None:
         with suppress(StoreError):
             await session.call("recall", (name,))
 
     # One group's notes may have another's new URL, and no probe should write to the old one.
-    await each(recall, (await session.read()).groups)
+    await each(recall, (await session.read()).groups.keys() - but)
     layout = session.layout
     routes = [route for route in await session.routes() if route is not None]
     slots = Counter(route.target for route in routes)
@@ -61,4 +62,4 @@ async def status(session: Session) -> list[GroupStatus]:
         url = session.urls.resolved(member.url)
         return GroupStatus(name, url, slots[name], arriving[name], member.is_leaving, state, reason)
 
-    return await each(of_group, sorted(layout.groups))
+    return await each(of_group, sorted(layout.groups.keys() - but))

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from accordant_runtime.sharded.layout import NOWHERE
 from accordant_runtime.sharded.placement import PAGES
 from accordant_runtime.sharded.protocol import has_ended, spec
+from accordant_runtime.sharded.session import Session
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +29,26 @@ class SlotState:
         if has_ended(self.route):
             return {self.route.target}
         return {self.route.source, self.route.target}
+
+    @property
+    def latest(self) -> set[str]:
+        """The groups that should have a part of the slot, by the route or the latest holdings."""
+        newest = {group: one for group, one in self.holdings.items() if one.epoch == self.newest}
+        return self.needed | newest.keys() | {one.heir for one in newest.values() if one.heir}
+
+    @property
+    def awaited(self) -> str | None:
+        """The target of a move, if it was not surveyed and a page has already left for it."""
+        route = self.route
+        if (
+            route is None
+            or has_ended(route)
+            or self.needed - self.holdings.keys() != {route.target}
+        ):
+            return None
+        source = self.holdings.get(route.source)
+        is_waiting = source is not None and source.limit not in (None, route.boundary)
+        return str(route.target) if is_waiting and route.target not in NOWHERE else None
 
     @property
     def keepers(self) -> list[str]:
@@ -108,3 +130,18 @@ class SlotState:
         if self.route is not None and self.route.epoch > own.epoch:
             ends.append(self.route.boundary)
         return range(own.floor.number, min(end.number for end in ends if end is not None))
+
+
+async def look(
+    session: Session,
+    groups: Collection[str],
+    slot: int,
+    ask: Callable[..., Awaitable[Any]] | None = None,
+) -> SlotState:
+    """Read the route of a slot, and then what each group has of it."""
+    route = await session.route(slot)
+    holdings = {}
+    pages = {}
+    for group in groups:
+        holdings[group], pages[group] = await (ask or session.ask)(group, "survey", slot)
+    return SlotState(slot, route, holdings, pages)

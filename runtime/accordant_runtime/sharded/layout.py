@@ -29,6 +29,9 @@ class Member(msgspec.Struct, omit_defaults=True):
     found to lack one, and keeps all clients away. The `generation` grows when an operator ends
     that. Clients then connect again, and forget what they have seen of the group. `url_since`
     orders its URLs. It is a time, since a counter would go back with the directory.
+
+    `accepted` marks the state of a damaged group whose loss `set-url` has had approved, although it
+    could not yet repair the store. It counts only while the group has exactly that state.
     """
 
     url: str
@@ -38,6 +41,7 @@ class Member(msgspec.Struct, omit_defaults=True):
     damage: str | None = None
     generation: int = 0
     url_since: float = 0.0
+    accepted: str | None = None
 
 
 class Lease(msgspec.Struct):
@@ -51,13 +55,24 @@ class Lease(msgspec.Struct):
     expires: float
 
 
+class Undo(msgspec.Struct):
+    """The `id` under which a restore keeps what it replaces, as of the `run` with some number.
+
+    It `is_whole` unless the restore continues one that has kept nothing.
+    """
+
+    id: str
+    run: int
+    is_whole: bool
+
+
 class Layout(msgspec.Struct, omit_defaults=True):
     """A store, which `is_ready` once each slot has had a group.
 
     The `revision` counts all changes of this document. `placement` counts those after which
     clients forget their routes. Clients use no key while it `is_restoring` or `is_repairing`.
     A repair has `assessed` the loss in some slots, whose groups then no longer show it.
-    `restores` counts those that have begun.
+    `restores` counts the runs that have begun. `undo` stays until the last one has cleaned up.
     """
 
     format: int
@@ -73,6 +88,7 @@ class Layout(msgspec.Struct, omit_defaults=True):
     is_restoring: bool = False
     is_repairing: bool = False
     assessed: set[int] = set()
+    undo: Undo | None = None
 
     @property
     def staying(self) -> list[str]:
@@ -102,6 +118,12 @@ class Layout(msgspec.Struct, omit_defaults=True):
         if name not in self.groups:
             raise UsageError(f"there is no such group; there are: {', '.join(self.groups)}")
         return self.groups[name]
+
+
+def interrupted(command: str) -> str:
+    """Return the report on an `unfinished` command that is not running."""
+    alternative = ", or call it off with `restore --abort`" if command == "restore" else ""
+    return f"a `{command}` was interrupted; run it again{alternative}"
 
 
 def encode(document: msgspec.Struct) -> str:

@@ -14,19 +14,29 @@ from accordant_runtime.services.connection import (
     Caller,
     CallTooLarge,
     Connection,
+    LimitsSize,
     ServiceError,
     Unknown,
     Unreachable,
 )
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, OtherState, described
-from accordant_runtime.sharded.errors import Damaged, OutcomeUnknown, StoreError, Unavailable
+from accordant_runtime.sharded.errors import (
+    Damaged,
+    OutcomeUnknown,
+    StoreError,
+    TooLarge,
+    Unavailable,
+)
 from accordant_runtime.sharded.protocol import CLUSTER, spec
 
 log: Final = logging.getLogger("accordant_runtime.sharded")
 
 CALL_SECONDS = 5.0
 SILENT: Final = "does not answer"
+
+_OTHER_ARGUMENTS: Final = " " * 1024
+"""Stands for all that a call has beside the rows of a page."""
 
 
 class _Events:
@@ -141,6 +151,26 @@ class Link:
             self.written = connection.seen
         return result
 
+    async def limits_size(self) -> bool:
+        """Return whether a call can be too large."""
+        return isinstance(await self.open(), LimitsSize)
+
+    async def require_room(self, slot: int, rows: Mapping[str, Any]) -> None:
+        """Raise `TooLarge` if no call can install a page with these rows."""
+        connection = await self.open()
+        try:
+            if isinstance(connection, LimitsSize):
+                connection.check_size((rows, _OTHER_ARGUMENTS))
+        except CallTooLarge:
+            sizes = {name: len(name) + len(row.document or "") for name, row in rows.items()}
+            largest = sorted(sizes, key=lambda name: (-sizes[name], name))[:3]
+            raise TooLarge(
+                f"a page of slot {slot} is too large for one call to {self.title}: its {len(rows)} "
+                f"keys have {sum(sizes.values())} bytes, and the largest are "
+                + ", ".join(f"{name!r:.60}" for name in largest),
+                self.declaration.group,
+            ) from None
+
     async def update_identity(self, change: Callable[[Identity], Identity]) -> None:
         """Replace the stored identity atomically. Raises like `call`."""
         connection = await self.open()
@@ -153,7 +183,10 @@ class Link:
                 return await work
         except TimeoutError:
             raise OutcomeUnknown(f"{self.title} {SILENT}") from None
-        except (Unknown, CallTooLarge) as error:
+        except CallTooLarge as error:
+            reason = f"a call is too large for {self.title} ({self._reason(error)})"
+            raise TooLarge(reason, self.declaration.group) from None
+        except Unknown as error:
             raise OutcomeUnknown(f"{self.title} has failed ({self._reason(error)})") from None
         except ServiceError as error:
             self._seen = connection.seen

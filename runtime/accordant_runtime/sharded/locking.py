@@ -11,6 +11,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from time import time
+from typing import Final
 from uuid import uuid4
 
 from accordant_runtime.sharded.errors import StoreError, Unavailable
@@ -21,24 +22,29 @@ from accordant_runtime.sharded.waiting import answered, each
 LEASE = 10.0
 """Seconds after which the lock of a command that has died is free."""
 
+LOST: Final = "has lost its lock, since it has stalled or was called off; run it again if need be"
+
 
 class Lock:
-    """The lock, for a command with some `purpose`."""
+    """The lock, for a command with some `purpose`. It takes it from a command that it `stops`."""
 
-    def __init__(self, session: Session, purpose: str) -> None:
+    def __init__(self, session: Session, purpose: str, stops: str | None = None) -> None:
         self.session = session
         self.token = uuid4().hex
         self._purpose = purpose
+        self._stops = stops
 
     def _is_held(self, layout: Layout) -> bool:
         return layout.lease is not None and layout.lease.token == self.token
 
     def _lost(self) -> Unavailable:
-        return Unavailable(f"`{self._purpose}` has stalled and lost its lock; run it again")
+        return Unavailable(f"`{self._purpose}` {LOST}")
 
     def _extend(self, layout: Layout) -> None:
-        if layout.lease is not None and layout.is_locked and not self._is_held(layout):
-            raise Unavailable(f"the command `{layout.lease.purpose}` is running; try again later")
+        lease = layout.lease
+        is_taken = layout.is_locked and not self._is_held(layout)
+        if lease is not None and is_taken and lease.purpose != self._stops:
+            raise Unavailable(f"the command `{lease.purpose}` is running; try again later")
         layout.lease = Lease(self.token, self._purpose, time() + LEASE)
 
     async def _take(self) -> None:

@@ -24,11 +24,12 @@ from accordant_runtime.sharded.errors import Damaged, DataLoss, StoreError, Usag
 from accordant_runtime.sharded.layout import FORMAT, MOST_SLOTS, Layout, Member
 from accordant_runtime.sharded.links import Link, log
 from accordant_runtime.sharded.locking import Lock
-from accordant_runtime.sharded.notes import Address, Notes
 from accordant_runtime.sharded.placement import SLOTS
+from accordant_runtime.sharded.plans import Approval
 from accordant_runtime.sharded.protocol import has_ended, require_assertions
-from accordant_runtime.sharded.rebalancing import Progress, rebalance
+from accordant_runtime.sharded.rebalancing import rebalance
 from accordant_runtime.sharded.repairing import repair
+from accordant_runtime.sharded.results import Progress
 from accordant_runtime.sharded.session import NoLayout, Session
 from accordant_runtime.sharded.urls import absolute
 from accordant_runtime.sharded.waiting import answered, each
@@ -99,7 +100,7 @@ async def add(lock: Lock, name: str, url: object, progress: Progress | None) -> 
 async def enlist(lock: Lock, name: str, url: object) -> None:
     """List a group as one that stays."""
     session = lock.session
-    _check_name(session.layout, name)
+    check_name(session.layout, name)
     member = session.layout.groups.get(name)
     place = None if url is None else absolute(url, Path())
     if member is not None and place is not None and session.urls.public(place) != member.url:
@@ -108,7 +109,7 @@ async def enlist(lock: Lock, name: str, url: object) -> None:
         )
     await require_agreement(session)
     if member is None:
-        member = await _enrol(session, name, place or _default_url(session, name), may_create=True)
+        member = await enrol(session, name, place or _default_url(session, name), may_create=True)
 
     def change(layout: Layout) -> None:
         layout.groups.setdefault(name, member).is_leaving = False
@@ -117,7 +118,8 @@ async def enlist(lock: Lock, name: str, url: object) -> None:
     await lock.update(change)
 
 
-def _check_name(layout: Layout, name: str) -> None:
+def check_name(layout: Layout, name: str) -> None:
+    """Raise `UsageError` unless a group can have a name."""
     if group_label("Store", name) is None:
         raise UsageError(NAME_RULE)
     if name in layout.abandoned:
@@ -133,13 +135,13 @@ def _default_url(session: Session, name: str) -> str:
     raise UsageError(f"the directory is no SQLite file, so give a URL: `add {name} URL`")
 
 
-async def _enrol(session: Session, name: str, url: str, *, may_create: bool) -> Member:
+async def enrol(session: Session, name: str, url: str, *, may_create: bool) -> Member:
     """Open a group, and record its instance in the directory as a node would."""
     entry = f"{INSTANCE_OF}Store.{name}"
     directory = await answered(session.directory.stored_identity, session.timeout)
     recorded = directory.founding.get(entry) if directory else None
     async with aclosing(session.new_link(name, url, recorded)) as link:
-        instance = await _instance(session, link)
+        instance = await instance_at(session, link)
         if recorded not in (None, instance):
             raise UsageError(
                 f"the name {name} stands for {described(recorded)}, but the URL leads to "
@@ -174,7 +176,7 @@ async def _require_no_pages(session: Session, link: Link, name: str) -> None:
         )
 
 
-async def _instance(session: Session, link: Link) -> str | None:
+async def instance_at(session: Session, link: Link) -> str | None:
     """Return the instance at a URL that an operator has given, and refuse another's state."""
     try:
         identity = await link.stored_identity()
@@ -198,7 +200,7 @@ async def remove(lock: Lock, name: str, progress: Progress | None) -> int:
     state, reason = await health.probe(session, name)
     if state not in ("ok", "paused"):
         with suppress(DataLoss, UsageError):
-            moved = await repair(lock, [name], accept_loss=False)
+            moved = await repair(lock, [name], Approval(), progress)
             log.warning("the group %s is %s, but had no data, so it was abandoned", name, state)
             return moved
         if state == "damaged":
@@ -212,62 +214,3 @@ async def remove(lock: Lock, name: str, progress: Progress | None) -> int:
 
     await lock.update(change)
     return await rebalance(lock, progress)
-
-
-async def set_url(lock: Lock, name: str, url: object, *, accept_loss: bool) -> None:
-    """Have all clients reach a group at another URL, or list one that the directory has lost."""
-    session = lock.session
-    _check_name(session.layout, name)
-    place = absolute(url, Path())
-    if name in session.layout.groups:
-        damage = await _compare(lock, name, place)
-        if damage is not None and not accept_loss:
-            raise DataLoss(f"the URL leads to an older state of the group {name}: {damage}")
-        member = session.layout.groups[name]
-        generation = member.generation if member.damage is None else member.generation + 1
-        public = session.urls.public(place)
-        since = max(time(), member.url_since + 0.001)
-        member = replace(member, url=public, url_since=since, damage=damage, generation=generation)
-    else:
-        member = await _enrol(session, name, place, may_create=False)
-    session.urls.remember(name, place)
-
-    def change(layout: Layout) -> None:
-        layout.groups[name] = member
-        layout.removed.discard(name)
-
-    def note(notes: Notes) -> None:
-        notes.addresses[name] = Address(member.url, member.url_since)
-
-    async def tell(group: str) -> None:
-        with suppress(StoreError):  # it may be down too, and wait for its own new URL
-            await session.annotate(group, note)
-
-    await lock.update(change)
-    await each(tell, session.layout.groups.keys() - {name})
-    await session.wait_for_clients()
-    if member.damage is not None:
-        await repair(lock, (), accept_loss=True)
-
-
-async def _compare(lock: Lock, name: str, url: str) -> str | None:
-    """Refuse a URL unless it leads to a group's only writable state; return what that lacks."""
-    session = lock.session
-    member = session.layout.groups[name]
-    async with aclosing(session.new_link(name, url, member.instance, member.seen)) as link:
-        instance = await _instance(session, link)
-        if instance is None or member.instance not in (None, instance):
-            raise UsageError(f"{link.shown} leads to {described(instance)}, not to {link.title}")
-        try:
-            await answered(link.open, session.timeout)
-        except Damaged:
-            if link.went_back is None:
-                raise
-        if (await health.probe(session, name))[0] == "ok":
-            async with lock.paused([name]):
-                if link.went_back or await link.call("set_pause", (name, None, None)) != lock.token:
-                    raise UsageError(
-                        f"the URL leads to a copy of the group {name}, and the original still "
-                        "takes writes; stop that, or make it read-only, before you copy it"
-                    )
-        return link.went_back

@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from accordant_runtime.sharded.layout import Layout, decode_as
+from accordant_runtime.sharded.layout import Layout, Undo, decode_as
 from accordant_runtime.sharded.marks import merged
 from accordant_runtime.sharded.urls import Urls
 
@@ -34,8 +34,8 @@ class Address(msgspec.Struct):
 class Notes(msgspec.Struct, omit_defaults=True):
     """The `revision` counts all changes, so that a late compare-and-set has no effect.
 
-    `restores` and `is_restoring` are as in a `Layout`. `addresses` has the URLs that `set-url` has
-    given. Only the `witness` needs `marks`.
+    `restores`, `is_restoring` and `undo` are as in a `Layout`. `addresses` has the URLs that
+    `set-url` has given. Only the `witness` needs `marks`.
     """
 
     format: int
@@ -44,6 +44,7 @@ class Notes(msgspec.Struct, omit_defaults=True):
     is_restoring: bool = False
     addresses: dict[str, Address] = {}
     marks: dict[str, Mark] = {}
+    undo: Undo | None = None
 
     def copy_marks(self, layout: Layout, groups: list[str]) -> None:
         """Add what the directory has seen of some groups."""
@@ -70,6 +71,7 @@ class Notes(msgspec.Struct, omit_defaults=True):
         if self._has_later_restore(layout):
             layout.restores = self.restores
             layout.is_restoring = self.is_restoring
+            layout.undo = self.undo
         for name, address in self._later_addresses(layout).items():
             layout.groups[name].url = address.url
             layout.groups[name].url_since = address.url_since

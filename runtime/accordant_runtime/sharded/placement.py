@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from hashlib import sha256
 from itertools import product
 from typing import Final
@@ -22,13 +22,19 @@ def slot_and_page(name: str, slots: int) -> tuple[int, int]:
     return divmod(_hash(name) % (slots * PAGES), PAGES)
 
 
-def moves(owners: Mapping[int, str | None], groups: Sequence[str]) -> dict[int, str]:
+def moves(
+    owners: Mapping[int, str | None],
+    groups: Sequence[str],
+    barred: Collection[tuple[int, str | None]] = (),
+) -> dict[int, str]:
     """Return the slots that must move so that `groups` have equal shares, each with its target.
 
     This is consistent hashing of the rendezvous kind, with bounded loads. A hash ranks all pairs of
     a slot and a group. In that order, a group below its share takes a slot from an owner above its
     share. So a new n-th group gets 1/n of the slots, and none moves between the others. Without the
     bounds, that would be true only on average.
+
+    No slot goes to a group for which it is `barred`, even if the shares then stay unequal.
     """
     load = Counter(owners.values())
     each, extra = divmod(len(owners), len(groups))
@@ -39,8 +45,16 @@ def moves(owners: Mapping[int, str | None], groups: Sequence[str]) -> dict[int, 
     chosen: dict[int, str] = {}
     for slot, group in sorted(product(owners, takers), key=lambda pair: _hash(repr(pair))):
         owner = owners[slot]
-        if slot not in chosen and load[group] < share[group] and load[owner] > share[owner]:
+        if slot in chosen or (slot, group) in barred:
+            continue
+        if load[group] < share[group] and load[owner] > share[owner]:
             chosen[slot] = group
             load[owner] -= 1
             load[group] += 1
+    for slot in sorted(owners.keys() - chosen.keys()):
+        if owners[slot] not in groups:
+            allowed = [group for group in groups if (slot, group) not in barred]
+            if allowed:
+                chosen[slot] = min(allowed, key=load.__getitem__)
+                load[chosen[slot]] += 1
     return chosen

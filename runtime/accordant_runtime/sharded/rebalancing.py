@@ -1,20 +1,27 @@
-"""Moving slots until the groups that stay have equal shares."""
+"""Moving slots until the groups that stay have equal shares.
+
+A page moves in one call, which may be too large for its target. That is tested before a slot begins
+to move, and again before each page does. The slot then stays, or goes elsewhere. If a page outgrows
+the limit after the first test, a repair calls the move off.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import Any, Final, TypeAlias
+from collections.abc import Collection, Sequence
+from typing import Any, Final
 
 from accordant_runtime.sharded.checking import require_agreement
-from accordant_runtime.sharded.errors import UsageError
+from accordant_runtime.sharded.errors import TooLarge, UsageError
 from accordant_runtime.sharded.layout import Layout
+from accordant_runtime.sharded.links import log
 from accordant_runtime.sharded.locking import Lock
 from accordant_runtime.sharded.placement import moves
+from accordant_runtime.sharded.plans import Approval
 from accordant_runtime.sharded.protocol import has_ended, require_assertions, spec
+from accordant_runtime.sharded.repairing import repair
+from accordant_runtime.sharded.results import Progress
 from accordant_runtime.sharded.session import Session
-from accordant_runtime.sharded.waiting import Patience, each
-
-Progress: TypeAlias = Callable[[int, int], object]
+from accordant_runtime.sharded.waiting import Patience, answered, each
 
 _AT_ONCE: Final = 4
 """How many slots move at a time. More would make each page, and so its writers, wait longer."""
@@ -27,22 +34,34 @@ async def rebalance(lock: Lock, progress: Progress | None = None) -> int:
     if not staying:
         raise UsageError("the store has no group; add one")
     states = await require_agreement(session)
+    leaving = session.layout.groups.keys() - staying
     moved: set[int] = set()
+    barred: dict[tuple[int, str | None], str] = {}
 
     async def move_one(slot: int) -> None:
-        await move(session, slot, targets[slot])
+        try:
+            await move(session, slot, targets[slot])
+        except TooLarge as error:
+            barred[slot, error.group] = str(error)
+            return
         moved.add(slot)
         if progress is not None:
             progress(len(moved), len(moved | targets.keys()))
 
     # The directory is read again, since a call of a mover that has crashed can take effect late.
-    while targets := _remaining(await session.routes(), staying):
+    while targets := _remaining(routes := await session.routes(), staying, barred):
         await lock.update()
         # The fullest slot goes first, so a group that cannot store rows fails before it has any.
         order = sorted(targets, key=lambda slot: -sum(map(len, states[slot].pages.values())))
         await move_one(order[0])
         await each(move_one, order[1:], _AT_ONCE if session.layout.is_ready else 16 * _AT_ONCE)
-    leaving = session.layout.groups.keys() - staying
+        if barred and await session.ask_directory("unfinished"):
+            await _call_off(lock, leaving)
+    if left := [why for (slot, _), why in barred.items() if routes[slot].target in leaving]:
+        advice = "Delete some of these keys or add a group on PostgreSQL or SQLite, and try again"
+        raise UsageError("\n".join([*left, advice]))
+    for reason in barred.values():
+        log.warning("%s; so that group does not get the slot", reason)
 
     def finish(layout: Layout) -> None:
         layout.groups = {name: layout.groups[name] for name in staying}
@@ -56,16 +75,32 @@ async def rebalance(lock: Lock, progress: Progress | None = None) -> int:
     return len(moved)
 
 
-def _remaining(routes: Sequence[Any], staying: Sequence[str]) -> dict[int, str]:
+async def _call_off(lock: Lock, leaving: Collection[str]) -> None:
+    def leave_again(layout: Layout) -> None:
+        for name in leaving:
+            layout.groups[name].is_leaving = True
+
+    await repair(lock, (), Approval())
+    await lock.update(leave_again)
+
+
+def _remaining(
+    routes: Sequence[Any], staying: Sequence[str], barred: Collection[tuple[int, str | None]]
+) -> dict[int, str]:
     owners = {slot: route.target if route else None for slot, route in enumerate(routes)}
     begun = {slot: one.target for slot, one in enumerate(routes) if one and not has_ended(one)}
-    return begun | moves(owners, staying)
+    return begun | moves(owners, staying, barred)
 
 
 async def move(session: Session, slot: int, target: str) -> None:
-    """Move a slot, after any earlier move of it, and wait until all of it has arrived."""
+    """Move a slot, after any earlier move of it, and wait until all of it has arrived.
+
+    Raises `TooLarge` if a page does not fit into its target.
+    """
     require_assertions()
     (await session.current()).member(target)
+    if has_ended(last := await session.route(slot)):
+        await answered(lambda: session.require_room(last.target, target, slot), session.timeout)
     patience = Patience(session.timeout)
     before = None
     while True:
@@ -75,10 +110,12 @@ async def move(session: Session, slot: int, target: str) -> None:
             return
         while (run := await session.mover.fire(spec.CopyTimer(slot))).timers:
             patience = Patience(session.timeout)
+        if isinstance(run.failure, TooLarge):
+            raise run.failure
         if route != before:
             patience = Patience(session.timeout)
         before = route
         await patience.pause(
             f"{run.failure or f'slot {slot} does not move'}; the command `rebalance` continues "
-            "the move, and `abandon` gives up a group that is lost"
+            "the move, `repair` calls it off if it is stuck, and `abandon` gives up a lost group"
         )

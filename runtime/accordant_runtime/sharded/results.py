@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import enum
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Final, Literal
+from typing import Final, Literal, TypeAlias
+
+Progress: TypeAlias = Callable[[int, int], object]
+"""Gets how much of a command's present phase is done, and how much that has in all."""
 
 
 class _Missing(enum.Enum):
@@ -33,6 +37,43 @@ class Totals:
     keys: int
     receipts: int
     balances: int
+
+
+@dataclass(frozen=True, slots=True)
+class Loss:
+    """Something that a plan gives up, in words and by the `groups`, `slots` and `keys` concerned.
+
+    Its `kind` is one of these:
+
+    - `writes`: the latest writes to a group, in any of its slots.
+    - `slots`: all or some keys of these slots.
+    - `rivals`: a group's rows of slots that another group serves too.
+    - `total`: the sum of the balances may change.
+    - `contents`: what a restore replaces. Only this kind can list its keys.
+    - `origin`: it is unclear whether the command works on the original or through a copy.
+    """
+
+    kind: Literal["writes", "slots", "rivals", "total", "contents", "origin"]
+    text: str
+    groups: tuple[str, ...] = ()
+    slots: tuple[int, ...] = ()
+    keys: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """The `steps` that a `command` takes, and its `losses`. Any other plan has another `id`."""
+
+    id: str
+    command: str
+    steps: tuple[str, ...]
+    losses: tuple[Loss, ...]
+
+    def __str__(self) -> str:
+        lines = [f"plan {self.id} of `{self.command}`:"]
+        lines += [f"  step: {step}" for step in self.steps] or ["  nothing to do"]
+        lines += [f"  loss: {loss.text}" for loss in self.losses]
+        return "\n".join(lines)
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,10 +12,12 @@ from accordant_runtime.sharded.errors import (
     Damaged,
     OutcomeUnknown,
     StoreError,
+    TooLarge,
     Unavailable,
     UsageError,
 )
-from accordant_runtime.sharded.locking import is_paused
+from accordant_runtime.sharded.layout import interrupted
+from accordant_runtime.sharded.locking import LOST, is_paused
 from accordant_runtime.sharded.protocol import Run, has_ended, spec
 from accordant_runtime.sharded.results import Receipt
 from accordant_runtime.sharded.session import Session
@@ -41,12 +43,17 @@ class Keys:
         return values.key_of(name, (await self.session.current()).slots)
 
     async def wait_until_open(self) -> None:
-        """Wait for the end of a restore or repair."""
+        """Wait for the end of a restore or repair. A pauser only needs to have its lock still."""
+        if self._pauser is not None:
+            lease = (await self.session.current()).lease
+            if lease is None or lease.token != self._pauser:
+                raise Unavailable(f"the command {LOST}")
+            return
         patience = Patience(self.session.timeout)
-        while (command := (await self.session.current()).unfinished) and self._pauser is None:
+        while command := (await self.session.current()).unfinished:
             layout = await self.session.read()
             if layout.unfinished and not layout.is_locked:
-                raise Damaged(f"a `{layout.unfinished}` was interrupted; run it again")
+                raise Damaged(interrupted(layout.unfinished))
             await patience.pause(f"the command `{command}` is running")
 
     async def fetch(self, name: str) -> Any:
@@ -153,6 +160,8 @@ class _Obstacles:
     async def wait(self, run: Run) -> None:
         """Prepare the next attempt after a failed one. Raises `Unavailable` and `Damaged`."""
         failure = await self.fire_timers(run) or run.failure
+        if isinstance(run.failure, TooLarge):
+            raise run.failure
         if isinstance(failure, Damaged) and self._was_refused:  # the first route may have been old
             raise failure
         self._was_refused = isinstance(failure, Damaged)
@@ -198,7 +207,7 @@ class _Obstacles:
         if run.timers:  # a page has moved, so the next one need not wait
             self._helps_at = 0.0
         elif run.failure is not None:
-            self._reason += f", and {run.failure}"
+            self._reason += f", and {run.failure}; run `check`"
             await is_paused(session, route.source)
 
 
@@ -209,6 +218,8 @@ async def settled_pages(session: Session, slot: int) -> tuple[str, list[Any]]:
     """
     while not has_ended(route := await session.route(slot)):
         run = await session.mover.fire(spec.CopyTimer(slot))
+        if isinstance(run.failure, TooLarge):
+            raise Damaged(f"a move is stuck: {run.failure}; `repair` calls it off")
         if not run.timers:
             raise run.failure or Unavailable(f"slot {slot} has not arrived; run `rebalance`")
     holding, pages = await session.call("survey", (route.target, slot))

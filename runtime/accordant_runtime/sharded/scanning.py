@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Sequence
+from contextlib import aclosing
 from functools import partial
 from typing import Any, Final
 
+from accordant_runtime.sharded import replaced
 from accordant_runtime.sharded.errors import Unavailable
 from accordant_runtime.sharded.protocol import spec
+from accordant_runtime.sharded.results import Progress
 from accordant_runtime.sharded.routing import Keys, settled_pages
 from accordant_runtime.sharded.waiting import answered, each
 
@@ -15,14 +18,33 @@ _AT_ONCE: Final = 32
 _ROWS_AT_ONCE: Final = 1000
 
 
-async def contents(keys: Keys, after: str | None = None) -> AsyncGenerator[tuple[str, Any], None]:
+async def contents(
+    keys: Keys,
+    after: str | None = None,
+    slots: Sequence[int] | None = None,
+    progress: Progress | None = None,
+) -> AsyncGenerator[tuple[str, Any], None]:
     """Yield the name and `Content` of each value and receipt. It resolves all locks on its way."""
+    async with aclosing(all_rows(keys, after, slots, progress)) as rows:
+        async for name, content in rows:
+            if not replaced.is_row(name):
+                yield name, content
+
+
+async def all_rows(
+    keys: Keys,
+    after: str | None = None,
+    slots: Sequence[int] | None = None,
+    progress: Progress | None = None,
+) -> AsyncGenerator[tuple[str, Any], None]:
+    """Like `contents`, but also yield the rows in which a restore keeps what it replaces."""
     await keys.wait_until_open()
     start = (0, spec.PAGE_ZERO, "")
     if after is not None:
         key = await keys.key(after)
         start = key.slot, key.page, after
-    slots = range(start[0], keys.session.layout.slots)
+    if slots is None:
+        slots = range(start[0], keys.session.layout.slots)
     width = 1
     for first in range(0, len(slots), _AT_ONCE):
         listed = await each(partial(_pages, keys), slots[first : first + _AT_ONCE])
@@ -35,6 +57,8 @@ async def contents(keys: Keys, after: str | None = None) -> AsyncGenerator[tuple
                         yield name, content
             del pages[:width]
             width = min(2 * width, _AT_ONCE, 1 + _ROWS_AT_ONCE // max(1, *map(len, read)))
+        if progress is not None:
+            progress(min(first + _AT_ONCE, len(slots)), len(slots))
 
 
 async def _pages(keys: Keys, slot: int) -> list[tuple[int, Any, str]]:

@@ -16,7 +16,7 @@ from contextlib import suppress
 from functools import partial
 from math import inf
 from time import monotonic
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from accordant_runtime.calls import Call, Values
 from accordant_runtime.services.identity import INSTANCE_OF
@@ -32,6 +32,7 @@ from accordant_runtime.sharded.layout import Layout, Member, decode, encode
 from accordant_runtime.sharded.links import Link, log, went_back
 from accordant_runtime.sharded.marks import covers, merged
 from accordant_runtime.sharded.notes import Notes, neighbours, notes_in, witness
+from accordant_runtime.sharded.placement import PAGES
 from accordant_runtime.sharded.protocol import Node, require_assertions
 from accordant_runtime.sharded.urls import Urls
 from accordant_runtime.sharded.waiting import answered, each
@@ -221,7 +222,18 @@ class Session:
     async def _make(self, call: Call) -> object:
         if call.site.service == "Directory":
             return await self.directory.call(call.site.operation, call.arguments)
+        if call.site.operation == "freeze":  # after which no group serves the page until it arrives
+            source, slot, _, target = call.arguments
+            await self.require_room(str(source), str(target), cast(int, slot), most=1)
         return await self.call(call.site.operation, call.arguments)
+
+    async def require_room(self, source: str, target: str, slot: int, most: int = PAGES) -> None:
+        """Raise `TooLarge` if a target cannot take one of the `most` next pages of a source."""
+        if source != target and await self._link(target).limits_size():
+            _, pages = await self.call("survey", (source, slot))
+            for page in sorted(pages, reverse=True)[:most]:
+                _, rows = await self.call("scan", (source, slot, page))
+                await self._link(target).require_room(slot, rows)
 
     async def call(self, operation: str, arguments: Values) -> Any:
         """Call the group in the first argument at most once. Raises like `Link.call`."""

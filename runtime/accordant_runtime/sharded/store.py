@@ -16,13 +16,16 @@ from accordant_runtime.sharded import (
     health,
     membership,
     rebalancing,
+    relocating,
     repairing,
+    restoring,
     values,
 )
 from accordant_runtime.sharded.errors import UsageError
 from accordant_runtime.sharded.locking import Lock
+from accordant_runtime.sharded.plans import Approval
 from accordant_runtime.sharded.protocol import spec
-from accordant_runtime.sharded.results import MISSING, GroupStatus, Receipt, Totals
+from accordant_runtime.sharded.results import MISSING, GroupStatus, Plan, Receipt, Totals
 from accordant_runtime.sharded.routing import Keys
 from accordant_runtime.sharded.scanning import contents
 from accordant_runtime.sharded.session import Session
@@ -36,6 +39,12 @@ class AsyncStore:
 
     It connects at its first use. An operation makes no new attempt after `timeout` seconds without
     progress. `passwords` maps a group's name to its password. Any method can raise `StoreError`.
+
+    A method that can lose data first computes a `Plan`. If that has losses, it raises `DataLoss`,
+    unless you give it `accept_loss=True`, or the `plan` itself or its id. It passes the plan to
+    `show`, and carries out exactly that plan, or raises `DataLoss` and does nothing.
+
+    `progress` gets how much of a method's present phase is done, and how much that has in all.
     """
 
     def __init__(
@@ -104,7 +113,13 @@ class AsyncStore:
         before = content_of(expected)
         return bool(await self._keys.swap(checked_name(key), before, content_of(value)) == before)
 
-    async def keys(self, *, after: str | None = None, limit: int = 1000) -> list[str]:
+    async def keys(
+        self,
+        *,
+        after: str | None = None,
+        limit: int = 1000,
+        progress: Callable[[int, int], object] | None = None,
+    ) -> list[str]:
         """Return the next keys, in an order that is fixed but not alphabetical.
 
         Pass the last key of a page as `after`. Only the last page has fewer keys than `limit`.
@@ -114,7 +129,7 @@ class AsyncStore:
         if not isinstance(after, str | None):
             raise UsageError("`after` must be a key that was listed")
         page: list[str] = []
-        async with aclosing(contents(self._keys, after)) as found:
+        async with aclosing(contents(self._keys, after, progress=progress)) as found:
             async for name, _ in found:
                 if not values.is_receipt(name):
                     page.append(name)
@@ -146,7 +161,9 @@ class AsyncStore:
         """
         return await self._keys.outcome(checked_name(payer), checked_name(id, "an id"))
 
-    async def prune(self, days: float) -> int:
+    async def prune(
+        self, days: float, *, progress: Callable[[int, int], object] | None = None
+    ) -> int:
         """Delete the receipts at least so many days old, which frees their ids; return how many.
 
         A receipt with a generated id is not pruned until it is a day old.
@@ -156,11 +173,15 @@ class AsyncStore:
         keys = self._keys
         old = {
             name: note
-            async for name, note in contents(keys)
+            async for name, note in contents(keys, progress=progress)
             if values.is_receipt(name)
             and values.is_due(values.receipt_of(name, note.document), days)
         }
-        await each(lambda name: keys.swap(name, old[name], spec.Missing(), may_repeat=True), old)
+
+        async def delete(name: str) -> None:
+            await keys.swap(name, old[name], spec.Missing(), may_repeat=True)
+
+        await each(delete, old, progress=progress)
         return len(old)
 
     # --- groups ---
@@ -210,13 +231,22 @@ class AsyncStore:
         async with self._locked("rebalance") as lock:
             return await rebalancing.rebalance(lock, progress)
 
-    async def set_url(self, group: str, url: object, *, accept_loss: bool = False) -> None:
+    async def set_url(
+        self,
+        group: str,
+        url: object,
+        *,
+        accept_loss: bool = False,
+        plan: Plan | str | None = None,
+        show: Callable[[Plan], object] | None = None,
+        progress: Callable[[int, int], object] | None = None,
+    ) -> None:
         """Have all clients reach a group at another URL.
 
-        Raises `DataLoss` if the database there lacks recent writes, unless you accept that.
+        It is a loss if the database there lacks recent writes. No other group loses anything.
         """
         async with self._locked("set-url") as lock:
-            await membership.set_url(lock, group, url, accept_loss=accept_loss)
+            await relocating.set_url(lock, group, url, Approval(accept_loss, plan, show), progress)
 
     async def status(self) -> list[GroupStatus]:
         """Try a read and a write in each group, and return their states."""
@@ -230,38 +260,78 @@ class AsyncStore:
 
     # --- recovery ---
 
-    async def check(self) -> list[str]:
+    async def check(self, *, progress: Callable[[int, int], object] | None = None) -> list[str]:
         """Compare all groups with the directory; return the problems with advice, or `[]`."""
-        return await checking.check(self._session)
+        return await checking.check(self._session, progress)
 
-    async def repair(self, *, accept_loss: bool = False) -> int:
+    async def repair(
+        self,
+        *,
+        accept_loss: bool = False,
+        plan: Plan | str | None = None,
+        show: Callable[[Plan], object] | None = None,
+        progress: Callable[[int, int], object] | None = None,
+    ) -> int:
         """Give each slot to the group with its latest copy; return how many needed that.
 
-        Raises `DataLoss` if keys or writes are lost, unless you accept that.
+        It also calls off the moves that are stuck.
         """
         async with self._locked("repair") as lock:
-            return await repairing.repair(lock, (), accept_loss=accept_loss)
+            return await repairing.repair(lock, (), Approval(accept_loss, plan, show), progress)
 
-    async def abandon(self, *groups: str, accept_loss: bool = False) -> int:
+    async def abandon(
+        self,
+        *groups: str,
+        accept_loss: bool = False,
+        plan: Plan | str | None = None,
+        show: Callable[[Plan], object] | None = None,
+        progress: Callable[[int, int], object] | None = None,
+    ) -> int:
         """Give up groups that are lost for good, and then do as `repair` does."""
         async with self._locked("abandon") as lock:
-            return await repairing.repair(lock, groups, accept_loss=accept_loss)
+            return await repairing.repair(lock, groups, Approval(accept_loss, plan, show), progress)
 
-    async def backup(self, file: str | os.PathLike[str]) -> Totals:
-        """Write all values and receipts, as of one moment, to a new file. Writes wait meanwhile.
+    async def backup(
+        self, file: str | os.PathLike[str], *, progress: Callable[[int, int], object] | None = None
+    ) -> Totals:
+        """Write all values and receipts, as of one moment, to a new file.
 
-        Raises `UsageError` if the file exists or cannot be written.
+        Writes wait for a moment, and while groups on Raft are read. Raises `UsageError` if the file
+        exists or cannot be written.
         """
         async with self._locked("backup") as lock:
-            return await backups.backup(lock, Path(file))
+            return await backups.backup(lock, Path(file), progress)
 
-    async def restore(self, file: str | os.PathLike[str], *, accept_loss: bool = False) -> Totals:
+    async def restore(
+        self,
+        file: str | os.PathLike[str],
+        *,
+        accept_loss: bool = False,
+        plan: Plan | str | None = None,
+        show: Callable[[Plan], object] | None = None,
+        progress: Callable[[int, int], object] | None = None,
+    ) -> Totals:
         """Make the store hold exactly what a backup has, after creating it if necessary.
 
-        Raises `DataLoss` if the store is not empty, unless you accept that.
+        It is a loss if the store is not empty.
         """
         wanted, totals = backup_file.read(Path(file))
         await self.create()
         async with self._locked("restore") as lock:
-            await backups.restore(lock, wanted, accept_loss=accept_loss)
+            await restoring.restore(lock, wanted, Approval(accept_loss, plan, show), progress)
         return totals
+
+    async def abort_restore(
+        self,
+        *,
+        accept_loss: bool = False,
+        plan: Plan | str | None = None,
+        show: Callable[[Plan], object] | None = None,
+        progress: Callable[[int, int], object] | None = None,
+    ) -> bool:
+        """Call off a restore that is running or was interrupted; return False if there is none.
+
+        The store then holds what it did before. It is a loss if the restore has kept nothing.
+        """
+        async with Lock(self._session, "restore --abort", stops="restore").held() as lock:
+            return await restoring.abort(lock, Approval(accept_loss, plan, show), progress)

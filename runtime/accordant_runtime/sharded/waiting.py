@@ -9,6 +9,7 @@ from time import monotonic
 from typing import Final, TypeVar
 
 from accordant_runtime.sharded.errors import OutcomeUnknown, Unavailable
+from accordant_runtime.sharded.results import Progress
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -48,7 +49,12 @@ async def answered(attempt: Callable[[], Awaitable[T]], seconds: float) -> T:
             await patience.pause(error)
 
 
-async def each(work: Callable[[T], Awaitable[U]], items: Iterable[T], at_once: int = 64) -> list[U]:
+async def each(
+    work: Callable[[T], Awaitable[U]],
+    items: Iterable[T],
+    at_once: int = 64,
+    progress: Progress | None = None,
+) -> list[U]:
     """Return the result for each item, in their order. The first error ends all the work."""
     given = list(items)
     waiting = enumerate(given)
@@ -57,6 +63,8 @@ async def each(work: Callable[[T], Awaitable[U]], items: Iterable[T], at_once: i
     async def worker() -> None:
         for position, item in waiting:
             results[position] = await work(item)
+            if progress is not None:
+                progress(len(results), len(given))
 
     try:
         async with asyncio.TaskGroup() as workers:

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import json
-from argparse import ArgumentParser, ArgumentTypeError
+from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError
 from collections.abc import Callable
 from contextlib import suppress
 from decimal import Decimal
 from pathlib import Path
-from typing import NoReturn
+from typing import Final, NoReturn
 
 from accordant_common.command_line.spelling import spelled
 
 from accordant_runtime.sharded.errors import UsageError
 from accordant_runtime.sharded.placement import SLOTS
 from accordant_runtime.sharded.results import MISSING
+
+_JSON: Final = "print each result or error as one line of JSON"
 
 
 class _Parser(ArgumentParser):
@@ -63,7 +65,9 @@ def add_options(whole: ArgumentParser, *, for_batch: bool = False) -> None:
     commands = whole.add_subparsers(dest="command", required=True, metavar="COMMAND")
 
     def command(name: str, text: str) -> ArgumentParser:
-        return commands.add_parser(name, help=text, description=text, add_help=not for_batch)
+        one = commands.add_parser(name, help=text, description=text, add_help=not for_batch)
+        one.add_argument("--json", action="store_true", default=SUPPRESS, help=_JSON)
+        return one
 
     _for_keys(command)
     _for_groups(command)
@@ -71,6 +75,7 @@ def add_options(whole: ArgumentParser, *, for_batch: bool = False) -> None:
         return
     command("batch", "run a command for each line of standard input").set_defaults(endless=True)
     option = whole.add_argument
+    option("--json", action="store_true", help=_JSON)
     option("--data", type=Path, default="sharded-store", help="its folder (default %(default)s)")
     option("--directory", metavar="URL", help="where its directory runs (default: in the folder)")
     option("--slots", type=_positive, help=f"how many slots a new store has (default {SLOTS})")
@@ -118,11 +123,20 @@ def _for_groups(command: Callable[[str, str], ArgumentParser]) -> None:
     command("status", "print each group's slots, and whether it takes writes")
     command("metrics", "print the status for Prometheus")
     command("check", "compare all groups with the directory, and say how to repair them")
-    repair = command("repair", "give each slot to the group with its latest copy")
+    repair = command(
+        "repair", "give each slot to the group with its latest copy, and end stuck moves"
+    )
     abandon = command("abandon", "give up groups that are lost for good")
     abandon.add_argument("groups", nargs="+", metavar="group")
     command("backup", "write the store, as of one moment, to a new file").add_argument("file")
     restore = command("restore", "make the store hold exactly what a backup has")
-    restore.add_argument("file")
+    source = restore.add_mutually_exclusive_group(required=True)
+    source.add_argument("file", nargs="?")
+    source.add_argument(
+        "--abort", action="store_true", help="call off an unfinished restore, and undo its writes"
+    )
     for lossy in (set_url, repair, abandon, restore):
         lossy.add_argument("--accept-loss", action="store_true", help="act even if data is lost")
+        lossy.add_argument(
+            "--plan", metavar="ID", help="accept the losses of this plan, and carry out no other"
+        )
