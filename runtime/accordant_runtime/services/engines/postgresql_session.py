@@ -12,7 +12,6 @@ from dataclasses import dataclass
 from typing import Final, TypeAlias
 from urllib.parse import quote
 
-from accordant_runtime.services.engines import postgresql_standbys
 from accordant_runtime.services.sql.transaction import Result, Statement, Unusable
 
 Run: TypeAlias = Callable[[Sequence[Statement]], list[Result]]
@@ -112,7 +111,7 @@ def inspect(run: Run, process: int, options: str) -> Session:
         settings["statement_timeout"] = configured["statement_timeout"]
         settings["transaction_read_only"] = configured["default_transaction_read_only"]
     settings |= _REQUIRED
-    settings |= postgresql_standbys.settings(configured["synchronous_commit"])
+    settings |= _commit_settings(configured["synchronous_commit"])
     user = given.get("role", user)
     path = _parse_path(configured["search_path"], user)
     found_path = _parse_path(current["search_path"], user)
@@ -174,6 +173,18 @@ def check_tables(run: Run, schema: str, tables: list[str]) -> None:
                 f"that it has its rows, and run ALTER TABLE {name} SET LOGGED"
             )
         raise Unusable(f"{name} is not a table; put the service's table in its place")
+
+
+def _commit_settings(configured: str) -> dict[str, str]:
+    """Return the settings of our own connections, given the user's `synchronous_commit`.
+
+    postgresql_standbys.py relies on them. It needs psycopg, and SQLite's modules import this one.
+    """
+    is_stronger = configured.lower() == "remote_apply"
+    return {
+        "synchronous_commit": "remote_apply" if is_stronger else "on",
+        "client_min_messages": "warning",  # only a warning says that a wait was cancelled
+    }
 
 
 def identifier(name: str) -> str:

@@ -34,15 +34,6 @@ CONFIRMED_LATER: Final = "SET LOCAL synchronous_commit = local"
 _CANCEL_SECONDS: Final = 2.0
 
 
-def settings(configured: str) -> dict[str, str]:
-    """Return the settings of our own connections, given the user's `synchronous_commit`."""
-    is_stronger = configured.lower() == "remote_apply"
-    return {
-        "synchronous_commit": "remote_apply" if is_stronger else "on",
-        "client_min_messages": "warning",  # only a warning says that a wait was cancelled
-    }
-
-
 def is_cancelled_wait(notice: psycopg.errors.Diagnostic) -> bool:
     """That warning has no code of its own, and its text may be translated."""
     return notice.source_function == "SyncRepWaitForLSN"
