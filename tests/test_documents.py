@@ -63,6 +63,7 @@ CLAIMS = {
         "docs/kv.md": "console=1",
     },
     "tests/job_queue/test_running.py": {"docs/job-queue.md": "python=1"},
+    "tests/job_queue/test_command.py": {"docs/job-queue.md": "console"},
     "tests/cluster/test_membership_page.py": {"docs/operating.md#changing-the-members": "toml=2"},
     "tests/cluster/test_documentation.py": {
         "docs/embedding.md#applications": "python=1 sh=1",

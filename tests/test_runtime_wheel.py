@@ -1,7 +1,8 @@
-"""The wheel that is built from `runtime/` runs nodes without the compiler or a solver."""
+"""The wheel from `runtime/` runs nodes and operators' commands, without a compiler or solver."""
 
 from __future__ import annotations
 
+import json
 import re
 import shutil
 import socket
@@ -10,18 +11,23 @@ import sys
 import tomllib
 import venv
 import zipfile
+from collections.abc import Callable
 from contextlib import suppress
 from email import message_from_bytes
 from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
+from typing import Any
 
 import pytest
 from accordant import library
 from accordant.version import VERSION
 from accordant_runtime.node_command.main import main
+from accordant_runtime.products.table import PARTIAL, PRODUCTS
 from accordant_runtime.services import places
 
+from tests.manual import with_free_ports
 from tests.processes import started
+from tests.servers.postgresql import PostgreSQL
 from tests.test_package import ROOT, run
 
 EMBEDDED = """
@@ -57,6 +63,54 @@ while True:
         pass
     time.sleep(0.1)
 print(reply, end="")
+"""
+
+QUEUE = """
+import asyncio, accordant_runtime as runtime
+
+queue = runtime.load_module("job_queue")
+
+class Payments:
+    async def charge(self, job):
+        raise ConnectionError
+
+async def main():
+    given = {"services": {"Database": "sqlite:///jobs.db", "Payments": Payments()}}
+    settings = {"lease": 100, "max_attempts": 1}
+    async with (
+        runtime.start(queue, "f1", role="Front", data="f1", **given) as front,
+        runtime.start(queue, "w1", role="Worker", data="w1", settings=settings, **given),
+    ):
+        for job in "ab":
+            await front.call(queue.Enqueue(job), queue.Queued)
+        while len((await front.call(queue.ListDead(), queue.DeadLetters)).jobs) < 2:
+            await asyncio.sleep(0.05)
+
+asyncio.run(main())
+"""
+
+TRANSACTION = """
+import psycopg, sys
+from accordant_runtime.atomic import Databases
+
+with Databases({"east": sys.argv[1]}, decisions=sys.argv[1]) as databases:
+    with psycopg.connect(sys.argv[1]) as east, databases.transaction(east):
+        east.execute("CREATE TABLE accounts ()")
+"""
+
+CLUSTER = """
+protocol = "Raft"
+[tls]
+ca = "certs/ca.pem"
+[nodes.s1]
+role = "Server"
+address = "127.0.0.1:7101"
+clients = "127.0.0.1:7201"
+[nodes.s2]
+role = "Server"
+address = "127.0.0.1:7102"
+clients = "127.0.0.1:7202"
+join = true
 """
 
 MISSING = """
@@ -125,6 +179,17 @@ def environment(wheels: dict[str, Path], tmp_path: Path) -> Path:
 
 def test_the_complete_package_has_the_same_requirements() -> None:
     assert set(dependencies(ROOT / "runtime")) < set(dependencies(ROOT))
+
+
+@pytest.mark.ci
+def test_places_and_commands_load_without_the_extras_of_others() -> None:
+    modules = [name for name in places._MODULES.values() if not name.endswith(("postgresql", "s3"))]
+    for name in ("store", "commit", "queue", "members", "certs", "cluster"):
+        product = (PRODUCTS | PARTIAL)[name]
+        modules += [product.options] if name == "commit" else [product.options, product.runner]
+    absent = dict.fromkeys(("psycopg", "boto3", "botocore", "rich", "accordant", "django"))
+    program = f"import sys; sys.modules.update({absent}); import {', '.join(modules)}"
+    subprocess.run([sys.executable, "-c", program], check=True)
 
 
 def contents(wheel: Path) -> dict[str, bytes]:
@@ -225,6 +290,98 @@ def test_nodes_run_by_the_api_and_by_the_command(environment: Path, tmp_path: Pa
             assert node.wait() == 0
 
 
+@pytest.fixture
+def operate(environment: Path, tmp_path: Path) -> Callable[[str], str]:
+    """Runs a line of `accordant-runtime`, which must succeed."""
+    assert not (environment / "bin/accordant").exists()
+    return lambda line: run(tmp_path, environment / "bin/accordant-runtime", *line.split())
+
+
+@pytest.mark.slow
+def test_the_store_is_backed_up_and_restored(operate: Callable[[str], str]) -> None:
+    assert operate("store --slots 2 put ada 7") == "stored\n"
+    operate("store backup monday.jsonl")
+    operate("store --data new --slots 2 restore monday.jsonl")
+    assert operate("store --data new get ada") == "7\n"
+
+
+@pytest.mark.slow
+def test_dead_letters_are_handled(
+    operate: Callable[[str], str], environment: Path, tmp_path: Path
+) -> None:
+    def queue(command: str, more: str = "") -> Any:
+        return json.loads(operate(f"queue {command} sqlite:///jobs.db {more} --json"))
+
+    run(tmp_path, environment / "bin/python", "-c", QUEUE)
+    assert [one["job"] for one in queue("list")] == ["a", "b"]
+    assert queue("retry", "a")["retried"] == 1
+    assert queue("purge", "--all --outcome refused")["purged"] == 1
+    assert queue("prune", "--retention 3600") == {"deleted": 0}
+    status = queue("status")
+    assert (status["oldest_waiting"]["job"], status["dead"], status["finished"]) == ("a", 0, 1)
+
+
+@pytest.mark.slow
+def test_transactions_are_listed_and_swept(
+    operate: Callable[[str], str], environment: Path, tmp_path: Path
+) -> None:
+    with PostgreSQL(max_prepared_transactions=2) as server:
+        databases = f"east={server.url()} --decisions {server.url()} --json"
+        with pytest.raises(AssertionError, match=r"install `accordant-runtime\[postgresql\]`"):
+            operate(f"commit in-doubt {databases}")
+        (packages,) = (environment / "lib").glob("python*/site-packages")
+        link("psycopg", packages)
+        link("psycopg-binary", packages)
+        run(tmp_path, environment / "bin/python", "-c", TRANSACTION, server.url())
+        listed = json.loads(operate(f"commit in-doubt {databases}"))
+        assert listed == {"branches": [], "complete": True}
+        assert json.loads(operate(f"commit sweep {databases}")) == {
+            "finished": [],
+            "complete": True,
+        }
+
+
+@pytest.mark.slow
+def test_a_cluster_gets_certificates_a_backup_and_a_member(
+    operate: Callable[[str], str], environment: Path, tmp_path: Path
+) -> None:
+    def answer(line: str) -> Any:
+        return json.loads(operate(f"{line} --json"))
+
+    def node(id: str, data: str, *more: str) -> list[str]:
+        program = str(environment / "bin/accordant-node")
+        return [program, "raft", "--id", id, "--cluster", "cluster.toml", "--data", data, *more]
+
+    with pytest.raises(AssertionError, match="`accordant-runtime certs init` creates"):
+        operate("certs node certs s1")
+    operate("certs init certs")
+    assert [one["name"] for one in answer("certs node certs s1 s2")] == ["s1", "s2"]
+    operate("certs admin certs admin")
+    assert answer("certs renew certs s1 --days 99")[0]["certificate"] == "certs/s1.pem"
+    (tmp_path / "cluster.toml").write_text(with_free_ports(CLUSTER))
+    run(tmp_path, *node("s1", "old", "--init"))
+    with started(node("s1", "old", "--app", "kv"), cwd=tmp_path, env={}):
+        assert answer("cluster backup nightly --cluster cluster.toml")["nodes"] == ["s1"]
+    restored = run(tmp_path, *node("s1", "new", "--restore", "nightly"))
+    assert "`accordant-runtime members add`" in restored
+    with (
+        started(node("s1", "new", "--app", "kv"), cwd=tmp_path, env={}),
+        started(node("s2", "second", "--app", "kv", "--join"), cwd=tmp_path, env={}),
+    ):
+        assert answer("members add s2")["steps"]
+        states = {one["id"]: one["state"] for one in answer("members list")}
+        assert {states["s1"], states["s2"]} == {"leader", "voter"}
+
+    # The same files, laid out as a local cluster that is down.
+    (tmp_path / "local/nodes/s1").mkdir(parents=True)
+    shutil.copytree(tmp_path / "old", tmp_path / "local/nodes/s1/data")
+    alone = with_free_ports(CLUSTER.partition("[nodes.s2]")[0])
+    (tmp_path / "local/cluster.toml").write_text(alone)
+    assert answer("cluster backup monday --data local")["protocol"] == "Raft"
+    aside = answer("cluster restore monday --data local")["previous_data"]
+    assert (tmp_path / aside / "s1").is_dir()
+
+
 @pytest.mark.slow
 def test_names_of_the_compiler_say_what_to_install(environment: Path, tmp_path: Path) -> None:
     (tmp_path / "accordant").mkdir()  # a folder of that name is not the compiler
@@ -250,3 +407,5 @@ def test_both_wheels_can_be_installed_and_either_removed(
     assert not uses_runtime_only()
     pip("--python", environment, "uninstall", "--yes", removed)
     assert uses_runtime_only() == (removed == "accordant")
+    left = "accordant-runtime" if removed == "accordant" else "accordant"
+    assert f"usage: {left} queue" in run(tmp_path, environment / "bin" / left, "queue", "--help")

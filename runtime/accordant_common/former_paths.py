@@ -336,6 +336,9 @@ _MOVES = {
         "arguments commands folder layout lines"
     ),
     ("accordant.command", "accordant_common.command_line"): "streams",
+    ("accordant.command.operating", "accordant_runtime.cluster.command"): (
+        "certs members members_options"
+    ),
     ("accordant_runtime.cluster", "accordant_runtime.cluster.faults"): (
         "nemesis disk message_faults proxy steering call_steering steered_calls"
     ),

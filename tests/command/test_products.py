@@ -1,9 +1,11 @@
 """The commands that `accordant` and `accordant-runtime` share."""
 
 import io
+import json
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import pytest
 from accordant_common.command_line import progress, spelling
@@ -33,7 +35,8 @@ def test_a_command_loads_no_other():
     program = "import sys; from accordant.command.main import main; main([]); print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True).stdout
     assert "accordant.command.options" in loaded.split()
-    assert {product.options for product in PRODUCTS.values()}.isdisjoint(loaded.split())
+    assert {product.runner for product in PRODUCTS.values()}.isdisjoint(loaded.split())
+    assert PRODUCTS["store"].options not in loaded.split()
 
 
 def test_messages_spell_a_command_as_it_runs_here(monkeypatch):
@@ -41,6 +44,19 @@ def test_messages_spell_a_command_as_it_runs_here(monkeypatch):
     monkeypatch.setattr(spelling, "has_compiler", lambda: False)
     assert spelling.spelled("store repair") == "accordant-runtime store repair"
     assert spelling.spelled("node --restore") == "accordant-node --restore"
+    advice = "use `accordant certs renew`, `accordant node` or `accordant cluster up`"
+    assert spelling.respelled(advice) == (
+        "use `accordant-runtime certs renew`, `accordant-node` or `accordant cluster up`"
+    )
+
+
+def test_certificates_that_were_written_before_a_failure_are_in_the_json(tmp_path):
+    assert run("certs", "init", tmp_path, "--days", "10").code == 0
+    result = run("certs", "node", tmp_path, "s1", "s1", "--json")
+    [made] = json.loads(result.out)
+    assert (result.code, made["name"], made["limited_by_ca"]) == (2, "s1", True)
+    assert Path(made["certificate"]).is_file()
+    assert Path(made["key"]).is_file()
 
 
 @pytest.mark.parametrize("is_terminal", [False, True])

@@ -24,7 +24,6 @@ from accordant.command.operating.cluster_options import (
     add_torture,
     override_options,
 )
-from accordant.command.operating.members_options import add_members
 from accordant.errors import UsageError
 from accordant.options import settings
 
@@ -98,7 +97,6 @@ def command_line(*, with_products: bool = True) -> argparse.ArgumentParser:
     _node_options(commands)
     _state_options(commands)
     _indexes_options(commands)
-    _certs_options(commands)
     _format_options(commands)
     _explain_options(commands)
     _cache_options(commands)
@@ -106,7 +104,6 @@ def command_line(*, with_products: bool = True) -> argparse.ArgumentParser:
     _mcp_options(commands)
     _bundled_options(commands)
     add_cluster(commands, lazily("operating.cluster"))
-    add_members(commands, lazily("operating.members"))
     add_torture(commands, lazily("operating.torture"))
     for name, product in PRODUCTS.items():
         command = commands.add_parser(name, help=product.summary)
@@ -392,36 +389,6 @@ def _service_arguments(parser: Parser) -> None:
     parser.add_argument("module", type=library.module, metavar="MODULE")
     parser.add_argument("service", metavar="SERVICE")
     parser.add_argument("place", metavar="URL", help="the URL at which the nodes use the service")
-
-
-def _certs_options(commands: argparse._SubParsersAction[Parser]) -> None:
-    parser = commands.add_parser(
-        "certs",
-        help="create TLS certificates for nodes and clients",
-        description="Create TLS certificates. Only `renew` replaces existing files.",
-    )
-    kinds = parser.add_subparsers(required=True, metavar="WHAT", dest="what", parser_class=Parser)
-    for what, text, several in (
-        ("init", "create a certificate authority (CA): ca.pem and ca-key.pem", None),
-        ("node", "create node certificates, signed by the CA", "NODE"),
-        ("client", "create client certificates, signed by the CA", "CLIENT"),
-        ("admin", "create administrator certificates, signed by the CA", "ADMIN"),
-        ("renew", "extend certificates, keeping their keys; `ca` names the CA", "NAME"),
-    ):
-        kind = kinds.add_parser(what, help=text, description=text[0].upper() + text[1:] + ".")
-        kind.add_argument("directory", type=Path, metavar="DIRECTORY")
-        if several is not None:
-            kind.add_argument("names", nargs="+", metavar=several)
-        if what == "node":
-            kind.add_argument(
-                "--host",
-                action="append",
-                default=[],
-                metavar="HOST",
-                help="a host name or address that clients connect to (default: loopback)",
-            )
-        kind.count("--days", "validity period in days (default 3650)", 3650)
-    parser.set_defaults(run=lazily("operating.certs"))
 
 
 def _init_options(commands: argparse._SubParsersAction[Parser]) -> None:

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from typing import NoReturn
 
 from accordant_common import hangups
+from accordant_common.command_line.spelling import respelled
 from accordant_common.errors import without_passwords
 
 from accordant_runtime.node_command.options import DESCRIPTION, add_options
@@ -51,7 +52,7 @@ def _run(options: argparse.Namespace) -> int:
     try:
         return run(options)
     except (*INPUT_ERRORS, OSError) as error:
-        sys.stderr.write(f"accordant-node: {without_passwords(str(error))}\n")
+        sys.stderr.write(f"accordant-node: {respelled(without_passwords(str(error)))}\n")
         return 2
     except Exception as error:
         if os.environ.get("ACCORDANT_DEBUG"):

@@ -11,6 +11,9 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final, TypeAlias
 
+from accordant_common.command_line.progress import progress
+from accordant_common.command_line.spelling import spelled
+
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.contract import Module, NodeId
 from accordant_runtime.host.calls.service_opening import called_by, check_names, labels_for, locate
@@ -170,14 +173,15 @@ def _recover(module: Module, config: ClusterConfig, options: argparse.Namespace)
         raise ConfigError(f"{given[0]} cannot be combined with {given[1]}")
     id, create = options.id, restore_backup if options.restore else force_new_cluster
     source = options.restore or options.force_new_cluster
-    origin = create(module, id, config, options.data, source, logger=node_logger(id))
+    with progress("restoring"):
+        origin = create(module, id, config, options.data, source, logger=node_logger(id))
     sys.stdout.write(
         f"{id} is the only voter of the new cluster {origin.cluster}.\n"
         f"It has the log up to entry {origin.index} from {origin.source}.\n"
         f"May be lost: {origin.lost}.\n"
         "Nodes of the old cluster cannot connect to it, but may still serve clients: stop them.\n"
         f"Now start {id} without {given[0]}. Start each other node on an empty directory with "
-        "--join, and run `accordant members add` for it.\n"
+        f"--join, and run `{spelled('members add')}` for it.\n"
     )
     return 0
 

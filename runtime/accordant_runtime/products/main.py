@@ -12,10 +12,11 @@ from contextlib import nullcontext
 from typing import Final
 
 from accordant_common.command_line.parser import Parser
+from accordant_common.command_line.spelling import respelled
 from accordant_common.command_line.streams import discard, errors_deferred
 from accordant_common.errors import AccordantError, without_passwords
 
-from accordant_runtime.products.table import PRODUCTS, Product
+from accordant_runtime.products.table import PARTIAL, PRODUCTS, Product
 
 _INPUT_ERROR: Final = 2
 _INTERNAL: Final = 70
@@ -34,7 +35,7 @@ def main(arguments: Sequence[str] | None = None, program: str = "accordant-runti
         _end_in_good_order()
         arguments = sys.argv[1:]
     try:
-        code = _run(_parser(program, PRODUCTS, arguments).parse_args(arguments))
+        code = _run(_parser(program, PRODUCTS | PARTIAL, arguments).parse_args(arguments))
         sys.stdout.flush()
     except BrokenPipeError:
         discard(sys.stdout)
@@ -97,5 +98,5 @@ def _report(program: str, error: Exception) -> int:
             f"internal error: {type(error).__name__}: {error}\n"
             "This is a bug in Accordant. Please report it; set ACCORDANT_DEBUG=1 for a traceback."
         )
-    sys.stderr.write(f"{program}: {without_passwords(message)}\n")
+    sys.stderr.write(f"{program}: {respelled(without_passwords(message))}\n")
     return code

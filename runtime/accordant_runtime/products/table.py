@@ -50,4 +50,28 @@ PRODUCTS: Final = {
         "accordant_runtime.atomic.options",
         "accordant_runtime.atomic.command",
     ),
+    "queue": Product(
+        "count the jobs of a job queue; list, retry and purge its dead letters",
+        "accordant_runtime.job_queue.options",
+        "accordant_runtime.job_queue.command",
+    ),
+    "members": Product(
+        "list and change the members of a running cluster",
+        "accordant_runtime.cluster.command.members_options",
+        "accordant_runtime.cluster.command.members",
+    ),
+    "certs": Product(
+        "create TLS certificates for nodes and clients",
+        "accordant_runtime.cluster.command.certs_options",
+        "accordant_runtime.cluster.command.certs",
+    ),
 }
+
+PARTIAL: Final = {
+    "cluster": Product(
+        "back up a cluster, or restore one",
+        "accordant_runtime.cluster.command.backup_options",
+        "accordant_runtime.cluster.command.backups",
+    ),
+}
+"""The commands of which `accordant` has a version of its own, with more subcommands."""

@@ -12,7 +12,7 @@ from typing import Any
 from uuid import UUID
 
 from accordant_runtime.codec import Json
-from accordant_runtime.contract import Role
+from accordant_runtime.contract import Module, Role
 from accordant_runtime.payloads import Record, fields_of, unpack
 from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.services.declaration import Declaration
@@ -28,6 +28,11 @@ def state_lines(declaration: Declaration, code: Role) -> Iterator[str]:
         whole = getattr(code, code.VARIABLES[name])
         for keys, value in _entries(codec, declaration.variables[name], whole, []):
             yield json.dumps({"variable": name, "keys": keys, "value": value})
+
+
+def readable_codec(module: Module) -> PlainCodec:
+    """Return what encodes single values as the lines have them."""
+    return _Readable(module)
 
 
 def _entries(

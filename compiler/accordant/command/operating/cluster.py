@@ -14,9 +14,10 @@ from contextlib import asynccontextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import Any
 
+from accordant_common.errors import AccordantError
 from accordant_runtime.calls import application_questions, node_roles
-from accordant_runtime.cluster.backup import back_up_remotely, back_up_what_is_down, restore
 from accordant_runtime.cluster.cluster import Cluster, ClusterEvent
+from accordant_runtime.cluster.command import backups
 from accordant_runtime.cluster.control import Command, ControlServer, order
 from accordant_runtime.cluster.errors import ClusterFailure, Unanswered
 from accordant_runtime.cluster.plan import Layout, hold, sizes
@@ -28,17 +29,13 @@ from accordant_runtime.host.config import ConfigError, read_config
 from accordant_runtime.host.process import application_factory
 from accordant_runtime.load import LoadError, load
 from accordant_runtime.membership import ClusterError
-from accordant_runtime.raft.administration import MembershipError
 from accordant_runtime.shared import SHARED
-from accordant_runtime.storage.directory import DirectoryInUse, DirectoryLock, StorageError
-from accordant_runtime.wire.calls import ClientError
 
 from accordant import library
 from accordant.command.arguments import check_text
 from accordant.command.console import color
 from accordant.command.operating import upgrade
 from accordant.command.operating.cluster_options import DIRECTORY
-from accordant.command.operating.members import administration
 from accordant.errors import UsageError
 from accordant.options.kinds import service_urls, sizes_of
 from accordant.pipeline.simulation.constants import constants_of
@@ -54,18 +51,17 @@ def run(options: argparse.Namespace) -> int:
     check_text(options)
     if options.what == "up":
         return asyncio.run(_up(options))
+    if options.what in ("backup", "restore"):
+        try:
+            return backups.run(options)
+        except AccordantError as error:
+            raise UsageError(str(error)) from None
     try:
-        if options.what == "restore":
-            return _restore(options.data, options.backup)
         if options.what in ("upgrade", "rollback"):
             print(*upgrade.run(options, _given(getattr(options, "answer", None) or ())), sep="\n")
             return 0
         if options.what == "replace" and len(options.nodes) > 1:
             return _replace(options.data, library.module(options.nodes[0]), options.nodes[1:])
-        if options.what == "backup" and options.cluster is not None:
-            return _back_up_remotely(options)
-        if options.what == "backup" and _back_up_what_is_down(options.data, options.backup):
-            return 0
         value = order(options.data, _command(options))
     except Unanswered as error:
         sys.stderr.write(f"accordant: {error}; the operation may still complete\n")
@@ -81,52 +77,6 @@ def run(options: argparse.Namespace) -> int:
     elif options.what == "request":
         print(_outcome(options.request, value))
         return 0 if value["taken"] else NOT_TAKEN
-    return 0
-
-
-def _back_up_remotely(options: argparse.Namespace) -> int:
-    if options.data != DIRECTORY:
-        raise UsageError("give either --cluster or --data")
-    try:
-        manifest = asyncio.run(back_up_remotely(administration(options), options.backup))
-    except (ClientError, ConfigError, MembershipError) as error:
-        raise UsageError(str(error)) from None
-    except TimeoutError as error:
-        sys.stderr.write(f"accordant: no backup was made: {error}\n")
-        return UNANSWERED
-    print(
-        f"{options.backup} has the data of {', '.join(manifest.nodes)} up to entry {manifest.index}"
-    )
-    return 0
-
-
-def _back_up_what_is_down(data: Path, target: Path) -> bool:
-    """Make a backup of a cluster if it is down; return whether it is."""
-    layout = Layout(data)
-    if not layout.config.exists():
-        raise ClusterFailure(f"{data} has no cluster; for a deployed one, give --cluster FILE")
-    try:
-        lock = DirectoryLock(data)
-    except DirectoryInUse:
-        return False
-    except StorageError as error:
-        raise ClusterFailure(str(error)) from None
-    try:
-        back_up_what_is_down(layout, target)
-    finally:
-        lock.close()
-    return True
-
-
-def _restore(data: Path, backup: Path) -> int:
-    layout = Layout(data)
-    lock = hold(layout)
-    try:
-        aside = restore(layout, backup)
-    finally:
-        lock.close()
-    if aside:
-        print(f"the nodes' previous data was moved to {aside[0].parent}")
     return 0
 
 
@@ -149,8 +99,6 @@ def _replace(data: Path, module: Path, nodes: Sequence[str]) -> int:
 
 def _command(options: argparse.Namespace) -> Command:
     match options.what:
-        case "backup":
-            return Command("backup", [str(options.backup.absolute())])
         case "add":
             constants = {
                 name: [value]

@@ -4,18 +4,14 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Callable
-from pathlib import Path
-from typing import Final
+
+from accordant_runtime.cluster.command.backup_options import DIRECTORY as DIRECTORY
+from accordant_runtime.cluster.command.backup_options import add_backup_commands, data_option
 
 from accordant import library
 from accordant.command.arguments import Parser
-from accordant.command.operating.members_options import administration_options
 from accordant.options.kinds import amount, seconds
 from accordant.options.settings import TIME_LIMIT
-
-DIRECTORY: Final = Path(".accordant", "cluster")
-"""Where a cluster keeps its data, if it is not told where."""
-
 
 _DRIVEN = (
     ("kill", "kill nodes with SIGKILL", "NODE", "+"),
@@ -60,7 +56,7 @@ def add_cluster(
     )
     up.set_defaults(endless=True)
     up.add_argument("module", type=library.module, metavar="MODULE")
-    _data(up)
+    data_option(up)
     _nodes(up, None)
     constants_option(up, "the values from the previous `up`")
     _services(up, "as in the previous `up`, or on SQLite in the cluster's directory")
@@ -88,38 +84,14 @@ def add_cluster(
     )
     for what, text, name, number in _DRIVEN:
         kind = kinds.add_parser(what, help=text, description=text[0].upper() + text[1:] + ".")
-        _data(kind)
+        data_option(kind)
         if number is not None:
             kind.add_argument("nodes", nargs=number, metavar=name)
         elif name is not None:
             kind.add_argument("groups", metavar=name)
         if what == "status":
             kind.flag("--json", "print the status as JSON")
-    backup = kinds.add_parser(
-        "backup",
-        help="take a consistent snapshot of all nodes",
-        description=(
-            "Copy a consistent snapshot of all nodes to a new directory. The cluster may be "
-            "running or stopped. With --cluster, back up a running Raft cluster over the network "
-            "instead. Restore such a backup with `accordant node --restore`."
-        ),
-    )
-    _data(backup)
-    backup.file("--cluster", "the cluster file of a deployed Raft cluster, in place of --data")
-    administration_options(backup)
-    backup.add_argument("backup", type=Path, metavar="BACKUP", help="the directory to create")
-    restore = kinds.add_parser(
-        "restore",
-        help="restore all nodes of a stopped cluster from a backup",
-        description=(
-            "Restore all nodes of a stopped cluster from a backup. Their previous data is moved "
-            "aside. Start the cluster with `up` afterwards."
-        ),
-    )
-    _data(restore)
-    restore.add_argument(
-        "backup", type=Path, metavar="BACKUP", help=("a directory written by `backup`")
-    )
+    add_backup_commands(kinds)
     replace = kinds.add_parser(
         "replace",
         help="replace a node while the others serve, or rebuild lost data while they are down",
@@ -133,7 +105,7 @@ def add_cluster(
         ),
     )
     replace.add_argument("nodes", nargs="+", metavar="NODE")
-    _data(replace)
+    data_option(replace)
     add = kinds.add_parser(
         "add",
         help="add a node while the others serve",
@@ -146,7 +118,7 @@ def add_cluster(
     add.add_argument(
         "--constant", action="append", metavar="NAME=VALUE", help="a constant of the new node"
     )
-    _data(add)
+    data_option(add)
     _upgrades(kinds)
     request = kinds.add_parser(
         "request",
@@ -158,7 +130,7 @@ def add_cluster(
             "down or paused; 3: no reply, and the request may still take effect."
         ),
     )
-    _data(request)
+    data_option(request)
     request.add_argument("node", metavar="NODE")
     request.add_argument("request", metavar="REQUEST")
     request.add_argument("values", nargs="*", metavar="VALUE")
@@ -176,7 +148,7 @@ def _upgrades(kinds: argparse._SubParsersAction[Parser]) -> None:
         ),
     )
     upgrade.add_argument("module", type=library.module, metavar="NEW")
-    _data(upgrade)
+    data_option(upgrade)
     constants_option(upgrade, "the present values, and the defaults of new ones")
     upgrade.add_argument("--parameters", metavar="NAME=N,…", help="the values of new parameters")
     upgrade.add_argument(
@@ -190,7 +162,7 @@ def _upgrades(kinds: argparse._SubParsersAction[Parser]) -> None:
         "time. The rollback must be proved safe.",
     )
     rollback.add_argument("module", type=library.module, metavar="OLD")
-    _data(rollback)
+    data_option(rollback)
     rollback.add_argument(
         "--from",
         dest="newer",
@@ -220,10 +192,6 @@ def override_options(parser: Parser) -> None:
         help="with --unproved-upgrade: the spec to check the stored state against (default: the "
         "path recorded in the module)",
     )
-
-
-def _data(parser: Parser) -> None:
-    parser.directory("--data", f"the cluster's directory (default {DIRECTORY})", DIRECTORY)
 
 
 def _services(parser: Parser, default: str) -> None:

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import argparse
-from collections.abc import Callable
 from pathlib import Path
 
-from accordant.command.arguments import Parser
-from accordant.options.kinds import seconds
+from accordant_common.command_line.numbers import seconds
+from accordant_common.command_line.parser import Parser
 
 _COMMANDS = (
     ("list", "show all nodes that are or were members"),
@@ -19,27 +17,19 @@ _COMMANDS = (
 )
 
 
-def add_members(
-    commands: argparse._SubParsersAction[Parser], run: Callable[[argparse.Namespace], int]
-) -> None:
-    """Add `members` to the commands of a parser."""
-    parser = commands.add_parser(
-        "members",
-        help="list and change the members of a running cluster",
-        description=(
-            "List or change the members of a cluster while it keeps running. Exit code 0: done; "
-            "2: impossible or not permitted; 3: not done in time, and the command can be "
-            "repeated."
-        ),
+def add_options(parser: Parser) -> None:
+    """Give a parser the description and the subcommands."""
+    parser.description = (
+        "List or change the members of a cluster while it keeps running. Exit code 0: done; "
+        "2: impossible or not permitted; 3: not done in time, and the command can be repeated."
     )
-    kinds = parser.add_subparsers(
-        required=True, metavar="WHAT", dest="what", parser_class=type(parser)
-    )
+    kinds = parser.add_subparsers(required=True, metavar="WHAT", dest="what")
     for what, text in _COMMANDS:
         kind = kinds.add_parser(what, help=text, description=text[0].upper() + text[1:] + ".")
         if what == "list":
             kind.flag("--json", "print the members as JSON")
         else:
+            kind.flag("--json", "print the result as JSON, and the steps on standard error")
             kind.add_argument("node", metavar="OLD" if what == "replace" else "NODE")
         if what == "replace":
             kind.add_argument("new", metavar="NEW")
@@ -53,7 +43,6 @@ def add_members(
             help="a cluster file with at least one running node (default cluster.toml)",
         )
         administration_options(kind)
-    parser.set_defaults(run=run)
 
 
 def administration_options(parser: Parser) -> None:

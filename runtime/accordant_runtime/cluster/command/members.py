@@ -7,57 +7,71 @@ import asyncio
 import json
 import math
 import sys
+from collections.abc import Callable
 from dataclasses import asdict
-from functools import partial
 
-from accordant_runtime.host.config import ConfigError, read_config
+from accordant_common.command_line.parser import check_text
+from accordant_common.command_line.progress import progress
+from accordant_common.command_line.spelling import program, respelled
+
+from accordant_runtime.host.config import read_config
 from accordant_runtime.raft.administration import (
     SECONDS,
     Administration,
-    MembershipError,
     MemberStatus,
 )
-from accordant_runtime.wire.calls import ClientError
-
-from accordant.command.arguments import check_text
-from accordant.errors import UsageError
 
 UNFINISHED = 3
 
 
-def administration(options: argparse.Namespace) -> Administration:
-    """Return the cluster that the options name. Raises `ConfigError`."""
+def administration(
+    options: argparse.Namespace, record: Callable[[str], object] = lambda _: None
+) -> Administration:
+    """Return the cluster that the options name; `record` gets its steps. Raises `ConfigError`."""
+
+    def notice(step: str) -> None:
+        record(step)
+        print(step, file=sys.stderr if options.json else sys.stdout, flush=True)
+
     return Administration(
         read_config(options.cluster),
         options.certificate,
         seconds=options.timeout or SECONDS,
         timeout=options.timeout or math.inf,
-        notice=partial(print, flush=True),
+        notice=notice,
     )
 
 
 def run(options: argparse.Namespace) -> int:
     """Carry out one of the commands of `members`; return the exit code."""
     check_text(options)
+    steps: list[str] = []
+    cluster = administration(options, steps.append)
     try:
-        cluster = administration(options)
         if options.what == "list":
             _print(asyncio.run(cluster.members()), as_json=options.json)
-        elif options.what == "add":
-            asyncio.run(cluster.add(options.node, learner=options.learner))
-        elif options.what == "replace":
-            asyncio.run(cluster.replace(options.node, options.new))
-        else:
-            asyncio.run(getattr(cluster, options.what)(options.node))
-    except (ClientError, ConfigError, MembershipError) as error:
-        raise UsageError(str(error)) from None
+            return 0
+        with progress("waiting for the cluster"):
+            asyncio.run(_change(cluster, options))
     except TimeoutError as error:
         resume = "" if options.what == "list" else ". Repeat the command to continue"
-        sys.stderr.write(f"accordant: {error}{resume}\n")
+        sys.stderr.write(f"{program()}: {respelled(str(error))}{resume}\n")
         return UNFINISHED
-    if options.what != "list":
+    if options.json:
+        done = {"command": options.what, "node": options.node, "steps": steps}
+        print(json.dumps(done | ({"new": options.new} if "new" in options else {}), indent=2))
+    else:
         print("done")
     return 0
+
+
+async def _change(cluster: Administration, options: argparse.Namespace) -> None:
+    if options.what == "add":
+        await cluster.add(options.node, learner=options.learner)
+    elif options.what == "replace":
+        await cluster.replace(options.node, options.new)
+    else:
+        await getattr(cluster, options.what)(options.node)
 
 
 def _print(members: list[MemberStatus], *, as_json: bool) -> None:

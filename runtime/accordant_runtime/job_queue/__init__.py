@@ -1,0 +1,1 @@
+"""`accordant queue`: the command for operators of the bundled `job_queue`."""
