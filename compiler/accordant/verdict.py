@@ -241,6 +241,7 @@ class Endless(Struct, frozen=True):
     the steps happen again and again; if it is the last one, nothing more has to happen. `values`:
     those of the property's variables, by name. `raised`: the ordered types whose values are greater
     in each repetition, if it is a livelock. `stable`: whether the network is stable from `again`.
+    In an excerpt, the steps from `again` on are only typical of what follows.
     """
 
     since: int
@@ -250,6 +251,7 @@ class Endless(Struct, frozen=True):
     stable: bool = False
     faster: Faster | None = None
     row: tuple[Value, ...] = ()  # the `values`, by the columns of the variables
+    is_excerpt: bool = False
 
 
 class Reachable(Struct, frozen=True):

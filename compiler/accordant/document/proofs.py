@@ -189,6 +189,9 @@ class Lasso(Record, frozen=True):
       such as a higher term or a new job.
     - `stable` says whether the network is stable from the state `again` on. If so, `reason` says
       why there is still no progress.
+    - `rows` has the entries of services whose key is one of the `values`, in the state `again`.
+    - `excerpt` says that the steps after `again` are only typical of what follows: in between,
+      timers fire whenever they are due.
     """
 
     since: int
@@ -199,6 +202,8 @@ class Lasso(Record, frozen=True):
     stable: bool
     reason: str | None
     lost: list[Loss] = []
+    rows: dict[str, str] = {}
+    excerpt: bool = False
 
 
 class LossWarning(Record, frozen=True):

@@ -11,13 +11,14 @@ contains the values that matter will do as their carrier.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import lru_cache
 from itertools import product
 from typing import Any, assert_never, cast
 
 from accordant.finite import operations
 from accordant.finite.domains.collections import Range, first_value
-from accordant.finite.domains.integers import OTHER, is_keyed, lookup, sources
-from accordant.finite.fast.bounds import contributes, spans
+from accordant.finite.domains.integers import OTHER, Sources, is_keyed, lookup, sources
+from accordant.finite.fast.bounds import Span, contributes, spans
 from accordant.finite.fast.probes import is_key_probe
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.formulas.forms import numbered, rename, replace
@@ -50,6 +51,9 @@ from accordant.model.term import (
     subterms,
     symbols_of,
 )
+
+_CACHED = 2048
+"""For how many binders the analysis of their variables is kept."""
 
 BOOLEANS: tuple[Value, ...] = (False, True)
 """The carrier of `BOOL`, the same in every structure."""
@@ -125,7 +129,7 @@ def evaluate(term: Term, structure: Structure, environment: Mapping[Var, Value])
             return sum(_integer(body, structure, one) for one in inner)
         case Operation(arguments=arguments):
             values = [evaluate(argument, structure, environment) for argument in arguments]
-            return _operate(term, values, structure)
+            return operate(term, values, structure)
         case Join(variables=variables, body=body):
             inner = environments(term, structure, environment, pruned=True)
             bodies = {tuple(e[v] for v in variables): evaluate(body, structure, e) for e in inner}
@@ -133,7 +137,8 @@ def evaluate(term: Term, structure: Structure, environment: Mapping[Var, Value])
     assert_never(term)
 
 
-def _operate(term: Operation, values: list[Any], structure: Structure) -> Value:
+def operate(term: Operation, values: list[Any], structure: Structure) -> Value:
+    """Return the value of an operation on lists or maps, given those of its arguments."""
     position = term.position
     match term.operator:
         case "empty":
@@ -178,8 +183,7 @@ def environments(
     outer = {v: value for v, value in environment.items() if v not in variables}
     body = binder.body
     if any(_is_guarded(structure, variable.sort) for variable in variables):
-        taken = {variable.name for variable in (*outer, *variables)}
-        body = rename(body, numbered("inner ", taken), {})  # so that no variable shadows another
+        body = _unshadowed(body, frozenset(variable.name for variable in (*outer, *variables)))
     if isinstance(binder, Quantified):
         deciding = body if binder.kind == "exists" else Not(body)
     else:
@@ -194,6 +198,12 @@ def environments(
                 yield from extended({**known, variables[number]: value}, number + 1)
 
     return extended(outer, 0)
+
+
+@lru_cache(_CACHED)
+def _unshadowed(body: Term, taken: frozenset[str]) -> Term:
+    """Return a term in which no variable shadows another, or one of the names that are `taken`."""
+    return rename(body, numbered("inner ", taken), {})
 
 
 def _decided(formula: Term, structure: Structure, known: Mapping[Var, Value]) -> bool | None:
@@ -255,6 +265,18 @@ def _decided_by_defaults(
     )
 
 
+@lru_cache(_CACHED)
+def _origins(
+    variable: Var,
+    read: tuple[Term, ...],
+    deciding: Term,
+    known: frozenset[Var],
+    guarded: frozenset[Sort],
+) -> tuple[Sources, list[Span]]:
+    """Return where the values of a guarded variable come from. That depends on no state."""
+    return sources(variable, read, known, guarded), spans(variable, (deciding,), known, guarded)
+
+
 def _is_guarded(structure: Structure, sort: Sort) -> bool:
     return sort == INT or isinstance(structure.carriers.get(sort), Range)
 
@@ -284,8 +306,10 @@ def _domain(
         columns = [i for i, sort in enumerate(symbol.arguments) if sort == variable.sort]
         found.update(row[i] for i in columns for row in tables[symbol] if row[i] != OTHER)
     waiting |= {variable}
-    guarded = {INT, *(sort for sort in structure.carriers if _is_guarded(structure, sort))}
-    given = sources(variable, read, outer.keys(), guarded)
+    guarded = frozenset(
+        (INT, *(sort for sort in structure.carriers if _is_guarded(structure, sort)))
+    )
+    given, between = _origins(variable, tuple(read), deciding, frozenset(outer), guarded)
 
     def values(*terms: Term) -> Iterator[list[Any]]:
         """Yield the values of some terms, for all values of their variables."""
@@ -304,7 +328,7 @@ def _domain(
         found.update(row[column] for (whole,) in values(term) for row in operations.members(whole))
     for term in given.prefixes:
         found.update(part for (whole,) in values(term) for part in operations.prefixes(whole))
-    for span in spans(variable, (deciding,), outer.keys(), guarded):
+    for span in between:
         if all(evaluate(c, structure, {**outer, variable: OTHER}) for c in span.conditions):
             for low, high in values(span.low, span.high):
                 found.update(range(low, high + 1))

@@ -21,6 +21,7 @@ from itertools import product
 from accordant.finite.active_domain import ActiveDomain, empty_before_use
 from accordant.finite.domains.collections import computed_sorts
 from accordant.finite.domains.integers import OTHER
+from accordant.finite.domains.naming import element_names
 from accordant.finite.domains.rigid import all_sets, constants
 from accordant.finite.evaluate import carrier
 from accordant.finite.runs.sweeps import swept_above
@@ -193,6 +194,18 @@ def with_more_values(
             fixed = _constants_with(model, state, sort, element)
             state = extend(model, state, sort, element, owner=owner, constants=fixed)
     return state
+
+
+def with_further_value(model: Model, state: Structure, sort: Sort) -> Structure:
+    """Return the state with one more value of a sort, above all others; owners take turns."""
+    number = len(state.carriers[sort])
+    element = element_names(model, sort, number + 1)[-1]
+    owner = None
+    if sort in model.owners:
+        owners = state.carriers[model.owners[sort].result]
+        owner = owners[number % len(owners)]
+    fixed = _constants_with(model, state, sort, element)
+    return extend(model, state, sort, element, owner=owner, constants=fixed)
 
 
 def _constants_with(

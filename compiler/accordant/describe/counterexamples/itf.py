@@ -68,6 +68,8 @@ def itf_trace(model: Model, execution: Reachable, source: str) -> dict[str, Itf]
     loop, again = {}, sum(lasso is not None and one.steps[0] < lasso.again for one in steps)
     if lasso is not None and lasso.raised:  # ITF's loop returns to the same state
         where.append(f"the steps after state {again} repeat with greater values")
+    elif lasso is not None and lasso.is_excerpt:
+        where.append(f"steps like those after state {again} repeat at later times")
     elif lasso is not None:
         loop["loop"] = again
     return {

@@ -535,7 +535,9 @@ def lasso_of(model: Model, found: Reachable, endless: Endless) -> doc.Lasso:
     from accordant.describe.counterexamples.executions import shown_before, step_numbers
     from accordant.describe.counterexamples.links import lost
     from accordant.describe.counterexamples.stalls import why_stalled
+    from accordant.describe.counterexamples.stuck_rows import stuck_rows
 
+    stuck = stuck_rows(model, found, endless)
     numbers = step_numbers(model, found)
     cuts = endless.since, endless.again, len(found.trace.steps)
     since, start, steps = (shown_before(numbers, cut) for cut in cuts)
@@ -556,6 +558,10 @@ def lasso_of(model: Model, found: Reachable, endless: Endless) -> doc.Lasso:
     raised = " and ".join(f"a {word} {' and '.join(names)}" for word, names in kinds if names)
     raised = raised and f", each time with {raised}"
     ending = f"{again} forever{raised}"
+    if endless.is_excerpt:
+        ending = (
+            f"rounds like steps {first} to {steps} repeat forever, whenever their timers are due"
+        )
     if first > steps:
         ending = "the execution can stop here without violating fairness"
     text = f"{what} {due}, and {ending}"
@@ -568,9 +574,15 @@ def lasso_of(model: Model, found: Reachable, endless: Endless) -> doc.Lasso:
             f". The setting `{changing}` keeps changing on one node, as the model allows; "
             "if the code needs one value, keep it in a variable"
         )
+    for name, row in stuck.items():
+        text += f". {name} is stuck with {', '.join(f'{k} = {v}' for k, v in row.items())}"
+    rows = {place: value for row in stuck.values() for place, value in row.items()}
     marks = endless.since, endless.again
     losses = [doc.Loss(numbers[step], name, to) for step, name, to in lost(model, found)]
-    return doc.Lasso(*marks, values, list(endless.raised), text, endless.stable, reason, losses)
+    raised_types = list(endless.raised)
+    return doc.Lasso(
+        *marks, values, raised_types, text, endless.stable, reason, losses, rows, endless.is_excerpt
+    )
 
 
 def _changing_setting(model: Model, cycle: Iterable[Step]) -> str | None:

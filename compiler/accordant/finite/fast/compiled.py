@@ -67,6 +67,9 @@ from accordant.model.term import (
 _MAX_SPLITS = 4
 """How often one search may be divided by disjuncts; the code grows with each."""
 
+_MAX_WIDE_SPLITS = 24
+"""The same where the alternative is to try all values of a row, which can be millions."""
+
 _MAX_LOOPS = 16
 """The most nested loops in one function; Python allows 20."""
 
@@ -485,6 +488,8 @@ class Program:
                 search.splits < _MAX_SPLITS,
                 search.present,
             )
+            if isinstance(binder, Elements) and _MAX_SPLITS <= search.splits < _MAX_WIDE_SPLITS:
+                binder = self._planner.wide_split(search.pending, free, search.bound) or binder
             match binder:
                 case Assign(conjunct=conjunct, variable=variable, value=value):
                     search.pending.remove(conjunct)

@@ -280,6 +280,20 @@ class Planner:
         assert best is not None
         return best[1]
 
+    def wide_split(
+        self, conjuncts: Sequence[Conjunct], unbound: Sequence[Var], bound: AbstractSet[Var]
+    ) -> Split | None:
+        """Return a split that spares trying all values of many variables, or of several integers.
+
+        Each conditional write to a record nests the cases of its row one level deeper.
+        """
+        for conjunct in conjuncts:
+            integers = [v for v in unbound if v in conjunct.free and v.sort in self.computed]
+            is_wide = len(integers) > 1 or self._combinations(conjunct, unbound) > _SPLIT_FACTOR
+            if is_wide and isinstance(conjunct.term, Or):
+                return Split(conjunct, conjunct.term.operands)
+        return None
+
     def _is_limited(
         self, variable: Var, conjuncts: Sequence[Conjunct], bound: AbstractSet[Var]
     ) -> bool:

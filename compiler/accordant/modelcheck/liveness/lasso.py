@@ -15,7 +15,7 @@ from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.liveness.draws import used_symbols
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import DEAFENING
-from accordant.verdict import Cause, Endless, Reachable, Step, Unknown
+from accordant.verdict import Cause, Endless, Reachable, Step, Trace, Unknown
 
 
 def refutation(
@@ -35,7 +35,22 @@ def refutation(
     shown = [step.action.handler != DEAFENING for step in steps]
     trace = instance.trace(model, compress(steps, shown), start)
     since, again = sum(shown[: endless.since]), sum(shown[: endless.again])
-    sizes, states = scope.describe(model), trace.states
+    sizes = scope.describe(model)
+    trace = replace(trace, parameters=scope.parameters)
+    endless = replace(endless, since=since, again=again)
+    return violation(model, claim, trace, row, endless, instance.describe(sizes)) or Unknown(
+        f"the result depends on values outside the instance, with {sizes}",
+        cause=Cause.UNCONFIRMED,
+    )
+
+
+def violation(
+    model: Model, claim: Eventuality, trace: Trace, row: Row, endless: Endless, bound: str
+) -> Reachable | None:
+    """Return a lasso of the model itself; None if further values may keep it from being one."""
+    states = trace.states
+    since = endless.since
+    again = endless.again
     before = Unbounded(model, claim.before, claim.variables)
     after = Unbounded(model, claim.after, claim.variables)
     fails = [after(state, *row) is False for state in states]
@@ -47,10 +62,7 @@ def refutation(
         if (any(fails[again:]) if claim.always else all(fails[number:]))
     )
     if (first := next(due, None)) is None:
-        return Unknown(
-            f"the result depends on values outside the instance, with {sizes}",
-            cause=Cause.UNCONFIRMED,
-        )
+        return None
     naming = Naming.of(model, states[first], named=True)
     columns = map(naming, (variable.sort for variable in claim.variables), row)
     values = tuple((name, _written([*islice(columns, count)])) for name, count in claim.names)
@@ -58,8 +70,7 @@ def refutation(
     new = (sort.name for sort, used in used_symbols(model).items() if begins[used] != ends[used])
     raised = tuple(dict.fromkeys((*endless.raised, *new)))
     endless = replace(endless, since=first, again=again, values=values, row=row, raised=raised)
-    trace = replace(trace, parameters=scope.parameters)
-    return Reachable(claim.name, trace, instance.describe(sizes), endless)
+    return Reachable(claim.name, trace, bound, endless)
 
 
 def _written(texts: Sequence[str]) -> str:

@@ -139,6 +139,7 @@ class Liveness:
             return
         from accordant.modelcheck.liveness.eventually import decide
         from accordant.modelcheck.liveness.probe import Probe
+        from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
 
         refuted = [one.property.name for one in self._properties if one.status == "refuted"]
         missing = refuted or sorted(unproved_in(results))
@@ -150,6 +151,11 @@ class Liveness:
             wanted.update(claim.uses if claim.name in wanted else ())
         for eventuality in self._model.eventualities:
             if wanted and eventuality.name not in wanted:
+                continue
+            concrete = ConcreteRefutation(self._model, eventuality, self._options, self._most[0])
+            if (stuck := concrete.before_proofs()) is not None:
+                self._observer.verdict(stuck)
+                yield stuck
                 continue
             usable = safe and proved.issuperset(eventuality.uses)
             blamed = missing or [name for name in eventuality.uses if name not in proved]
@@ -166,7 +172,8 @@ class Liveness:
                 self._progress(0, 1, f"checking liveness of {eventuality.name}")
                 check = partial(decide, paused=self._induction.findings.paused)
                 probe = None if self._is_brief else Probe(self._options.seed)
-                checked = self._checked(eventuality, partial(check, probe=probe), check)
+                first = partial(check, probe=probe)
+                checked = concrete.around(partial(self._checked, eventuality, first, check))
                 result = structs.replace(checked, proof=proof)
                 confirmed(self._model, result.verdict)
                 self._observer.early(result)  # in case the time limit ends a later stage

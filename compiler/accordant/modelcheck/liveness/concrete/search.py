@@ -1,0 +1,417 @@
+"""The search for a state from which a goal never comes, and its report as a lasso.
+
+A walk has three parts. The first takes random steps in the order of `task_order`, which finds
+races. The second takes rounds in which some calls keep failing, which uses up attempts. The third
+takes fair rounds (see `tails`). If the goal is still owed then, `recurrence` decides.
+
+The reported loop is an excerpt of the execution that `recurrence` has shown to exist.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from random import Random
+from typing import Final, NamedTuple
+
+from msgspec import structs
+
+from accordant.deadline import Deadline, OutOfTime, allowance, working_on
+from accordant.finite.domains.collections import size_of
+from accordant.finite.evaluate import carrier
+from accordant.finite.steps.successors import initial_structure
+from accordant.finite.structure import Row, Structure, Value
+from accordant.model.clocks import is_clock, rounded
+from accordant.model.system import Eventuality, Model, Received, Ticked, TimedOut
+from accordant.model.term import Number, Term, children, subterms
+from accordant.modelcheck.instances.initial_states import starts
+from accordant.modelcheck.instances.scope import Scope, Sizes, with_parameters, with_range
+from accordant.modelcheck.liveness.concrete.events import Event, Events, Unsuited
+from accordant.modelcheck.liveness.concrete.runs import Environment, Happen, Lose, Move, Run, Wait
+from accordant.modelcheck.liveness.concrete.tails import Instant, Tail
+from accordant.modelcheck.liveness.instances import with_sets
+from accordant.modelcheck.liveness.lasso import violation
+from accordant.modelcheck.replay import ReplayError, replay
+from accordant.modelcheck.shrinking import shrunk
+from accordant.modelcheck.task_order import TaskOrder
+from accordant.verdict import Endless, Reachable
+
+_INSTANCES: Final = ((1, 1), (1, 2), (2, 1), (2, 2), (1, 3), (2, 3), (3, 2))
+"""The nodes of each role and the values of each opaque type."""
+
+_RANDOM_STEPS: Final = (4, 8, 12, 20, 40, 80)
+_FAULTY_INSTANTS: Final = (0, 1, 2, 4, 8, 16, 64)
+_FAULT_RATES: Final = (1.0, 1.0, 0.5, 0.2)
+"""A walk takes one of each."""
+
+_FAULTS: Final = ("crash", "crash", "unknown", "delayed")
+
+_INSTANTS: Final = 60
+"""A tail that has not reached the goal after so many instants is a candidate."""
+
+_HASTY: Final = 4
+"""The patience of most tails. The others never let a heartbeat be late."""
+
+_STALE: Final = 150
+"""The search ends after so many walks in a row that have ended in known kinds of states."""
+
+_CONFIRMATION, _SHORTENING = 3.0, 1.0
+"""The most work for one recurrent set, and for removing moves."""
+
+_TRIES: Final = 2
+"""How often one kind of state is given to the solver."""
+
+
+class _Start(NamedTuple):
+    scope: Scope
+    state: Structure
+
+
+@dataclass(frozen=True, slots=True)
+class _Walk:
+    """The moves before a tail, and all else that decides it."""
+
+    start: _Start
+    settings: Mapping[str, int]
+    moves: Sequence[Move]
+    excused: frozenset[str]
+    choices: Mapping[Event, int]
+    patience: int
+
+
+class _Checkpoint(NamedTuple):
+    run: Run
+    instant: Instant
+    shape: Hashable
+
+
+class ConcreteSearch:
+    """The search for one claim, which can be continued. `sizes` are those that the user has set."""
+
+    def __init__(
+        self, model: Model, claim: Eventuality, seed: int = 0, sizes: Mapping[str, int] = {}
+    ) -> None:
+        self._model = model
+        self._claim = claim
+        self._rng = Random(seed)
+        self._sizes = sizes
+        self._stale = 0
+        self._seen: set[Hashable] = set()
+        self._tries: dict[Hashable, int] = {}
+        self._starts: list[_Start] = []
+        self._is_prepared = False
+
+    def refutation(self, work: float) -> Reachable | None:
+        """Go on for so much work; return a confirmed counterexample if one is found."""
+        deadline = allowance(work)
+        working_on("fair rounds with concrete times")
+        with suppress(OutOfTime):
+            self._prepare(deadline)
+            while self._starts and self._stale < _STALE and deadline.remaining > 0:
+                self._stale += 1
+                with suppress(Unsuited):
+                    if (found := self._attempt()) is not None:
+                        return found
+        return None
+
+    def _prepare(self, deadline: Deadline) -> None:
+        if self._is_prepared:
+            return
+        self._is_prepared = True
+        model = self._model
+        try:
+            self._events = Events(model, self._claim)
+        except Unsuited:
+            return
+        self._literals = sorted(_literals(model, self._claim))
+        for nodes, values in _INSTANCES:
+            sizes = Sizes(nodes, values, ordered=2, fresh=1, call=1).by_name(model, self._sizes)
+            scope = next(with_parameters(model, tuple(sizes.items()), given=self._sizes), None)
+            if scope is None or any(one.scope == scope for one in self._starts):
+                continue
+            if (known := with_sets(model, with_range(model, scope))) is not None:
+                first = starts(
+                    model, known, dict(scope.parameters), deadline=deadline, offsets=False
+                )
+                self._starts += (_Start(scope, state) for state in list(first)[:4])
+        if self._starts:
+            self._empty = Run(self._events, self._starts[0].state, {})
+
+    # --- walks ------------------------------------------------------------------------------------
+
+    def _attempt(self) -> Reachable | None:
+        walk, run = self._walk()
+        if not (tail := self._tail(walk, run)):
+            return None
+        kind = tail[-1].shape, walk.excused, walk.patience
+        self._tries[kind] = self._tries.get(kind, 0) + 1
+        if self._tries[kind] > _TRIES or (found := self._confirmed(walk, tail[-1:])) is None:
+            return None
+        entry, row = found
+        short = self._shortened(walk)
+        if (tail := self._tail(short, self._replayed(short))) and (
+            found := self._confirmed(short, _entries(tail))
+        ):
+            walk = short
+            entry, row = found
+        return self._lasso(walk, entry, row)
+
+    def _walk(self) -> tuple[_Walk, Run]:
+        rng = self._rng
+        events = self._events
+        start = rng.choice(rng.choice((self._starts, self._starts[: len(self._starts) // 2 + 1])))
+        may_idle = (name for name in self._claim.without if name not in self._model.services)
+        every = [*events.of_action.values(), *(one.event for one in events.channels.values())]
+        walk = _Walk(
+            start,
+            self._settings(),
+            moves=(),
+            excused=frozenset(name for name in may_idle if rng.random() < 0.7),
+            choices={event: rng.randrange(12) for event in dict.fromkeys(every)},
+            patience=_HASTY if rng.random() < 0.6 else _INSTANTS,
+        )
+        run = self._replayed(walk)
+        order = TaskOrder(self._model, rng)
+        for _ in range(rng.choice(_RANDOM_STEPS)):
+            any(run.play(move) for move in self._random_moves(run, order))
+        if run.flying and rng.random() < 0.5:
+            run.play(Lose())
+        steps = [event for event in events.sites if events.outcomes[event] in ("runs", "answered")]
+        failing = {event: rng.choice(_FAULTS) for event in rng.choices(steps, k=2)} if steps else {}
+        rate = rng.choice(_FAULT_RATES)
+        faults = 0
+
+        def fault(event: Event) -> str | None:
+            nonlocal faults
+            if event not in failing or rng.random() >= rate or faults > len(run.moves) // 3 + 2:
+                return None
+            faults += 1
+            return failing[event]
+
+        environment = Environment((), walk.choices, rng.choice, fault)
+        tail = Tail(run, environment, self._longest(walk), walk.patience)
+        if count := rng.choice(_FAULTY_INSTANTS):
+            for _ in tail.instants(count):
+                if not run.owed() and rng.random() < 0.5:
+                    break
+        return replace(walk, moves=tuple(run.moves)), run
+
+    def _settings(self) -> dict[str, int]:
+        """Return one value of each setting. A timer always has its least delay."""
+        defaults = dict(self._model.setting_defaults)
+        tuned = {end for timer in self._model.timers for end in timer.tuned or ()}
+        return {
+            name: low
+            if name in tuned
+            else self._rng.choice((defaults.get(name, low), low, min(low + 1, high)))
+            for name, (low, high) in self._model.settings
+        }
+
+    def _random_moves(self, run: Run, order: TaskOrder) -> Iterator[Move]:
+        rng = self._rng
+        events = self._events
+        if not run.since and not any(run.awaited()) and events.requests and rng.random() < 0.5:
+            yield self._with_random_fields(run, rng.choice(events.requests))
+        for action in order.actions(run.state):
+            event = events.of_action.get(action.name)
+            rows: Sequence[Row]
+            if isinstance(action.trigger, Ticked):
+                yield Wait(rng.choice([1, *(value + 1 for value in self._literals if value > 1)]))
+                continue
+            if isinstance(action.trigger, Received):
+                if not run.flying:
+                    continue
+                history, row = rng.choice(run.flying)
+                event = events.channels[history].event
+                rows = [row]
+            elif event is None:
+                continue
+            elif isinstance(action.trigger, TimedOut):
+                rows = [one.row for one in run.armed() if one.timer.event is event]
+            elif event in events.sites:
+                rows = [row for outcomes, row in run.awaited() if event in outcomes.values()]
+            else:
+                yield self._with_random_fields(run, event)
+                continue
+            if rows:
+                yield Happen(event, rng.choice(rows), rng.randrange(12))
+
+    def _with_random_fields(self, run: Run, event: Event) -> Happen:
+        carriers = (carrier(run.state, sort) for sort in event.sorts)
+        row = tuple(values[self._rng.randrange(size_of(values))] for values in carriers)
+        return Happen(event, row, self._rng.randrange(12))
+
+    def _replayed(self, walk: _Walk) -> Run:
+        """Return the execution of those moves of a walk that are possible."""
+        run = self._empty.anew(walk.start.state, walk.settings)
+        for move in walk.moves:
+            run.play(_fitted(run.state, move) if isinstance(move, Happen) else move)
+        return run
+
+    # --- tails ------------------------------------------------------------------------------------
+
+    def _longest(self, walk: _Walk) -> int:
+        ends = {end for _, bounds in self._model.settings for end in bounds}
+        return max((1, *walk.settings.values(), *(n for n in self._literals if n not in ends)))
+
+    def _environment(self, walk: _Walk) -> Environment:
+        answers = Random(0)
+
+        def answer(values: Sequence[Value]) -> Value:
+            return answers.choice(values)
+
+        return Environment(walk.excused, walk.choices, answer)
+
+    def _tail(self, walk: _Walk, run: Run) -> list[_Checkpoint]:
+        """Return the instants of a tail, if one goal is owed in all of its second half."""
+        tail = Tail(run, self._environment(walk), self._longest(walk), walk.patience)
+        found = []
+        for instant in tail.instants(_INSTANTS):
+            shape = tail.shape()
+            if shape not in self._seen:
+                self._seen.add(shape)
+                self._stale = 0
+            if not run.owed():
+                return []
+            found.append(_Checkpoint(run.fork(), instant, shape))
+        middle = len(found[(len(found) - 1) // 2].run.steps)
+        return found if any(run.since[row] <= middle for row in run.owed()) else []
+
+    def _confirmed(self, walk: _Walk, entries: Sequence[_Checkpoint]) -> tuple[Run, Row] | None:
+        """Return the first of some states from which a goal never comes, and that goal's values."""
+        from accordant.modelcheck.liveness.concrete.recurrence import avoids_for_ever  # loads Z3
+
+        literals = [*self._literals, *walk.settings.values()]
+        for run, _, _ in entries:
+            rows = run.owed()
+            if any(map(is_clock, subterms(self._claim.after))):  # it may have held during a tick
+                rows = [row for row in rows if row in run.anew(run.state).since]
+            for row in rows[:2]:
+                deadline = allowance(_CONFIRMATION)
+                with suppress(OutOfTime):
+                    if avoids_for_ever(run, row, self._environment(walk), literals, deadline):
+                        return run, row
+        return None
+
+    def _shortened(self, walk: _Walk) -> _Walk:
+        """Return a walk with fewer moves, in a smaller instance, whose tail still misses a goal."""
+        budget = allowance(_SHORTENING)
+
+        def possible(other: _Walk) -> list[Move] | None:
+            if budget.remaining <= 0:
+                return None
+            try:
+                run = self._replayed(other)
+                moves = list(run.moves)
+                tail = self._tail(other, run)
+            except Unsuited:
+                return None
+            # A state that keeps changing may still be on its way to the goal.
+            return moves if tail and (is_moving or not tail[-1].instant.has_changed) else None
+
+        is_moving = self._tail(walk, self._replayed(walk))[-1].instant.has_changed
+        walk = replace(walk, moves=shrunk(walk.moves, lambda m: possible(replace(walk, moves=m))))
+        smaller = (
+            replace(walk, start=one) for one in self._starts[: self._starts.index(walk.start)]
+        )
+        for other in smaller:
+            if (moves := possible(other)) is not None:
+                walk = replace(other, moves=moves)
+                break
+        return replace(walk, moves=shrunk(walk.moves, lambda m: possible(replace(walk, moves=m))))
+
+    # --- the report -------------------------------------------------------------------------------
+
+    def _lasso(self, walk: _Walk, entry: Run, row: Row) -> Reachable | None:
+        model = self._model
+        run = self._loop(walk, entry, row)
+        start = initial_structure(model, run.state)
+        if (trace := replay(model, start, run.steps)) is None:
+            raise ReplayError("an execution with concrete times does not replay")
+        again = len(entry.steps)
+        is_timed = any(map(is_clock, subterms(self._claim.after)))
+        since = again if is_timed else entry.since[row]
+        endless = Endless(since, again, stable=self._claim.stable, is_excerpt=True)
+        sizes = dict(walk.start.scope.sizes)
+        for sort in (*model.orders, *self._events.used):
+            del sizes[sort.name]
+        if model.call_sort is not None:
+            del sizes[model.call_sort.name]
+        scope = Scope(tuple(sizes.items()), walk.start.scope.parameters)
+        trace = structs.replace(trace, parameters=scope.parameters)
+        bound = f"with concrete times and {scope.describe(model)}"
+        return violation(model, self._claim, trace, row, endless, bound)
+
+    def _loop(self, walk: _Walk, entry: Run, row: Row) -> Run:
+        """Return a run that goes on until each timer has fired, and the state is as it was.
+
+        It shows a round that changes something, if there is one.
+        """
+        environment = self._environment(walk)
+        armed = entry.armed(walk.excused)
+        timers = {(one.timer.event, one.row) for one in armed}
+
+        def tail_of(run: Run) -> Tail:
+            return Tail(run, environment, self._longest(walk), _INSTANTS)
+
+        def is_owed(run: Run) -> bool:
+            return row in run.owed() and run.since[row] == entry.since[row]
+
+        def is_whole(run: Run) -> bool:
+            fired = {move[:2] for move in run.moves[len(entry.moves) :] if isinstance(move, Happen)}
+            return timers <= fired and tail_of(run).shape() == tail_of(entry).shape()
+
+        candidates: list[tuple[Run, bool]] = []
+        with suppress(Unsuited):
+            run = entry.fork()
+            run.play(Wait(max((one.deadline for one in armed), default=run.now) - run.now))
+            candidates.append((run, tail_of(run).fire_due()))
+        with suppress(Unsuited):
+            run = entry.fork()
+            has_changed = False
+            for number, instant in enumerate(tail_of(run).instants(_INSTANTS)):
+                has_changed |= instant.has_changed and number > 0
+                if len(run.steps) > len(entry.steps):
+                    candidates.append((run.fork(), has_changed))
+        owed = [(run, has_changed) for run, has_changed in candidates if is_owed(run)]
+        ranked = (
+            (not is_whole(run), not has_changed, number)
+            for number, (run, has_changed) in enumerate(owed)
+        )
+        return owed[min(ranked)[-1]][0] if owed else entry
+
+
+def _entries(tail: Sequence[_Checkpoint]) -> list[_Checkpoint]:
+    """Return where a loop may begin: after the last new state, and best after all deadlines."""
+    last_new = max(number for number, one in enumerate(tail) if one.instant.is_new)
+    jumped = [one for one in tail[last_new : last_new + _HASTY + 2] if one.instant.jumped]
+    numbered = {id(one): one for one in (*jumped[:1], tail[last_new], tail[-1])}
+    return list(numbered.values())
+
+
+def _fitted(state: Structure, move: Happen) -> Happen:
+    """Return an event with the first node or value in place of each that a state lacks."""
+    row = tuple(
+        carrier(state, sort)[0]
+        if isinstance(value, str) and value not in carrier(state, sort)
+        else value
+        for sort, value in zip(move.event.sorts, move.row, strict=True)
+    )
+    return move._replace(row=row)
+
+
+def _literals(model: Model, claim: Eventuality) -> set[int]:
+    """Return the magnitudes of the integers that a spec mentions."""
+    terms: list[Term] = [claim.before, claim.after]
+    for action in model.actions:
+        if not isinstance(action.trigger, Ticked):
+            terms += (action.guard, *(content.formula for content in action.contents))
+            terms += (update.value for update in action.updates)
+    seen = set(terms)
+    for term in terms:
+        new = [] if rounded(term) else [child for child in children(term) if child not in seen]
+        seen.update(new)
+        terms += new
+    found = {abs(term.value) for term in seen if isinstance(term, Number)}
+    return found.union(*(timer.delay for timer in model.timers))

@@ -1,0 +1,81 @@
+"""When the search with concrete times gets its turns at an `eventually`.
+
+Zones are slow or refuse where a service's rows hold times, so there it runs first: briefly before
+any proof is looked for, and longer before model checking. Elsewhere it runs only if model checking
+has left the claim open.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import cached_property
+from typing import TYPE_CHECKING, Final
+
+from accordant.finite.domains.clock_taint import has_ticks
+from accordant.model.system import Eventuality, Model
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.instances.scope import BUDGETS
+from accordant.modelcheck.liveness.observed import observed_terms
+from accordant.modelcheck.untimed import untimed
+from accordant.prove.options import VerifyOptions
+from accordant.verdict import EventualityResult, Unknown
+
+if TYPE_CHECKING:
+    from accordant.modelcheck.liveness.concrete.search import ConcreteSearch
+
+_BRIEF: Final = 0.02
+"""The work of the first turn, for each action of the model."""
+
+_LONGER: Final = 3.0
+"""The work of the turn before model checking, and of the one after it."""
+
+_SHARE: Final = 0.25
+"""Of the work for a claim's model check, a turn gets at most so much in addition."""
+
+
+class ConcreteRefutation:
+    """The turns for one claim, whose model check may take so much `work`."""
+
+    def __init__(
+        self, model: Model, claim: Eventuality, options: VerifyOptions, work: float
+    ) -> None:
+        self._model = model
+        self._claim = claim
+        self._options = options
+        self._most = _SHARE * work
+
+    def before_proofs(self) -> EventualityResult | None:
+        """Return the refutation of a claim without a written proof, if a brief search finds one."""
+        if self._claim.proof or not self._is_first:
+            return None
+        found = self._turn(_BRIEF * len(self._model.actions))
+        if found is not None:
+            confirmed(self._model, found.verdict)
+        return found
+
+    def around(self, model_check: Callable[[], EventualityResult]) -> EventualityResult:
+        """Return a refutation, or else the result of model checking. The caller confirms either."""
+        if self._is_first and (found := self._turn(_LONGER)) is not None:
+            return found
+        result = model_check()
+        is_open = isinstance(result.verdict, Unknown) and has_ticks(self._model)
+        has_budget = not BUDGETS.keys().isdisjoint(dict(self._options.sizes))
+        return (self._turn(_LONGER) if is_open and not has_budget else None) or result
+
+    @cached_property
+    def _is_first(self) -> bool:
+        model = self._model
+        if not model.calls or self._options.sizes:
+            return False
+        return untimed(model, observed_terms(model, self._claim), armed=False) is None
+
+    @cached_property
+    def _search(self) -> ConcreteSearch:
+        from accordant.modelcheck.liveness.concrete.search import ConcreteSearch
+
+        options = self._options
+        return ConcreteSearch(self._model, self._claim, options.seed, dict(options.sizes))
+
+    def _turn(self, work: float) -> EventualityResult | None:
+        found = self._search.refutation(min(work, self._most))
+        return None if found is None else EventualityResult(self._claim, found)
