@@ -1,6 +1,6 @@
 """Word count and an inverted index over a directory of text by MapReduce, while workers are killed.
 
-It runs the job batch/words.py as mapreduce.py does, and compares the result with a sequential run.
+It runs the job batch/words.py on local workers, and compares the result with a sequential run.
 
     python examples/wordcount.py docs --kills 4 --output words.json
     python examples/wordcount.py docs --repeat 50 --plot speedup.svg
@@ -13,7 +13,7 @@ import json
 import sys
 import time
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Any, Final, TypeAlias
@@ -24,12 +24,15 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from examples.common import ROOT, Help, Points, finish, parse, provided, start
 
 # isort: split
+from accordant_runtime.mapreduce.errors import BadInput, JobFailed
+from accordant_runtime.mapreduce.inputs import Input, check_encoding, is_hidden, listed, read
+from accordant_runtime.mapreduce.messages import say
+from accordant_runtime.mapreduce.output import check_output, write_output
+from accordant_runtime.mapreduce.plan import Plan
+from accordant_runtime.mapreduce.running import APPLICATION, POINTS, Settings, run_job
+from accordant_runtime.mapreduce.texts import is_binary, surveyed
+
 from examples.batch import words
-from examples.batch.errors import BadInput, JobFailed
-from examples.batch.inputs import Input, check_encoding, read
-from examples.batch.output import check_output, write_output
-from examples.batch.plan import Plan
-from examples.batch.running import APPLICATION, POINTS, Settings, run_job
 
 PLOTS: Final = (".pdf", ".png", ".svg")
 """How the name of a plot may end."""
@@ -68,11 +71,18 @@ class Outcome:
     cluster: float
 
 
-def files(options: Options) -> list[Input]:
-    """Return the texts."""
+def files(options: Options, warn: Callable[[str], object] = lambda _: None) -> list[Input]:
+    """Return the texts. Binary files, such as the manual's pictures, are left out."""
+    encoding = options.encoding or None
     paths = sorted(p for p in options.text.rglob(f"*{options.suffix}") if p.is_file())
-    names = [(str(path.relative_to(options.text)), str(path.resolve())) for path in paths]
-    return [Input(f"{n}/{name}", path) for n in range(options.repeat) for name, path in names]
+    found = [Input(str(path.relative_to(options.text)), str(path.resolve())) for path in paths]
+    binary = {one.name for one in found if is_binary(one, encoding)}
+    texts = [surveyed(one, encoding) for one in found if one.name not in binary]
+    if binary:
+        warn(f"note: skipped the binary files {listed(sorted(binary))}")
+    if hidden := [one.name for one in texts if any(map(is_hidden, Path(one.name).parts))]:
+        warn(f"warning: reading the hidden files {listed(hidden)}")
+    return [one._replace(name=f"{n}/{one.name}") for n in range(options.repeat) for one in texts]
 
 
 def as_result(pairs: Iterable[tuple[str, dict[str, Any]]]) -> Result:
@@ -157,10 +167,10 @@ def main(arguments: list[str] | None = None) -> int:
 
 def count(options: Options) -> int:
     """Count and report; return the exit code."""
-    if not files(options):
-        raise BadInput(f"there are no such files in {options.text}")
     if options.encoding:
         check_encoding(options.encoding)
+    if not files(options, say):
+        raise BadInput(f"there are no such files in {options.text}")
     if options.output is not None:
         check_output(options.output)
     runs = [options]

@@ -1,1 +1,5 @@
-"""The parts of mapreduce.py, which runs a user's `map` and `reduce` on the spec `map_reduce`."""
+"""A job for `accordant mapreduce`, in `words.py`."""
+
+from accordant_common import aliases
+
+aliases.install()  # for the modules that are now in `accordant_runtime.mapreduce`

@@ -1,4 +1,4 @@
-"""A job for mapreduce.py: how often each word occurs, and in which files."""
+"""A job for `accordant mapreduce`: how often each word occurs, and in which files."""
 
 from __future__ import annotations
 

@@ -332,6 +332,9 @@ _MOVES = {
         "declared=server declared_client=client declared_commands=commands "
         "declared_machine=service_machine declared_rows=rows declared_snapshots=snapshots"
     ),
+    ("examples.batch", "accordant_runtime.mapreduce"): (
+        "errors inputs job keys output plan running runs tasks worker"
+    ),
     ("examples.sharding", "accordant_runtime.sharded.command"): (
         "arguments commands folder layout lines"
     ),

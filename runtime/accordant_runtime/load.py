@@ -135,6 +135,11 @@ def _with_hints(module: ModuleType) -> Module:
     return cast(Module, module)
 
 
+def bundled(name: str) -> Path:
+    """Return the file of a bundled module. Unlike `locate`, it prefers no file of that name."""
+    return _BUNDLED / f"{name}.py"
+
+
 def locate(module: ModuleLike) -> Path:
     """Return the file of a module, given as itself, by its path, or by a name.
 

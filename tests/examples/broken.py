@@ -13,10 +13,10 @@ from typing import Any
 
 from accordant_runtime.contract import Module, Write
 from accordant_runtime.host.application import Node
+from accordant_runtime.mapreduce.worker import Worker
 from accordant_runtime.storage.store import Identity, SqliteStore
 
 from examples.bank import Bank
-from examples.batch.worker import Worker
 from examples.common import crash_point, data_directory
 from examples.shards import FIRST, Server
 

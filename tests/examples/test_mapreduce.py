@@ -12,7 +12,7 @@ from random import Random
 import pytest
 
 from examples import mapreduce
-from examples.batch import running, runs, tasks, words
+from examples.batch import runs, tasks, words
 from examples.batch.errors import BadInput, JobFailed
 from examples.batch.inputs import Input, divide, read
 from examples.batch.job import Job
@@ -114,11 +114,10 @@ def test_a_function_that_always_raises_ends_the_job_and_keeps_the_output(capsys)
 
 
 @pytest.mark.slow
-def test_a_function_that_always_kills_its_worker_ends_the_job(capsys, monkeypatch):
-    monkeypatch.setattr(running, "MOST_DEATHS", 2)
+def test_a_function_that_always_kills_its_worker_ends_the_job(capsys):
     job = CONCATENATE.replace("word, name", "word, name != 'in/3' or __import__('os')._exit(7)")
     assert run(job=job) == 1
-    message = "2 workers have died in `map` on in/3, the last with the exit code 7"
+    message = "10 workers have died in `map` on in/3, the last with the exit code 7"
     assert message in capsys.readouterr().err
     assert not Path("out").exists()
 

@@ -50,4 +50,9 @@ PRODUCTS: Final = {
         "accordant_runtime.atomic.options",
         "accordant_runtime.atomic.command",
     ),
+    "mapreduce": Product(
+        "run your own map and reduce over files, here or on Dask",
+        "accordant_runtime.mapreduce.options",
+        "accordant_runtime.mapreduce.command",
+    ),
 }

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from accordant_common.files import drafting, sync, sync_directory
 
-from examples.batch.errors import BadInput
+from accordant_runtime.mapreduce.errors import BadInput
 
 
 def check_output(path: Path) -> None:

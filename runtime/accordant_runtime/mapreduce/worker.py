@@ -1,4 +1,4 @@
-"""The application of each node. On the master it has nothing to do.
+"""The application of each node of a local run. On the master it has nothing to do.
 
 Each attempt at a task has a directory of its own, whose name is its result. Attempts may be many,
 even at once, and whichever the master takes is whole. A reduce task reads those that the protocol
@@ -10,39 +10,31 @@ from __future__ import annotations
 import asyncio
 import fcntl
 import os
-import shutil
-import time
-from collections.abc import Callable, Iterator
-from functools import cached_property
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 from uuid import uuid4
 
-from accordant_common.text_files import printable
+from accordant_runtime.cluster.faults.killer import crash_point, data_directory
 from accordant_runtime.host.application import Node
-
-from examples.batch.errors import BadInput, JobFailed
-from examples.batch.inputs import read
-from examples.batch.job import Job, load_job
-from examples.batch.plan import (
+from accordant_runtime.mapreduce.errors import BadInput, JobFailed
+from accordant_runtime.mapreduce.job_process import PAUSES as PAUSES
+from accordant_runtime.mapreduce.job_process import JobProcess
+from accordant_runtime.mapreduce.plan import (
     FAILURE,
     PLAN,
-    WARNINGS,
+    MapTask,
     Plan,
+    ReduceTask,
     activity_file,
+    log_file,
     restore,
     save,
     split_file,
 )
-from examples.batch.tasks import map_task, reduce_task
-from examples.common import crash_point, data_directory
-
-PAUSES: Final = (0.1, 0.5)
-"""The seconds between the attempts at a task whose function raises."""
 
 
 class Worker:
-    """It takes no step while it does a task."""
+    """It takes no step while its `JobProcess` does a task."""
 
     awaited = ("Map", "Feed", "Reduce")
 
@@ -54,13 +46,13 @@ class Worker:
         self.plan: Plan = restore(self.directory / PLAN)
         self.made: dict[object, str] = {}
         self._claims = os.open(self.directory / "claims", os.O_RDWR | os.O_CREAT)
-        activity = activity_file(self.directory, node.id)
-        self._activity = os.open(activity, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
-
-    @cached_property
-    def job(self) -> Job:
-        """The user's functions."""
-        return load_job(self.plan.job)
+        self._activity = activity_file(self.directory, node.id)
+        self._activity.write_bytes(b"")
+        log = os.open(log_file(self.directory, node.id), os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+        fcntl.flock(log, fcntl.LOCK_SH)  # it lasts until the last process that prints there ends
+        scratch = self.directory / f"{node.id}.scratch"
+        scratch.mkdir(exist_ok=True)
+        self._process = JobProcess(self.plan, scratch, self._activity, log)
 
     def prepare(self, peer: str, message: Any) -> asyncio.Future[bool] | None:
         """Drop a task that another living worker has, as the network might.
@@ -93,72 +85,48 @@ class Worker:
             else:
                 self.made[question] = self.reduce(question.partition)
                 point = "reduced"
-            self._note("")
+            self._activity.write_bytes(b"")
             crash_point(self.node.id, point)
         return self.made[question]
 
     def map(self, split: int) -> str:
         """Map a split, and return the attempt's directory."""
-
-        def attempt(place: Path) -> None:
-            with (place / WARNINGS).open("w", encoding="utf-8") as warnings:
-                texts = self._texts(split, lambda line: print(line, file=warnings))
-                map_task(self.job, texts, self.plan.partitions, place)
-
-        return self._attempted(f"map-{split}", attempt)
+        task = MapTask(restore(split_file(self.directory, split)))
+        return self._attempted(f"map-{split}", task)
 
     def reduce(self, partition: int) -> str:
         """Reduce a partition, and return the attempt's directory."""
-        self._note(f"`reduce` on partition {partition + 1} of {self.plan.partitions}")
-        mapped = [self.directory / name for name in self.attempts(partition)]
-
-        def attempt(place: Path) -> None:
-            for failure in (one / FAILURE for one in mapped):
-                if failure.exists():
-                    raise BadInput("a map task has failed")  # the command reports that one
-            reduce_task(self.job, partition, mapped, place)
-
-        return self._attempted(f"reduce-{partition}", attempt)
+        name = f"reduce-{partition}"
+        mapped = [self.directory / one for one in self.attempts(partition)]
+        for failure in (one / FAILURE for one in mapped):
+            if failure.exists():
+                return self._failed(self._new_place(name), restore(failure))
+        return self._attempted(name, ReduceTask(partition, mapped))
 
     def attempts(self, partition: int) -> list[str]:
         """Return the directories that a partition is made of, in the order of their splits."""
         code: Any = self.node.code
         return [name for _, name in sorted(code.inputs[partition])]
 
-    def _attempted(self, task: str, attempt: Callable[[Path], None]) -> str:
-        """Return the directory of the attempt that has succeeded, or else of the last one."""
-        pauses = iter(PAUSES)
-        while True:
-            place = self.directory / f"{task}-{uuid4().hex}"
-            place.mkdir()
-            failure: Exception
-            try:
-                attempt(place)
-                return place.name
-            except JobFailed as error:
-                if (pause := next(pauses, None)) is not None:
-                    shutil.rmtree(place)
-                    time.sleep(pause)
-                    continue
-                failure = JobFailed(f"{error}, in the last of {len(PAUSES) + 1} attempts")
-            except BadInput as error:
-                failure = error
-            except OSError as error:
-                failure = JobFailed(
-                    f"cannot write in {self.directory}: {error.strerror}; give --data another place"
-                )
-            shutil.rmtree(place)  # which also makes room on a full disk
-            place.mkdir()
-            save(place / FAILURE, failure)
-            return place.name
+    def _attempted(self, name: str, task: MapTask | ReduceTask) -> str:
+        """Return a directory with the task's result, or with its failure."""
+        place = self._new_place(name)
+        try:
+            self._process.do(task, place)
+        except (BadInput, JobFailed) as error:
+            return self._failed(place, error)
+        except OSError as error:
+            reason = f"cannot write in {self.directory}: {error.strerror}"
+            return self._failed(place, JobFailed(f"{reason}; give --data another place"))
+        return place.name
 
-    def _texts(self, split: int, warn: Callable[[str], object]) -> Iterator[tuple[str, str]]:
-        for one in restore(split_file(self.directory, split)):
-            self._note(f"`map` on {printable(one.name)}")
-            yield one.name, read(one, self.plan.encoding, warn)
+    def _new_place(self, name: str) -> Path:
+        return self.directory / f"{name}-{uuid4().hex}"
 
-    def _note(self, activity: str) -> None:
-        os.pwrite(self._activity, f"{activity}\n".encode(), 0)
+    def _failed(self, place: Path, failure: Exception) -> str:
+        place.mkdir(exist_ok=True)
+        save(place / FAILURE, failure)
+        return place.name
 
     def _lock(self, question: Any, how: int) -> None:
         is_map = isinstance(question, self.module.MapQuestion)
@@ -174,4 +142,5 @@ class Worker:
         """Workers exchange only files."""
 
     async def stop(self) -> None:
-        """The files are closed when the process ends."""
+        """End the job's process. The files are closed when this one ends."""
+        self._process.close()

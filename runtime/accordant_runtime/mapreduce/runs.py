@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, Final, TypeAlias
 from uuid import uuid4
 
-from examples.batch.keys import Rank
+from accordant_runtime.mapreduce.keys import Rank
 
 Group: TypeAlias = tuple[Rank, Any, list[bytes]]
 """A key's rank, the key, and its encoded values."""

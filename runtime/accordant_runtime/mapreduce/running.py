@@ -3,42 +3,46 @@
 from __future__ import annotations
 
 import asyncio
-import sys
+import fcntl
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from accordant_runtime.cluster import Cluster, ClusterFailure, NodeDown
-
-from examples.batch.errors import JobFailed
-from examples.batch.inputs import Input, divide
-from examples.batch.plan import (
+from accordant_runtime.cluster.faults.killer import ANYWHERE, DIRECTORY, Killer, Points
+from accordant_runtime.load import bundled
+from accordant_runtime.mapreduce.inputs import divide
+from accordant_runtime.mapreduce.job_process import MOST_DEATHS, activity_in, too_many_deaths
+from accordant_runtime.mapreduce.messages import Log, Warnings
+from accordant_runtime.mapreduce.plan import (
     FAILURE,
     PLAN,
     WARNINGS,
+    Input,
     Plan,
     activity_file,
+    log_file,
     restore,
     save,
     split_file,
 )
-from examples.batch.runs import merged
-from examples.batch.tasks import RESULT
-from examples.common import ANYWHERE, DIRECTORY, ROOT, Killer, Points
+from accordant_runtime.mapreduce.plan import Finished as Finished
+from accordant_runtime.mapreduce.plan import Progress as Progress
+from accordant_runtime.mapreduce.tasks import RESULT, output_lines
 
 MASTER: Final = "m1"
-APPLICATION: Final = "examples.batch.worker:Worker"
+APPLICATION: Final = "accordant_runtime.mapreduce.worker:Worker"
 POINTS: Final = {
     "Master": (ANYWHERE, "committed"),
     "Worker": (ANYWHERE, "mapped", "reduced"),
 }
-MOST_DEATHS = 10
-"""The job ends when so many processes have died during the same activity."""
+_LAST_PROCESS_SECONDS: Final = 2.0
+"""How long a run waits for the job's processes, which their guards kill, to be gone."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,23 +59,6 @@ class Settings:
     points: Points = field(default_factory=lambda: POINTS)
 
 
-class Progress(NamedTuple):
-    """How many tasks of each kind are done, of how many."""
-
-    mapped: int
-    splits: int
-    reduced: int
-    partitions: int
-
-
-class Finished(NamedTuple):
-    """The `lines` of the output, sorted by key; who was `killed`; the `seconds` of all tasks."""
-
-    lines: Iterator[bytes]
-    killed: str
-    seconds: float
-
-
 async def run_job(
     settings: Settings,
     inputs: Sequence[Input],
@@ -79,23 +66,39 @@ async def run_job(
     show: Callable[[Progress], None] = lambda _: None,
 ) -> Finished:
     """Run a job in an empty directory. Raises `JobFailed`, `BadInput` and `ClusterFailure`."""
-    splits = divide(inputs, settings.splits)
+    splits = divide(inputs, settings.splits, settings.plan.split_size)
     save(directory / PLAN, settings.plan)
     for number, split in enumerate(splits):
         save(split_file(directory, number), split)
     run = _Run(settings, directory, len(splits))
-    async with run.cluster:
-        killer = Killer(run.cluster, directory, settings.points, Random(settings.seed))
-        began = time.monotonic()
-        try:
-            await run.work(killer, show)
-        finally:
-            # A worker that is in a task would not hear a request to stop.
-            await asyncio.gather(*map(run.cluster.kill, run.cluster.members))
-        seconds = time.monotonic() - began
+    try:
+        async with run.cluster:
+            killer = Killer(run.cluster, directory, settings.points, Random(settings.seed))
+            began = time.monotonic()
+            try:
+                await run.work(killer, show)
+            except BaseException:
+                # A worker that is in a task would not hear a request to stop.
+                await asyncio.gather(*map(run.cluster.kill, run.cluster.members))
+                raise
+            seconds = time.monotonic() - began
+    finally:
+        for log in run.logs:
+            await _closed(log.path)
+            log.show(last=True)
     results = [directory / name / RESULT for name in run.committed]
-    lines = (line for _, _, [line] in merged(results, directory))
-    return Finished(lines, killer.account(), seconds)
+    return Finished(output_lines(results, directory), killer.account(), seconds)
+
+
+async def _closed(log: Path) -> None:
+    """Wait until no process can print to a worker's log."""
+    deadline = time.monotonic() + _LAST_PROCESS_SECONDS
+    with log.open("rb") as file:
+        while time.monotonic() < deadline:
+            with suppress(BlockingIOError):
+                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                return
+            await asyncio.sleep(0.01)
 
 
 class _Run:
@@ -105,9 +108,11 @@ class _Run:
         self._progress = Progress(0, splits, 0, settings.plan.partitions)
         self._seen: set[str] = set()
         self._deaths: Counter[str] = Counter()
+        self._warnings = Warnings()
+        self.logs: list[Log] = []
         self.committed: list[str] = []
         self.cluster: Cluster = Cluster(
-            ROOT / "generated" / "map_reduce.py",
+            bundled("map_reduce"),
             {"Worker": settings.workers},
             data=directory / "cluster",
             app=settings.application,
@@ -119,6 +124,7 @@ class _Run:
 
     async def work(self, killer: Killer, show: Callable[[Progress], None]) -> None:
         module: Any = self.cluster.module
+        self.logs = [Log(log_file(self._directory, node)) for node in self.cluster.members]
         show(self._progress)
         requests = [module.AddSplit(split) for split in range(self._progress.splits)]
         requests += [module.AddPartition(one) for one in range(self._progress.partitions)]
@@ -128,6 +134,8 @@ class _Run:
         try:
             while self._share_done() < 1 or not killing.done():
                 await asyncio.sleep(0.05)
+                for log in self.logs:
+                    log.show()
                 await self._revive()
                 with suppress(NodeDown, TimeoutError):
                     self._take(await self.cluster.variables(MASTER))
@@ -162,7 +170,7 @@ class _Run:
                 if (place / FAILURE).exists():
                     raise restore(place / FAILURE)
                 if (place / WARNINGS).exists():
-                    sys.stderr.write((place / WARNINGS).read_text("utf-8"))
+                    self._warnings.show((place / WARNINGS).read_text("utf-8"))
 
     async def _revive(self) -> None:
         """Start the processes again that have died, unless that was the killer's doing."""
@@ -170,23 +178,13 @@ class _Run:
             process = self.cluster.process(node)
             if process.state != "died" or process.doomed:
                 continue
-            activity = self._activity(node)
+            activity = activity_in(activity_file(self._directory, node))
             # Between tasks, only deaths without any progress in between count together.
             blamed = activity or f"{node} at {self._progress}"
             self._deaths[blamed] += 1
             if self._deaths[blamed] >= MOST_DEATHS and activity:
-                code = process.exit_code or 0
-                end = f"the signal {-code}" if code < 0 else f"the exit code {code}"
-                raise JobFailed(
-                    f"{MOST_DEATHS} workers have died in {activity}, the last with {end}; the "
-                    "function may crash Python, or need too much memory"
-                )
+                raise too_many_deaths(activity, process.exit_code or 0)
             if self._deaths[blamed] >= MOST_DEATHS:
                 raise ClusterFailure(process.account())
             with suppress(ClusterFailure, NodeDown):  # it has died again, and the next pass sees it
                 await process.start()
-
-    def _activity(self, node: str) -> str:
-        with suppress(FileNotFoundError):
-            return activity_file(self._directory, node).read_bytes().partition(b"\n")[0].decode()
-        return ""

@@ -1,0 +1,11 @@
+"""A user's `map` and `reduce` over text files, on the generated `map_reduce` or on Dask.
+
+The output depends only on the job, the inputs, their encoding and the size of their parts. So it is
+the same for any number of workers, tasks and partitions, wherever they run and whichever die.
+
+docs/mapreduce.md describes the public names. Each is imported on first use.
+"""
+
+from accordant_common.lazy import lazy_exports
+
+__getattr__, __dir__ = lazy_exports(__name__)
