@@ -1,7 +1,7 @@
 """Run the functions `map` and `reduce` of a Python file over text files, on the proved MapReduce.
 
 It is the earlier spelling of `accordant mapreduce`, which docs/mapreduce.md describes. Unlike that,
-it reads hidden names, with a warning.
+it reads hidden names, with a warning, and does not use `combine`.
 
     python examples/mapreduce.py examples/batch/words.py docs --output words.jsonl
 """
@@ -66,7 +66,7 @@ def _display() -> Iterator[Callable[[Progress], None]]:
 
 def main(arguments: list[str] | None = None) -> int:
     """Run what the command line says; return the exit code."""
-    return command.run(_parse(arguments), "warn", _display)
+    return command.run(_parse(arguments), _display, as_example=True)
 
 
 if __name__ == "__main__":

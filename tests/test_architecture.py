@@ -39,7 +39,7 @@ LIBRARIES = {
     "pygls": ("accordant.editor",),
     "lsprotocol": ("accordant.editor",),
     "mcp": ("accordant.mcp_server.server",),
-    "distributed": ("accordant_common.workers",),
+    "distributed": ("accordant_common.workers", "accordant_runtime.mapreduce.on_dask"),
 }
 """The libraries that one room alone may know."""
 

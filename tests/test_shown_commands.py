@@ -53,7 +53,7 @@ ARGUMENTS = {
     "python -m benchmarks.job_queue.endurance": "--seconds 1 --rate 10",
     "python -m benchmarks.atomic_commit": "--rounds 1 --transfers 5",
     "python -m benchmarks.adapters": "--baseline . --rounds 1 UnseenEffect",
-    "python -m benchmarks.mapreduce": "--files 1",
+    "python -m benchmarks.mapreduce": "--megabytes 1",
     "python -m benchmarks.calls": "--rows 5 --rounds 1",
     "python -m benchmarks.audit": "--rows 100",
     "python -m benchmarks.ledger": "--size 100 --rounds 1",

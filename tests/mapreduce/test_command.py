@@ -4,7 +4,6 @@ import asyncio
 import gzip
 import importlib
 import os
-import re
 import signal
 import subprocess
 from pathlib import Path
@@ -77,14 +76,16 @@ def test_hidden_names_are_read_on_request(capsys):
 
 
 @pytest.mark.slow
-def test_the_earlier_spelling_reads_hidden_names_with_a_warning(capsys):
+def test_the_earlier_spelling_reads_hidden_names_and_does_not_combine(capsys):
     write_hidden()
     Path("in/.DS_Store").write_bytes(b"\0\0\0\1Bud1")
+    Path("job.py").write_text(WORDS + "def combine(one, other):\n    return one + other\n")
     assert example.main(["job.py", "--out", "out", "in", "--workers", "1", "--split", "1"]) == 0
     assert output() == [["done", 1], ["tea", 1]]
     printed = capsys.readouterr().err
     assert "warning: reading in/.DS_Store, in/_SUCCESS; `accordant mapreduce` skips" in printed
     assert "warning: skipped the binary files in/.DS_Store\n" in printed
+    assert "note: only the command `mapreduce` uses `combine`" in printed
 
 
 def test_the_earlier_modules_are_the_present_ones():
@@ -142,7 +143,9 @@ def test_no_process_of_the_job_outlives_the_command(name, tmp_path):
 @pytest.mark.parametrize("victim", [0, 1], ids=["process", "guard"])
 def test_the_processes_of_a_killed_attempt_end_with_it(victim):
     Path("in/a").touch()
-    Path("job.py").write_text(STUCK.replace("    prog", "    if os.path.exists('pids'): return\n    prog"))
+    Path("job.py").write_text(
+        STUCK.replace("    prog", "    if os.path.exists('pids'): return\n    prog")
+    )
     with started([*COMMAND, "--workers", "1"]) as process:
         processes = stuck_processes()
         processes[victim].kill()
@@ -174,5 +177,5 @@ def test_bad_arguments_are_refused(options, job, message, capsys):
 
 @pytest.mark.parametrize("option", [{"workers": 0}, {"split_size": "8M"}, {"kills": -1}])
 def test_the_function_checks_its_numbers(option):
-    with pytest.raises(mapreduce.BadInput, match=re.escape(f"{[*option][0]} must be a whole")):
+    with pytest.raises(mapreduce.BadInput, match=f"{next(iter(option))} must be a whole"):
         mapreduce.run("job.py", "in", "out", **option)

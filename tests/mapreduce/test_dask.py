@@ -41,6 +41,12 @@ def reduce(key, values):
     return [sum(values), values]
 """
 
+WITH_A_SET = """
+def reduce(key, values):
+    print(key)
+    return sum(values), list({str(value) for value in values})
+"""
+
 KILLING = """
 import os, psutil, time
 
@@ -109,8 +115,7 @@ def test_a_killed_worker_does_not_change_the_output(tmp_path):
 @pytest.mark.parametrize("combine", ["", "del combine\n"], ids=["combined", "plain"])
 def test_the_bytes_are_those_of_a_local_run(address, combine, capsys):
     write_numbers()
-    sets = "def reduce(key, values):\n    print(key)\n    return sum(values), [*{str(v) for v in values}]\n"
-    Path("job.py").write_text(ORDERED + combine + sets)
+    Path("job.py").write_text(ORDERED + combine + WITH_A_SET)
     mapreduce.run("job.py", "in", "here", workers=1, split_size=1000)
     capsys.readouterr()
     mapreduce.run("job.py", "in", "there", workers=address, split_size=1000, partitions=3)
@@ -168,7 +173,7 @@ def test_the_job_ends_with_its_scheduler(tmp_path):
     Path("in/a").touch()
     Path("job.py").write_text(STUCK)
     with ExitStack() as stack:
-        with real_cluster(1, tmp_path) as (address, workers):
+        with real_cluster(1, tmp_path) as (address, _):
             words = [*COMMAND, "--workers", address]
             process = stack.enter_context(started(words, stderr=subprocess.PIPE, text=True))
             processes = stuck_processes()
@@ -194,7 +199,9 @@ def test_the_manual(address, tmp_path):
     Path("texts/a.txt").write_text("tea for two")
     with shell_in(tmp_path) as shell:
         page = "docs/mapreduce.md"
-        shell.write("lengths.py", block(page, "python", "def map") + block(page, "python", "def combine"))
+        shell.write(
+            "lengths.py", block(page, "python", "def map") + block(page, "python", "def combine")
+        )
         shell.run(block(page, "sh", "dask://").replace("dask://HOST:PORT", address))
         assert Path("lengths.jsonl").read_text() == "[3, 3]\n"
         shell.write("program.py", block(page, "python", "mapreduce.run"))

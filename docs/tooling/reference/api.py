@@ -24,6 +24,7 @@ _PACKAGES = {
     "accordant_runtime.replicated": "runtime/accordant_runtime/replicated",
     "accordant_runtime.atomic": "runtime/accordant_runtime/atomic",
     "accordant_runtime.sharded": "runtime/accordant_runtime/sharded",
+    "accordant_runtime.mapreduce": "runtime/accordant_runtime/mapreduce",
 }
 PAGES = {
     "accordant": "api.md",
@@ -31,6 +32,7 @@ PAGES = {
     "accordant_runtime.replicated": "api-replicated.md",
     "accordant_runtime.atomic": "api-atomic.md",
     "accordant_runtime.sharded": "api-sharded.md",
+    "accordant_runtime.mapreduce": "api-mapreduce.md",
 }
 _WIDTH = 80
 _Function = ast.FunctionDef | ast.AsyncFunctionDef

@@ -20,7 +20,7 @@ class _Limit:
         number: int = resolve_name(self.constant)
         if not self.in_bytes:
             return f"{number:,}"
-        for unit, size in (("MiB", 2**20), ("KiB", 2**10)):
+        for unit, size in (("GiB", 2**30), ("MiB", 2**20), ("KiB", 2**10)):
             if number % size == 0:
                 return f"{number // size:,} {unit}"
         return f"{number:,} bytes"
@@ -296,6 +296,27 @@ _SECTIONS = (
             _Limit("levels of nesting in a value", "accordant_runtime.sharded.values.DEEPEST"),
             _Limit("digits of an integer", "accordant_runtime.sharded.values.MOST_DIGITS"),
             _Limit("slots", "accordant_runtime.sharded.layout.MOST_SLOTS"),
+        ),
+    ),
+    _Section(
+        "MapReduce",
+        "[MapReduce](../mapreduce.md#inputs) refuses an input beyond one of these by name.",
+        (
+            _Limit(
+                "the content of a compressed file",
+                "accordant_runtime.mapreduce.content.LARGEST_UNPACKED",
+                in_bytes=True,
+            ),
+            _Limit(
+                "the same with `--split-size`",
+                "accordant_runtime.mapreduce.content.LARGEST_UNPACKED_IN_PARTS",
+                in_bytes=True,
+            ),
+            _Limit(
+                "the rest of a line beyond the split size",
+                "accordant_runtime.mapreduce.lines.LONGEST_LINE",
+                in_bytes=True,
+            ),
         ),
     ),
 )

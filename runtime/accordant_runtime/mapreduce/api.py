@@ -80,7 +80,7 @@ def run(
         workers=workers,
         split_size=split_size,
         encoding=encoding,
-        hidden="read" if include_hidden else "skip",
+        include_hidden=include_hidden,
         splits=splits,
         partitions=partitions,
         data=None if data is None else Path(data),
@@ -96,7 +96,15 @@ def carry_out(request: Request, show: Callable[[Progress], None]) -> Summary:
     request.check()
     digest = digest_of(request.job)
     files = request.files()
-    plan = Plan(request.job, 1, request.encoding, request.split_size, digest, Path.cwd())
+    plan = Plan(
+        request.job,
+        partitions=1,  # until the workers are known
+        encoding=request.encoding,
+        split_size=request.split_size,
+        job_digest=digest,
+        cwd=Path.cwd(),
+        combines=not request.as_example,
+    )
     try:
         if not isinstance(request.workers, str):
             _try_to_load(plan)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from argparse import Namespace
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
-from typing import Final, Literal, TypeAlias
+from typing import Final, TypeAlias
 
 from accordant_common.command_line.progress import progress
 
@@ -36,10 +36,8 @@ def _line() -> Iterator[Callable[[Progress], None]]:
         yield show
 
 
-def run(
-    options: Namespace, hidden: Literal["skip", "warn"] = "skip", display: Display = _line
-) -> int:
-    """Run a job, and return the exit code. `hidden` applies without `--include-hidden`."""
+def run(options: Namespace, display: Display = _line, *, as_example: bool = False) -> int:
+    """Run a job, and return the exit code."""
     request = Request(
         job=options.job,
         inputs=options.inputs,
@@ -47,11 +45,12 @@ def run(
         workers=options.workers,
         split_size=options.split_size,
         encoding=options.input_encoding,
-        hidden="read" if options.include_hidden else hidden,
+        include_hidden=options.include_hidden,
         splits=options.splits,
         partitions=options.partitions,
         data=options.data,
         kills=options.kills,
+        as_example=as_example,
     )
     try:
         with display() as show:

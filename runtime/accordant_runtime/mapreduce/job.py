@@ -37,7 +37,7 @@ def digest_of(path: Path) -> str:
     return hashlib.sha256(_source(path)).hexdigest()
 
 
-def load_job(path: Path, digest: str | None = None) -> Job:
+def load_job(path: Path, digest: str | None = None, *, combines: bool = False) -> Job:
     """Run a file, and return its functions. It can import modules beside it. Raises `BadInput`."""
     source = _source(path)
     if digest not in (None, hashlib.sha256(source).hexdigest()):
@@ -53,13 +53,18 @@ def load_job(path: Path, digest: str | None = None) -> Job:
         exec(loader.source_to_code(source, str(path)), vars(module))
     except (Exception, SystemExit) as error:
         raise BadInput(f"{users_traceback(error)}cannot load the job {path}") from None
+    combine = vars(module).get("combine") if combines else None
     for name, parameters in _PARAMETERS.items():
-        function = vars(module).get(name)
-        if function is None and name in Job._field_defaults:
+        if name == "combine" and combine is None:
             continue
-        if not _accepts(function, parameters):
+        if not _accepts(vars(module).get(name), parameters):
             raise BadInput(f"{path} must have `def {name}({', '.join(parameters)}):`")
-    return Job(module.map, module.reduce, vars(module).get("combine"))
+    return Job(module.map, module.reduce, combine)
+
+
+def has_combine() -> bool:
+    """Whether the loaded job has a function called `combine`, be it used or not."""
+    return callable(getattr(sys.modules[_MODULE], "combine", None))
 
 
 def make_importable(path: Path, folder: Path) -> None:

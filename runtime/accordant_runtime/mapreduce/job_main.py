@@ -22,7 +22,7 @@ from typing import Final, NoReturn
 from accordant_common.text_files import printable
 
 from accordant_runtime.mapreduce.errors import BadInput, JobFailed
-from accordant_runtime.mapreduce.job import Job, failure, load_job, make_importable
+from accordant_runtime.mapreduce.job import Job, failure, has_combine, load_job, make_importable
 from accordant_runtime.mapreduce.plan import WARNINGS, MapTask, Plan, ReduceTask
 from accordant_runtime.mapreduce.tasks import map_task, reduce_task
 from accordant_runtime.mapreduce.texts import read, read_parts
@@ -80,7 +80,7 @@ class _Server:
     def _job(self) -> Job:
         self._note(f"the top level of {self._plan.job}")
         make_importable(self._plan.job, self._scratch)
-        return load_job(self._plan.job, self._plan.job_digest)
+        return load_job(self._plan.job, self._plan.job_digest, combines=self._plan.combines)
 
     def answer(self, task: MapTask | ReduceTask, place: Path) -> Exception | None:
         """Do a task, and return what has gone wrong."""
@@ -99,6 +99,10 @@ class _Server:
 
     def _map(self, job: Job, task: MapTask, place: Path) -> None:
         warnings: dict[str, None] = {}
+        if job.combine is None and has_combine():
+            warnings.setdefault(
+                "note: only the command `mapreduce` uses `combine`, not the example"
+            )
         map_task(job, self._texts(task, warnings.setdefault), self._plan.partitions, place)
         (place / WARNINGS).write_text("".join(f"{line}\n" for line in warnings), "utf-8")
 

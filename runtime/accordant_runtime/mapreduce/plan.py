@@ -18,7 +18,7 @@ class Plan(NamedTuple):
     """What all tasks have in common.
 
     `job_digest` identifies the job's source. Its functions run in the directory `cwd`, if that
-    exists on their machine.
+    exists on their machine. Without `combines`, the job's `combine` is not used.
     """
 
     job: Path
@@ -27,6 +27,7 @@ class Plan(NamedTuple):
     split_size: int | None = None
     job_digest: str | None = None
     cwd: Path | None = None
+    combines: bool = False
 
 
 class Snapshot(NamedTuple):

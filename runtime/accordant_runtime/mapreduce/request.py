@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Literal
 
 from accordant_common.command_line.spelling import spelled
 from accordant_common.workers.address import scheduler_address
@@ -20,7 +19,11 @@ from accordant_runtime.mapreduce.texts import check_encoding, is_binary, surveye
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Request:
-    """The arguments of `run`. To `warn` of hidden names is what `example mapreduce` does."""
+    """The arguments of `run`.
+
+    `example mapreduce` is `as_example`. Its jobs may rely on hidden names being read, and may have
+    a `combine` that is no combiner.
+    """
 
     job: Path
     inputs: list[Path]
@@ -28,11 +31,12 @@ class Request:
     workers: int | str | None
     split_size: int | None
     encoding: str | None
-    hidden: Literal["skip", "read", "warn"]
+    include_hidden: bool
     splits: int | None
     partitions: int | None
     data: Path | None
     kills: int
+    as_example: bool = False
 
     def check(self) -> None:
         """Raise `BadInput` unless the arguments fit. It changes nothing."""
@@ -57,17 +61,18 @@ class Request:
     def files(self) -> list[Input]:
         """Return the input files, with their snapshots. Raises `BadInput`."""
         hidden: list[Path] = []
+        reads_hidden = self.include_hidden or self.as_example
 
         def admit(path: Path) -> bool:
             hidden.append(path)
-            return self.hidden != "skip"
+            return reads_hidden
 
         try:
             files = find_inputs(self.inputs, self.output, admit)
         finally:
-            if hidden and self.hidden == "skip":
+            if hidden and not reads_hidden:
                 say(f"note: skipped {listed(hidden)}; --include-hidden reads such names")
-        if hidden and self.hidden == "warn":
+        if hidden and self.as_example and not self.include_hidden:
             say(f"warning: reading {listed(hidden)}; `{spelled('mapreduce')}` skips such names")
             files = self._without_hidden_binaries(files, set(hidden))
         files = [surveyed(one, self.encoding) for one in files]
@@ -76,7 +81,7 @@ class Request:
         return files
 
     def _without_hidden_binaries(self, files: list[Input], hidden: set[Path]) -> list[Input]:
-        """A `.DS_Store` or `.git` has never ended a job that reads hidden names unasked."""
+        """Keep a `.DS_Store` or a `.git`, which nobody has asked for, from ending the job."""
         binary = {
             one.name: None
             for one in files
