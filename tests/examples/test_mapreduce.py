@@ -10,12 +10,12 @@ from pathlib import Path
 from random import Random
 
 import pytest
-
-from examples import mapreduce
-from examples.batch import runs, tasks, words
 from examples.batch.errors import BadInput, JobFailed
 from examples.batch.inputs import Input, divide, read
 from examples.batch.job import Job
+
+from examples import mapreduce
+from examples.batch import runs, tasks, words
 from tests.manual import block, session, shell_in
 
 CONCATENATE = """
