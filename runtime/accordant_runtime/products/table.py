@@ -65,6 +65,11 @@ PRODUCTS: Final = {
         "accordant_runtime.cluster.command.certs_options",
         "accordant_runtime.cluster.command.certs",
     ),
+    "mapreduce": Product(
+        "run your own map and reduce over files, here or on Dask",
+        "accordant_runtime.mapreduce.options",
+        "accordant_runtime.mapreduce.command",
+    ),
 }
 
 PARTIAL: Final = {
@@ -72,11 +77,6 @@ PARTIAL: Final = {
         "back up a cluster, or restore one",
         "accordant_runtime.cluster.command.backup_options",
         "accordant_runtime.cluster.command.backups",
-    ),
-    "mapreduce": Product(
-        "run your own map and reduce over files, here or on Dask",
-        "accordant_runtime.mapreduce.options",
-        "accordant_runtime.mapreduce.command",
     ),
 }
 """The commands of which `accordant` has a version of its own, with more subcommands."""

@@ -17,6 +17,8 @@ from pathlib import Path
 from random import Random
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from accordant_common.files import write_atomically
+
 if TYPE_CHECKING:
     from accordant_runtime.cluster.cluster import Cluster
 
@@ -79,8 +81,7 @@ class Killer:
         if point != ANYWHERE:
             process.doomed = True
             order = self._directory / f"{node}.dies"
-            order.with_suffix(".new").write_text(point, "utf-8")
-            order.with_suffix(".new").rename(order)
+            write_atomically(order, point.encode())
             with suppress(TimeoutError):
                 async with asyncio.timeout(PATIENCE):
                     await process.ended()
