@@ -8,7 +8,8 @@ is none. A liveness claim gets `verify --only` with that size in place of `explo
 starts with an empty cache. The aim for `verify` is three times the CPU time of that search, or 15
 times that of `check`. CPU time includes all processes and the C compiler. The order of the searches
 was not tuned on the specs that are set aside, which come last. A bug that a command leaves
-`unknown` is marked as missed; the benchmark fails only if a command passes a broken spec.
+`unknown` is marked as missed; the benchmark fails only if a command passes a broken spec. A row
+ends with the ratios of the slowest seed to `check`, and to plain `explore` if that finds the bug.
 
 With `--flawed`, plain `verify` gets each spec of specs/flawed without its scenarios, and with three
 seeds the textbook Raft that commits entries of older terms. The aim is 30 seconds for each.
@@ -58,6 +59,8 @@ TUNED = {
         "Web=1,Reception=1,Sweeper=1,Refunder=1,Id=2,Room=1,Night=2,Guest=1"
     ),
     "snapshot_installed_for_ever": Case("Server=3,Term=3,Index=2", "followers_catch_up"),
+    "vshard_bug": Case("Storage=3,Bucket=1,Value=1,Sync=4,link=1"),
+    "etcd_bug": Case("Member=3,Id=2,Term=3,Index=3,Place=4,link=2"),
 }
 SET_ASIDE = {
     "limiter_broken": Case("Front=1,Call=2,Count=2"),
@@ -147,6 +150,7 @@ def run_case(name: str, seeds: int, jobs: Sequence[str], timeout: str) -> bool:
         best = run("verify", path, "--only", case.only, "--size", case.size, *jobs, *limit)
     else:
         best = run("explore", path, "--size", case.size, *limit)
+    grown = None if case.only else run("explore", path, *limit)
     plain = [run("verify", path, "--seed", str(seed), *jobs, *limit) for seed in range(seeds)]
     aim = max(TIMES_BEST * best.cpu, TIMES_CHECK * check.cpu)
     note = "" if max(one.cpu for one in plain) <= aim else "  slower than the aim"
@@ -156,6 +160,10 @@ def run_case(name: str, seeds: int, jobs: Sequence[str], timeout: str) -> bool:
         note = f"  {'missed' if is_right else 'WRONG'}: {', '.join(statuses)}"
     times = "".join(f"{seconds:8.1f}" for seconds in (check.cpu, best.cpu, aim))
     times += "".join(f"{one.cpu:8.1f}" for one in plain)
+    slowest = max(one.cpu for one in plain)
+    times += f"  {slowest / check.cpu:.0f} x check"
+    if grown is not None and grown.status == case.status:
+        times += f", {slowest / grown.cpu:.2f} x explore"
     print(f"{name:42}{times}{note}", flush=True)
     return is_right
 

@@ -21,7 +21,7 @@ from accordant.native.novelty import Novelty, Violation
 from accordant.verdict import Reachable
 
 from benchmarks.refute import flawed_specs
-from tests.compiling import model_of
+from tests.compiling import compile_spec, model_of
 
 pytestmark = pytest.mark.skipif(compiler() is None, reason="needs a C compiler")
 
@@ -137,3 +137,15 @@ def test_without_a_compiler_it_ends_at_once(monkeypatch: pytest.MonkeyPatch) -> 
 
     monkeypatch.setattr("accordant.native.novelty.Novelty", refuse)
     assert DeepSearch(lock()[0]).violation(["closed"], LONG) is None
+
+
+def test_peers_without_a_quorum_begin_with_three_nodes() -> None:
+    model = compile_spec("benchmarks/broken/vshard_bug.accord").model
+    assert [plan[0].size("Storage") for plan in deep_scopes(model)][:2] == [3, 2]
+
+
+@pytest.mark.slow
+def test_a_bug_that_needs_messages_left_over_from_long_before() -> None:
+    model = compile_spec("benchmarks/broken/etcd_bug.accord").model
+    found = confirmed(model, Search(model)._deep_violation(["reads_are_fresh"], LONG))
+    assert "reads_are_fresh" in violations(model, found.trace)

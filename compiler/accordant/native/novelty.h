@@ -10,6 +10,10 @@
    gets as much as a common one, and the view's other variables supply the intermediate states from
    one group to the next (Lipovetzky and Geffner, Best-First Width Search, 2017).
 
+   The shortest way to a state leaves little in flight. But many bugs need a copy of a message, or a
+   delayed call, that was left over long before. What is in flight only enables steps. So a search may
+   *hoard*: of the states with one value of a view, it first keeps the one with most in flight.
+
    What it looks for is defined by the text that follows it: violations.h or stalls.h. It visits some
    reachable states and says nothing about the others. */
 
@@ -21,7 +25,6 @@
 #define ENTRIES (1 << 19)                       /* of the archive at most; its table has twice as many */
 #define GROUPS (1 << 12)                        /* of a partition at most; likewise */
 #define TREE (1 << 23)                          /* words for the tree of steps */
-#define LENGTH 8                                /* steps without novelty that end a walk; twice with tasks */
 #define NEVER 3                                 /* the rarity of a step that is left out; see walk.py */
 #define PATIENCE 4                              /* see `is_exhausted` */
 #define PATIENT 5000                            /* steps that a search takes in any case */
@@ -37,7 +40,11 @@ typedef struct { u64 key, values, row; u32 symbol, node; } Fact;
    state. `values`: of all facts on the way. `starts`: how many walks have started here. */
 typedef struct { u64 values; u32 before, depth, action, starts, count; Flip flips[]; } Step;
 
-typedef struct { u32 key, step, cost, depth; } Entry;
+/* See novelty.py. `hoarded`: for each partition, the symbols that count. `allowed`: the ordered values
+   that a state may have, as in a fact. */
+typedef struct { u64 hoarded[PARTITIONS], allowed; u32 length; } Focus;
+
+typedef struct { u32 key, step, depth; u8 cost, hoard; } Entry;
 typedef struct { u64 key; u32 starts, cost, count, capacity, *entries; } Group;
 typedef struct { Group table[2 * GROUPS], *groups[GROUPS]; u32 count; } Partition;
 
@@ -47,6 +54,10 @@ static struct {
     Walker *walker;
     Fact **facts;                               /* by word; described when first needed */
     u64 sums[SYMBOLS + 1][NODES];               /* of the keys of the present state's visible facts */
+    Focus focus;
+    const u8 *kinds;                            /* by symbol: its bit in `hoarded`, or 0 */
+    u32 flying[64];                             /* by such a bit: how many facts the present state has */
+    u64 some, several;                          /* the bits with one fact at least, and with two */
     u64 visible, shown[VIEWS];                  /* the rows that views show; each view's symbols */
     const u32 (*views)[FINE];                   /* the number SYMBOLS stands for no variable */
     Entry *archive;
@@ -101,6 +112,18 @@ static const Fact *facts_of(u32 i) {
     return facts;
 }
 
+INLINE void count_flying(u32 kind, int change) {
+    u32 count = N.flying[kind] += change;
+    N.some = (N.some & ~(1ull << kind)) | (u64)(count > 0) << kind;
+    N.several = (N.several & ~(1ull << kind)) | (u64)(count > 1) << kind;
+}
+
+/* How much is in flight. More than two of a kind would mostly fill the links with equal copies. */
+INLINE u32 hoard_of(u32 view) {
+    u64 hoarded = N.focus.hoarded[view % PARTITIONS];
+    return hoarded ? __builtin_popcountll(N.some & hoarded) + __builtin_popcountll(N.several & hoarded) : 0;
+}
+
 /* Account for bits of a word that have just been flipped; return their symbols. */
 static u64 count_facts(Worker *w, u32 i, u64 bits, u64 *values) {
     u64 symbols = 0;
@@ -108,6 +131,7 @@ static u64 count_facts(Worker *w, u32 i, u64 bits, u64 *values) {
         const Fact *fact = facts + FIRST(bits);
         if (!(fact->row & ~N.visible))
             N.sums[fact->symbol][fact->node] += w->s[i] & bits & -bits ? fact->key : -fact->key;
+        if (N.kinds[fact->symbol]) count_flying(N.kinds[fact->symbol], w->s[i] & bits & -bits ? 1 : -1);
         *values |= fact->values, symbols |= BIT_OF(fact->symbol);
     }
     return symbols;
@@ -119,6 +143,8 @@ static void go_to(Worker *w, u32 at) {
     clear(w);
     for (N.at = at; at; at = STEP(at)->before) flip(w, STEP(at)->flips, STEP(at)->count);
     memset(N.sums, 0, sizeof N.sums);
+    memset(N.flying, 0, sizeof N.flying);
+    N.some = N.several = 0;
     EACH_WORD(i, &w->held) count_facts(w, i, w->s[i], &values);
 }
 
@@ -197,13 +223,15 @@ static int offer(u64 changed) {
         u32 i = values[view] % (2 * ENTRIES), key = values[view] >> 32;
         while (N.archive[i].step && N.archive[i].key != key) i = (i + 1) % (2 * ENTRIES);
         Entry *old = N.archive + i;
-        if (!old->step || cost < old->cost) {
+        u32 hoard = hoard_of(view);
+        if (hoard < old->hoard) continue;
+        if (!old->step || hoard > old->hoard || cost < old->cost) {
             add_to_group(view, i);
             N.entries += !old->step, result = NOVEL;
         } else if (cost == old->cost && depth < old->depth) {
             if (result == KNOWN) result = SHORTER;
         } else continue;
-        *old = (Entry){key, N.at, cost, depth};
+        *old = (Entry){key, N.at, depth, cost, hoard};
     }
     return result;
 }
@@ -235,7 +263,7 @@ INLINE int is_full(void) { return N.end >= TREE || N.entries >= ENTRIES; }
 /* Take one walk from the archive. Only its archived part stays in the tree. No single bits are frozen:
    with them, violations of 60 steps take longer to find. */
 static void walk(Walker *r) {
-    u32 length = LENGTH << r->alone;
+    u32 length = N.focus.length;
     N.end = N.kept;
     go_to(&r->worker, choose());
     for (u32 f = 0; f < FUNCTIONS; f++) {
@@ -246,7 +274,9 @@ static void walk(Walker *r) {
     enable_all(r);
     for (u32 left = length; left-- && !is_full() && STEP(N.at)->depth < N.max_depth && step(r);) {
         u64 changed = append(r);
-        int result = offer(changed | after_step(r));
+        changed |= after_step(r);
+        if (STEP(N.at)->values & ~N.focus.allowed) break;
+        int result = offer(changed);
         if (result != KNOWN) N.kept = N.end;
         if (result == NOVEL) left = length;
         if (result == NOVEL && STEP(N.at)->depth > N.deepest) N.deepest = STEP(N.at)->depth;
@@ -267,8 +297,8 @@ void end(void) {
 
 /* Begin a search with a new archive, for so many ticks or seconds, among executions of up to `max_depth`
    steps. `claims` has a bit for each one to check. Return whether there is memory. Call `end` afterwards. */
-int begin(const Instance *instance, u64 seed, const u32 (*views)[FINE], u64 visible, const u64 *claims,
-          u32 max_depth, u64 ticks, double time) {
+int begin(const Instance *instance, u64 seed, const u32 (*views)[FINE], u64 visible, const Focus *focus,
+          const u8 *kinds, const u64 *claims, u32 max_depth, u64 ticks, double time) {
     Walker *r = N.walker = new_walker(instance, seed);
     N.facts = calloc(W, sizeof(Fact *)), N.tree = malloc((TREE + 8ull * W + 32) * 8);
     N.archive = calloc(2 * ENTRIES, sizeof(Entry)), N.partitions = calloc(PARTITIONS, sizeof(Partition));
@@ -277,6 +307,10 @@ int begin(const Instance *instance, u64 seed, const u32 (*views)[FINE], u64 visi
     N.max_depth = max_depth, N.views = views, N.visible = visible, N.until = seconds() + time;
     for (u32 view = 0; view < VIEWS; view++)
         for (u32 k = 0; k < FINE; k++) N.shown[view] |= BIT_OF(views[view][k]);
+    N.focus = *focus, N.kinds = kinds;
+    for (u32 view = 0; view < VIEWS; view++)
+        for (u32 symbol = 0; symbol < SYMBOLS; symbol++)
+            if (focus->hoarded[view % PARTITIONS] >> kinds[symbol] & 1) N.shown[view] |= BIT_OF(symbol);
     for (u32 a = 0; a <= ACTIONS; a++)
         for (u32 i = 0; i < CW; i++) asked[a][i] = touches[a][i] & claims[i];
     return 1;
@@ -293,6 +327,7 @@ int run(u64 steps) {
     if (!N.kept) {
         r->worker.action = ACTIONS;
         start_in(r, first_state), append(r), after_step(r), offer(~0ull);
+        N.focus.allowed |= STEP(N.at)->values;
         N.kept = N.end;
     }
     while (r->steps < steps && !is_exhausted() && !is_full()) {

@@ -6,6 +6,7 @@ import ctypes
 from collections.abc import Collection, Generator, Iterable, Sequence
 from contextlib import closing
 from dataclasses import dataclass
+from itertools import cycle
 from random import Random
 from typing import NamedTuple
 
@@ -16,17 +17,36 @@ from accordant.model.term import Symbol, symbols_of
 from accordant.native.build import load
 from accordant.native.layout import WORD
 from accordant.native.source import Program, write_novelty
-from accordant.native.walk import Instance, faults, task_bits
+from accordant.native.walk import Instance, delayed_calls, faults, task_bits
 from accordant.native.zones import Zones
 
 _PARTITIONS, _VIEWS, _FINE = 4, 16, 5
 """As in novelty.h."""
+
+_ALL = (1 << WORD) - 1
+"""The mask of all ordered values."""
 
 _CLAIM_VARIABLE = 0.7
 """The probability that a partition has a variable that one of the claims mentions."""
 
 _SECOND_VARIABLE = 0.2
 """The probability that it has two arbitrary variables and not one."""
+
+_LENGTH, _TASK_LENGTH, _HOARDING_LENGTH = 8, 16, 5
+"""The steps without novelty that end a walk. A long one delivers what should stay in flight."""
+
+_HOARDING = 3
+"""One of so many searches hoards, if messages or calls can be in flight."""
+
+_HOARDING_LONGER = 4
+"""Without tasks it is so many times as long, since a hoard of messages grows step by step."""
+
+_HOARDED = 3
+"""The kinds of messages or calls that one partition hoards. Each better hoard has to be carried to
+all later states again, so a search that wants all kinds at once gets nowhere."""
+
+_FEW_VALUES = (0x03, 0x07, 0x07)
+"""A search that hoards takes two or three values of an ordered sort, after its first."""
 
 MAX_DEPTH = 250
 """Steps from the initial state at most."""
@@ -50,12 +70,23 @@ class Violation:
     last: int
 
 
+class Focus(ctypes.Structure):
+    """What one search hoards, the ordered values that it takes, and the length of its walks."""
+
+    _fields_ = (
+        ("hoarded", ctypes.c_uint64 * _PARTITIONS),
+        ("allowed", ctypes.c_uint64),
+        ("length", ctypes.c_uint32),
+    )
+
+
 class Steering(NamedTuple):
     """The random choices of one search: its `views`, their `visible` rows, and its `steps`."""
 
     views: Sequence[int]
     visible: int
     steps: Instance
+    focus: Focus
 
 
 class Archive:
@@ -81,6 +112,9 @@ class Archive:
         self._program = program
         self._numbers = {symbol: number for number, symbol in enumerate(layout.cells)}
         self._data = [n for symbol, n in self._numbers.items() if _is_data(layout.model, symbol)]
+        flying = {*delayed_calls(layout), *(s for s in layout.cells if s.kind == "pending")}
+        bits = cycle(range(1, WORD))
+        self._flying = bytes(next(bits) if symbol in flying else 0 for symbol in layout.cells)
         calm = {*omitted, *faults(layout.model)}
         self._kinds = (
             Instance(layout, program.actions, [*task_bits(layout)], omitted=calm),
@@ -112,7 +146,8 @@ class Archive:
         visible = int.from_bytes(bytes(rng.choice((0x01, 0xFF)) for _ in range(8)), "little")
         kind = self._kinds[self.searches % len(self._kinds)]
         self.searches += 1
-        return Steering(views, visible, kind)
+        length = _TASK_LENGTH if kind.groups else _LENGTH
+        return Steering(views, visible, kind, Focus(allowed=_ALL, length=length))
 
     def hits(
         self,
@@ -136,6 +171,8 @@ class Archive:
                 long(seed),
                 views,
                 long(steering.visible),
+                ctypes.byref(steering.focus),
+                self._flying,
                 (long * len(words))(*(asked >> WORD * word & (1 << WORD) - 1 for word in words)),
                 max_depth,
                 long(int(min(work / tick, 2.0**60))),
@@ -193,6 +230,29 @@ class Novelty(Archive):
         formulas = [(p.name, p.formula) for p in model.properties]
         formulas += [(a.name, a.formula) for action in model.actions for a in action.assertions]
         self._mentioned = [(name, symbols_of(formula)) for name, formula in formulas]
+        self._hoarding_steps = self._kinds[0]
+        if model.calls:  # it takes a fault to delay a call
+            self._hoarding_steps = Instance(
+                self.layout, self._program.actions, [*task_bits(self.layout)]
+            )
+
+    def steering(self, mentioned: Iterable[Iterable[Symbol]], rng: Random) -> Steering:
+        """See `Archive`. A search that hoards makes up for that with small views and few values."""
+        usual = super().steering(mentioned, rng)
+        kinds = sorted({*self._flying} - {0})
+        if not kinds or self.searches % _HOARDING:
+            return usual
+        views = [*usual.views]
+        for optional in (2, 4):
+            views[optional::_FINE] = [len(self._numbers)] * _VIEWS
+        focus = Focus(
+            allowed=int.from_bytes(bytes(rng.choice(_FEW_VALUES) for _ in range(8)), "little"),
+            length=_TASK_LENGTH if self._hoarding_steps.groups else _HOARDING_LENGTH,
+        )
+        for partition in range(_PARTITIONS):
+            hoarded = rng.sample(kinds, min(_HOARDED, len(kinds)))
+            focus.hoarded[partition] = sum(1 << kind for kind in hoarded)
+        return Steering(views, _ALL, self._hoarding_steps, focus)
 
     def search(
         self, claims: Collection[str], rng: Random, steps: int, work: float
@@ -202,6 +262,9 @@ class Novelty(Archive):
         Views that have led to a violation suit it, so they are used again to find shorter ones.
         """
         steering = self.steering((own for name, own in self._mentioned if name in claims), rng)
+        if any(steering.focus.hoarded) and not steering.steps.groups:
+            steps *= _HOARDING_LONGER
+            work *= _HOARDING_LONGER
         budget = allowance(work)
 
         def attempt(names: Collection[str], max_depth: int) -> Violation | None:

@@ -68,8 +68,13 @@ def task_bits(layout: Layout) -> Iterator[int]:
 
 def delayed_call_bits(layout: Layout) -> Iterator[int]:
     """Yield the bits of each set of delayed calls."""
+    return (layout.mask([symbol]) for symbol in delayed_calls(layout))
+
+
+def delayed_calls(layout: Layout) -> Iterator[Symbol]:
+    """Yield the symbols that hold the delayed calls of an operation."""
     operations = {("", f"{site.service}.{site.operation}") for site in layout.model.calls}
-    return (layout.mask([s]) for s in layout.cells if (s.holder, s.declared) in operations)
+    return (symbol for symbol in layout.cells if (symbol.holder, symbol.declared) in operations)
 
 
 def faults(model: Model) -> set[int]:

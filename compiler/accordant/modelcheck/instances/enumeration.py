@@ -173,7 +173,8 @@ def deep_scopes(
     They have more ordered values than can be searched completely. First come three voters and two
     nodes of other roles, then four voters, then three of everything. One node can run many tasks,
     so a spec with tasks begins with one of each other role, and with two and then three values.
-    The `given` sizes come before all this.
+    Peers without a quorum begin with three nodes too, if no other role has several. The `given`
+    sizes come before all this.
     """
     voters = voters_of(model) & LEAST.by_name(model).keys()
     most = {name: max(need.get(name, 1) for need in needs) for need in needs for name in need}
@@ -183,6 +184,8 @@ def deep_scopes(
     plans = [(3, 2, 2), (4, 2, 2), (3, 3, 3)]
     if model.tasks:
         plans = [(3, 1, 2), (3, 1, 3), *plans]
+    elif not voters and sum(d.sort not in model.singles for d in model.sorts_of(RoleSort)) == 1:
+        plans = [(3, 3, 2), *plans]
     for voting, others, values in plans:
         fixed = {name: voting for name in voters if not is_single(model, name)} | {**given}
         own = Sizes(others, values, 0, 3, link=links, call=max(1, others - 1))
