@@ -150,9 +150,10 @@ class _Decoder:
             odd = len(_CONTROL.findall(text)) + (text.count("\ufffd") if is_wide else 0)
             binary = "\0" in text or odd > 1 + len(text) // _RARE
         if binary:
+            sign = "NUL bytes" if "\0" in text else "invalid bytes and control codes"
             raise NotText(
-                f"{self._content.name} is a binary file; leave it out, or give the right "
-                "--encoding if it is text"
+                f"{self._content.name} is a binary file, since it has {sign}; leave it out, or "
+                "give the right --encoding if it is text"
             )
 
 
