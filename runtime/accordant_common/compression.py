@@ -37,6 +37,10 @@ _FORMATS: Final[dict[str, tuple[bytes, Callable[[], Any] | None]]] = {
 """The first bytes of each format, and its decompressor if it is supported."""
 
 
+class UnsupportedFormat(ValueError):
+    """The data is in a known format that has no decompressor here."""
+
+
 def format_of(data: bytes) -> str | None:
     """Return the name of the compressed format that some data begins with, if any."""
     return next((name for name, (magic, _) in _FORMATS.items() if re.match(magic, data)), None)
@@ -52,7 +56,9 @@ def decompressed(blocks: Iterator[bytes], *, strict: bool = False) -> Iterator[b
     data = next(blocks, b"")
     while name := format_of(data):
         if (decompressor := _FORMATS[name][1]) is None:
-            raise ValueError(f"the {name} format is not supported; decompress the file first")
+            raise UnsupportedFormat(
+                f"the {name} format is not supported; decompress the file first"
+            )
         try:
             stream = decompressor()
         except ImportError as error:

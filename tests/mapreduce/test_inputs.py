@@ -15,7 +15,7 @@ import pytest
 from accordant_common.compression import BLOCK
 from accordant_runtime.mapreduce import BadInput, content, lines
 from accordant_runtime.mapreduce.inputs import Input, divide, find_inputs
-from accordant_runtime.mapreduce.texts import check_encoding, read, read_parts, surveyed
+from accordant_runtime.mapreduce.texts import check_encoding, is_binary, read, read_parts, surveyed
 
 if sys.version_info >= (3, 14):
     from compression import zstd
@@ -109,6 +109,7 @@ BINARY = {
 def test_a_binary_file_is_refused_by_name(kind, encoding):
     with pytest.raises(BadInput, match=r"a\.txt"):
         whole(BINARY[kind], encoding)
+    assert is_binary(Input("a.txt", "a.txt"), encoding)
 
 
 @pytest.mark.parametrize(
@@ -124,6 +125,8 @@ def test_binary_data_that_begins_like_text_is_refused(data):
 def test_control_codes_in_a_text_are_kept():
     text = "\x1b[31mred\x1b[0m\x01field\x01\x0c\n"
     assert whole(text.encode()) == text
+    fields = "caf\u00e9\x01a\x02b\x03c\n" * 9
+    assert whole(fields.encode("latin-1"), "latin-1") == fields
     assert whole(b"one\0two\0\0", "utf-8") == "one\0two\0\0"
 
 

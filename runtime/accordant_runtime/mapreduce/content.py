@@ -9,10 +9,10 @@ from contextlib import contextmanager
 from typing import Final
 from zlib import crc32
 
-from accordant_common.compression import BLOCK, decompressed, format_of
+from accordant_common.compression import BLOCK, UnsupportedFormat, decompressed, format_of
 from accordant_common.text_files import printable
 
-from accordant_runtime.mapreduce.errors import BadInput
+from accordant_runtime.mapreduce.errors import BadInput, NotText
 from accordant_runtime.mapreduce.plan import Input, Snapshot
 
 LARGEST_UNPACKED = 1 << 30
@@ -72,6 +72,8 @@ class Content:
                 yield block
         except EOFError:
             raise BadInput(f"cannot unpack {self.name}: it is truncated") from None
+        except UnsupportedFormat as error:
+            raise NotText(f"cannot unpack {self.name}: {error}") from None
         except ValueError as error:
             raise BadInput(f"cannot unpack {self.name}: {error}") from None
 

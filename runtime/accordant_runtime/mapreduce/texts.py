@@ -20,14 +20,15 @@ _SIGNATURES: Final = {
     "a tar archive": re.compile(rb"(?s).{257}ustar(\x0000|  \x00)"),
 }
 """The binary formats whose first bytes can pass for text."""
-_CONTROL: Final = re.compile("[\x01-\x06\x0e-\x19]")
+_CONTROL: Final = re.compile("[\x04-\x06\x0e-\x19]")
+"""The control codes that are not used for layout, colours, or to separate fields as Hive does."""
 _RARE: Final = 64
 """In a text, at most one of so many characters is a control code or invalid."""
 _WINDOW: Final = 4096
 """So many bytes from an invalid one on tell whether binary data begins there."""
 _SAMPLE: Final = 1 << 20
 """So many of a file's bytes beyond ASCII tell its code page."""
-_STATEFUL: Final = ("iso2022", "hz", "utf-7", "idna", "punycode")
+_STATEFUL: Final = ("iso2022", "hz", "utf-7", "punycode")
 """The encodings in which a line cannot be decoded without those before it."""
 
 
