@@ -14,7 +14,7 @@ from msgspec import Struct, structs
 
 from accordant.diagnostics import Span
 from accordant.finite.structure import Structure, Value
-from accordant.model.added_steps import Additions
+from accordant.model.added_steps import Additions, FoundStep
 from accordant.model.system import (
     Action,
     Axiom,
@@ -420,7 +420,8 @@ class LivenessProof(Struct, frozen=True):
 
     `rests_on` are the assumptions that its own obligations use. It was not checked if it
     `waits_for` other claims, which are not proved. `abstracted` is as in `Report`. The obligations
-    are those of the proof with its `additions`.
+    are those of the proof with its `additions`. If the claim has no written proof, these are the
+    steps that were `found`.
     """
 
     obligations: tuple[ObligationResult, ...] = ()
@@ -430,6 +431,7 @@ class LivenessProof(Struct, frozen=True):
     waits_for: tuple[str, ...] = ()
     abstracted: bool = False
     additions: Additions = Additions()
+    found: tuple[FoundStep, ...] = ()
 
     @property
     def fails(self) -> bool:
@@ -437,15 +439,25 @@ class LivenessProof(Struct, frozen=True):
         return not (self.obligations or self.waits_for)
 
 
+class OutlineStep(Struct, frozen=True):
+    """A step of an unfinished proof, as a spec writes it, and the action that it fails for."""
+
+    text: str
+    holds: bool
+    broken_by: Action | None = None
+
+
 class EventualityResult(Struct, frozen=True):
     """The verdict on an `eventually`: that of model checking, and of its `proof` if it has one.
 
-    If it fails, the execution is one that goes on for ever, and is fair.
+    If it fails, the execution is one that goes on for ever, and is fair. If it has no written proof
+    and none was found, the `outline` is how far the usual argument goes.
     """
 
     eventuality: Eventuality
     verdict: Union[Possible, Reachable, Unknown]
     proof: LivenessProof | None = None
+    outline: tuple[OutlineStep, ...] = ()
 
     @property
     def status(self) -> Literal["proved", "holds", "refuted", "unknown"]:

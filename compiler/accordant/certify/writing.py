@@ -16,11 +16,15 @@ from accordant.certify import drafts
 from accordant.certify.evidence import Finder
 from accordant.frontend import Compiled
 from accordant.model.assumptions import statements
+from accordant.model.system import Model
+from accordant.model.term import symbols_of
+from accordant.model.term_json import to_json
 from accordant.proofcheck import subjects
 from accordant.proofcheck.certificate import (
     ADDITIONS_VERSION,
     COLUMNS_VERSION,
     FORMAT,
+    FOUND_VERSION,
     LIVENESS_VERSION,
     TERMS_VERSION,
     VERSION,
@@ -90,10 +94,10 @@ def certify(
         return subject, drafts.of_induction(found, subject.model)
 
     def of_liveness(name: str, found: LivenessProof, opaque: bool) -> _Problem:
-        steps = found.additions.steps
-        lemmas = subjects.lemmas_in(spec, version, found.additions.text)
+        added = _added(spec.model, found)
+        lemmas = subjects.lemmas_in(spec, version, added.lemmas)
         subject, omitted = subjects.of_liveness(
-            model(opaque), name, own.omitted, live, steps, lemmas
+            model(opaque), name, own.omitted, live, added.steps, lemmas, added.timers, added.proof
         )
         return subject, drafts.Draft(drafts.cores_of(found.obligations), omitted)
 
@@ -118,7 +122,7 @@ def certify(
             name = result.eventuality.name
             problem = partial(of_liveness, name, result.proof)
             live[name] = proof(f"eventually {name}", problem, result.proof.abstracted).obligations
-            added = Added(result.proof.additions.steps, result.proof.additions.text)
+            added = _added(spec.model, result.proof)
             if added != Added():
                 additions[name] = added
     number = LIVENESS_VERSION if live else VERSION
@@ -128,6 +132,8 @@ def certify(
         number = COLUMNS_VERSION
     if any(one.terms for one in (version, *versions)):
         number = TERMS_VERSION
+    if any(one.timers or one.proof for one in additions.values()):
+        number = FOUND_VERSION
     claims = (claim for claim in spec.model.eventualities if claim.name in live)
     assumed = tuple(statements(spec.model, claims, upgrades=compositions))
     certificate = Certificate(
@@ -143,6 +149,14 @@ def certify(
         additions,
     )
     return certificate, Checked(*options.solver, parts, assumed)
+
+
+def _added(model: Model, proof: LivenessProof) -> Added:
+    """Return what a liveness proof has besides its written steps."""
+    armed = {timer.armed for timer in model.timers}
+    additions = proof.additions
+    timers = tuple(to_json(one) for one in additions.lemmas if armed & symbols_of(one))
+    return Added(additions.steps, additions.text, timers, proof.found)
 
 
 def _version(spec: Compiled, report: Report) -> Version:

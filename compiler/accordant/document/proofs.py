@@ -210,7 +210,7 @@ class LossWarning(Record, frozen=True):
 
 
 class LivenessProof(Record, frozen=True):
-    """The result of checking the written proof of an `eventually` claim.
+    """The result of checking the written or found proof of an `eventually` claim.
 
     - `obligations` counts the proved obligations.
     - `failure` says why the proof is not accepted. `place` is the line of the proof that fails, and
@@ -241,6 +241,8 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     - `deep` describes the search that starts from states deep in a random run.
     - `cautions` lists reasons not to rely on the verdict `holds`.
     - `cause` says to a program why model checking gave no verdict, and `reason` to a person.
+    - `outline` is an unfinished `proof:` for an undecided claim that has none. Comments mark the
+      steps that fail.
     """
 
     name: str
@@ -266,6 +268,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     deep: DeepSearch | None = None
     cautions: list[str] = []
     cause: Cause | None = None
+    outline: str | None = None
 
     @property
     def within(self) -> str:

@@ -1,8 +1,11 @@
-"""What is added to a written liveness proof, as data; `liveness/additions.py` makes the steps."""
+"""Steps of a liveness proof that nobody wrote, as data.
+
+`liveness/additions.py` and `liveness/found_steps.py` make the steps.
+"""
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Any, Literal
 
 from msgspec import Struct
 
@@ -31,10 +34,20 @@ class Addition(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=Tr
     breaks: int = 0
 
 
+class FoundStep(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
+    """A `ProofStep`. Each of its `variables` is a name and a sort; see `term_json` for the rest."""
+
+    kind: Literal["inductive", "meanwhile", "choose", "always", "shrinks", "never", "every"]
+    formula: Any
+    variables: tuple[tuple[str, str], ...] = ()
+    name: str = ""
+
+
 class Additions(Struct, frozen=True):
     """The added `steps` of one proof, and the derived `lemmas` that it uses.
 
-    `text` declares the lemmas as invariants, for a certificate.
+    `text` declares the lemmas as invariants, for a certificate. Those about timers have no text,
+    and come last.
     """
 
     steps: tuple[Addition, ...] = ()

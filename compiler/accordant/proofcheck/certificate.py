@@ -2,8 +2,8 @@
 
 A certificate is JSON, with the `format` `accordant-certificate`. Its `version` is 1, or 2 if it has
 liveness proofs, or 3 if one of those has `additions`, or 4 if an obligation has `columns`, or 5
-if a version has `terms`. Where a hint in an older liveness proof no longer fits, `check-proof`
-searches for another.
+if a version has `terms`, or 6 if some `additions` have `timers` or a `proof`. Where a hint in an
+older liveness proof no longer fits, `check-proof` searches for another.
 
 - `spec`, `previous`: for each version, its `file`, the `sha256` of a JSON list of its lines and
   those of its imports, the inferred `declarations`, and by name the `terms` of the lemmas that the
@@ -14,7 +14,9 @@ searches for another.
   histories that a stop has `lost`, and a `proof`.
 - `eventualities`: for each proved `eventually`, the obligations of its proof by name.
 - `additions`: for such a proof, the derived `lemmas` and the added `steps`, each with its `kind`,
-  the written `step` and the actions that deliver `answers`.
+  the written `step` and the actions that deliver `answers`. `timers` are further lemmas, as terms.
+  `proof` has all steps for a claim without a written proof, each with its `kind`, `variables`,
+  `formula`, and for an `every` its `name`.
 - `abstracted`: the parts whose obligations have opaque payloads: `spec`, a mode of the upgrade, or
   `eventually` and a name.
 - `assumptions`: the assumptions, for people to read; `check-proof` derives its own list from the
@@ -31,7 +33,7 @@ from typing import Any, Final, Literal, TypeAlias
 
 import msgspec
 
-from accordant.model.added_steps import Addition
+from accordant.model.added_steps import Addition, FoundStep
 
 FORMAT: Final = "accordant-certificate"
 VERSION: Final = 1
@@ -43,6 +45,8 @@ COLUMNS_VERSION: Final = 4
 """The version of a certificate in which some evidence asks for `columns`."""
 TERMS_VERSION: Final = 5
 """The version of a certificate in which a lemma is a term."""
+FOUND_VERSION: Final = 6
+"""The version of a certificate with a liveness proof that was found, or with lemmas on timers."""
 
 Mode: TypeAlias = Literal["stop", "rolling", "rollback"]
 
@@ -144,10 +148,15 @@ class Upgrade(_Part, frozen=True):
 
 
 class Added(_Part, frozen=True):
-    """What is added to a written liveness proof: `steps`, and `lemmas` as declarations."""
+    """What is added to a written liveness proof: `steps`, and `lemmas` as declarations.
+
+    The lemmas about `timers` are terms. A claim without a written proof gets a whole `proof`.
+    """
 
     steps: tuple[Addition, ...] = ()
     lemmas: str = ""
+    timers: tuple[Any, ...] = ()
+    proof: tuple[FoundStep, ...] = ()
 
 
 class Certificate(_Part, frozen=True):
@@ -181,8 +190,8 @@ def parse(text: str) -> Certificate:
         data = msgspec.json.decode(text)
         if not isinstance(data, dict) or data.get("format") != FORMAT:
             raise Refused("it is not a certificate")
-        if (version := data.get("version")) not in range(VERSION, TERMS_VERSION + 1):
-            raise Refused(f"it has format version {version}, not {VERSION} to {TERMS_VERSION}")
+        if (version := data.get("version")) not in range(VERSION, FOUND_VERSION + 1):
+            raise Refused(f"it has format version {version}, not {VERSION} to {FOUND_VERSION}")
         return msgspec.convert(data, Certificate)
     except (msgspec.MsgspecError, RecursionError, UnicodeError) as error:
         raise Refused(f"it is damaged: {error}") from None

@@ -20,9 +20,9 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Diagnostics, Source, SpecError
 from accordant.frontend import Compiled, abstracted, compile_source
-from accordant.model.added_steps import Addition
+from accordant.model.added_steps import Addition, FoundStep
 from accordant.model.claims import names_of
-from accordant.model.liveness import additions
+from accordant.model.liveness import additions, found_steps
 from accordant.model.liveness_rule import reduced
 from accordant.model.system import Fact, Model, Property, Requested
 from accordant.model.term import Join, Sum, Term, subterms
@@ -145,16 +145,26 @@ def of_liveness(
     covered: Collection[str],
     steps: Sequence[Addition] = (),
     lemmas: Sequence[Term] = (),
+    timers: Sequence[Any] = (),
+    found: Sequence[FoundStep] = (),
 ) -> tuple[Subject, tuple[str, ...]]:
     """Return the safety problem of a liveness proof, and what to omit of it. Raises `Refused`.
 
     It may use what the spec's own proof has not `omitted`, and can omit nothing of its own.
     The claims that it uses must be `covered` too. They precede it, so no proof depends on itself.
-    The added `steps` and `lemmas` become steps of the proof, with obligations like any other.
+    The added `steps`, `lemmas` and lemmas about `timers` become steps of the proof, with
+    obligations like any other. So do the `found` steps, if the spec has no proof.
     """
-    claim = next((one for one in model.eventualities if one.name == name and one.proof), None)
-    if claim is None:
+    claim = next((one for one in model.eventualities if one.name == name), None)
+    if claim is None or not (claim.proof or found):
         raise Refused(f"the spec has no `eventually {name}` with a proof")
+    try:
+        lemmas = (*lemmas, *map(found_steps.reader_with_timers(model).formula, timers))
+        if not claim.proof:
+            claim = found_steps.with_found_steps(model, claim, found)
+            model = found_steps.without_assertions(model, omitted)
+    except ValueError as error:
+        raise Refused(f"a step of its proof of `{name}` does not fit the spec: {error}") from None
     for missing in (other for other in claim.uses if other not in covered):
         raise Refused(f"the proof of `{name}` uses `{missing}`, which it does not cover")
     for missing in (a.name for one in model.actions for a in one.assertions if a.name in omitted):

@@ -115,6 +115,8 @@ def check_certificate(
             certificate.eventualities,
             added.steps,
             subjects.lemmas_in(spec, certificate.spec, added.lemmas),
+            added.timers,
+            added.proof,
         )
         work[part] = subject, Proof(evidence, omitted), set()
     parts = {}

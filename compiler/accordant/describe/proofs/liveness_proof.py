@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import islice
 
 from accordant.describe.common import place
 from accordant.describe.counterexamples.calls import title
 from accordant.document import proofs as doc
 from accordant.model.added_steps import Addition
-from accordant.model.system import Eventuality, Model, ProofStep
+from accordant.model.system import Action, Eventuality, Model, ProofStep, Ticked
 from accordant.model.term import Apply, Symbol, symbols_of
-from accordant.verdict import Counterexample, LivenessProof, Refuted
+from accordant.verdict import Counterexample, LivenessProof, OutlineStep, Refuted
 
 _CLAIMS = {
     "inductive": ("does not hold initially", "is broken by {}"),
@@ -90,6 +90,28 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
         return doc.LivenessProof(0, f"{subject} {words}", where, None)
     words = f"{subject} is not proved{handler and f' for {handler}'}"
     return doc.LivenessProof(0, f"{words}, and no small counterexample was found", where, None)
+
+
+def proof_text(model: Model, steps: Sequence[OutlineStep]) -> str:
+    """Return some steps as the `proof:` of a claim, with a comment on each that fails."""
+    from accordant.inference.printing.declare import folded
+
+    lines = ["    proof:"]
+    for step in steps:
+        if (action := step.broken_by) is not None:
+            lines.append(f"        # The next step fails for {_name_of(model, action)}.")
+        elif not step.holds:
+            lines.append("        # The next step is not proved.")
+        lines.append(folded(f"        {step.text}"))
+    return "".join(f"{line}\n" for line in lines)
+
+
+def _name_of(model: Model, action: Action) -> str:
+    if isinstance(action.trigger, Ticked):
+        return "the passing of time"
+    if not action.role:
+        return "some state"
+    return title(model, action) or f"{action.role}.{action.handler.split()[0]}"
 
 
 def _of_an_answer(model: Model, added: Addition, handler: str, *, refuted: bool) -> str:

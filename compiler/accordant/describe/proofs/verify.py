@@ -16,7 +16,7 @@ from accordant.describe.counterexamples.variables import written_instance
 from accordant.describe.proofs.causes import cause_of
 from accordant.describe.proofs.failure import Failure, failure_of, is_bookkeeping
 from accordant.describe.proofs.graph import Node, claim_text, proof_graph
-from accordant.describe.proofs.liveness_proof import liveness_proof
+from accordant.describe.proofs.liveness_proof import liveness_proof, proof_text
 from accordant.describe.proofs.open_claims import undecided
 from accordant.diagnostics import Diagnostic, Span
 from accordant.document import proofs as doc
@@ -484,8 +484,12 @@ def _checked(
     proof = None
     if isinstance(result, EventualityResult) and result.proof is not None:
         proof = liveness_proof(model, result.eventuality, result.proof)
+    outline = None
+    if isinstance(result, EventualityResult) and result.status == "unknown" and result.outline:
+        outline = proof_text(model, result.outline)
     return doc.ModelChecked(
         proof=proof,
+        outline=outline,
         name=claim.name,
         without=[] if isinstance(claim, Linearizability) else list(claim.without),
         status=result.status,

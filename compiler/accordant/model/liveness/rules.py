@@ -24,6 +24,7 @@ from accordant.model.term import (
     Apply,
     Or,
     Quantified,
+    Sort,
     Symbol,
     Term,
     Var,
@@ -136,9 +137,17 @@ def _finite_set(proof: Proof, written: ProofStep) -> Rows:
         column = row.index(unbounded[0])
         variable = owners[column] if owners else written.variables[column].name
         message = f"this set may have infinitely many values of `{variable}`"
-        help_ = "add a bound with `and`, such as `u <= t`; an `int` needs one on each side"
-        raise wrong_form(written, message, help_)
+        raise wrong_form(written, message, _how_to_bound(proof, variable, unbounded[0].sort))
     return row, formula
+
+
+def _how_to_bound(proof: Proof, name: str, sort: Sort) -> str:
+    stored = f"`and {name} in s`, where `s` is a set or a table that begins empty"
+    if sort == INT:
+        return f"add a bound on each side, as in `and 0 <= {name} and {name} <= 10`, or {stored}"
+    if sort in proof.model.orders:
+        return f"add a bound from above, as in `and {name} <= t`, or {stored}"
+    return f"add {stored}"
 
 
 def _adds_nothing(step: Step, row: tuple[Var, ...], formula: Term) -> Term:
@@ -369,6 +378,10 @@ def _cases(proof: Proof, written: ProofStep) -> list[_Case]:
         else:
             return found
     help_ = "write `never armed(n.timer) and …` or `never pending M(…) and …`"
+    if proof.model.calls:
+        help_ += "; a call is an event too, as in `never n.every.awaits = S.f and …`"
+    if proof.model.clocks:
+        help_ += "; so is a deadline, as in `never n.now <= t`"
     raise wrong_form(written, "`never` needs an event that must happen", reason or help_)
 
 

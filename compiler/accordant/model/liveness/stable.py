@@ -166,7 +166,8 @@ class StableTime:
                 return f"{reason}, so the proof cannot rely on the delay of that timer"
         for site in model.calls:
             if site.call in cycle:
-                return f"the call in line {site.span.line} can be repeated without a delay"
+                repeats = f"the call in line {site.span.line} can be repeated without a delay"
+                return f"{repeats}; bound that with `every {site.task} shrinks …`"
         for action in self._context.actions:
             sleep = self.cause_of(action)
             if sleep in cycle and (task := model.resumes(action)):

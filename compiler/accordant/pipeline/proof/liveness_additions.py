@@ -21,6 +21,7 @@ from accordant.diagnostics import SpecError
 from accordant.inference.derived.candidate import Kind
 from accordant.inference.derived.derivation import candidates
 from accordant.inference.derived.stating import Writer, declarations
+from accordant.inference.derived.timers import timer_facts
 from accordant.model.added_steps import Addition, Additions
 from accordant.model.liveness.additions import Extended, contradictions, extended
 from accordant.model.liveness_rule import EVENT, reduced, step_name
@@ -78,9 +79,13 @@ class AdditionSearch:
         self._guessed: set[tuple[int, str]] = set()
 
     def run(self, unproved: Sequence[Obligation], *, derive: bool) -> Additions:
-        """Return the additions, with lemmas only if `derive`. As written, some are `unproved`."""
+        """Return the additions. As the proof is written, some obligations are `unproved`.
+
+        Unless it may `derive` lemmas, it gets only those about timers.
+        """
         if derive:
             self._lemmas = _derived(self._model, self._deadline)
+        self._lemmas += (_Lemma(Kind.FACT, fact, "") for fact in timer_facts(self._model))
         self._guess(unproved)
         while (failures := self._attempt()) and self._deadline.remaining > 0:
             if not (self._repair(failures) or self._retract(failures)):

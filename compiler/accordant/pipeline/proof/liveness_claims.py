@@ -1,4 +1,4 @@
-"""The verdicts on `possible` and `eventually`: by their written proofs, or by model checking."""
+"""The verdicts on `possible` and `eventually`: by written or found proofs, or by model checking."""
 
 from __future__ import annotations
 
@@ -6,13 +6,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 from math import inf
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from msgspec import structs
 
 from accordant.deadline import Deadline, allowance, budget
 from accordant.errors import UsageError
 from accordant.finite.domains.integers import with_integers
+from accordant.model.claims import assertions_of
 from accordant.model.system import Eventuality, Model, Possibility
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.instances.handler_sizes import HandlerSizes
@@ -39,6 +40,10 @@ from accordant.verdict import (
     Reachable,
     Unknown,
 )
+
+if TYPE_CHECKING:
+    from accordant.pipeline.proof.liveness_proof import Tools
+    from accordant.pipeline.proof.usual_proof import UsualProof
 
 _Checked = TypeVar("_Checked", PossibilityResult, EventualityResult)
 
@@ -154,15 +159,19 @@ class Liveness:
             usable = safe and proved.issuperset(eventuality.uses)
             blamed = missing or [name for name in eventuality.uses if name not in proved]
             proof = self._liveness_proof(eventuality, usable, blamed) if eventuality.proof else None
+            usual = self._usual_proof(eventuality, safe)
+            if usual is not None and usual.is_promising and not self._options.sizes:
+                proof = self._found_proof(usual, eventuality, safe)
             result = EventualityResult(eventuality, Possible(()), proof)
-            if proof is not None and postponed:
+            if eventuality.proof and postponed:
                 reason = "not model checked while safety is unproved, unless `--only` names it"
                 waiting = Unknown(reason, ("--only", eventuality.name), cause=Cause.NOT_TRIED)
                 result = structs.replace(result, verdict=waiting)
             elif result.status != "proved" or self._options.sizes:
-                if proof is not None and proof.fails:
+                outline = () if usual is None else usual.outline
+                if outline or (proof is not None and proof.fails):
                     unfinished = Unknown("its model check has not ended", cause=Cause.TIME)
-                    self._observer.early(EventualityResult(eventuality, unfinished, proof))
+                    self._observer.early(EventualityResult(eventuality, unfinished, proof, outline))
                 self._progress(0, 1, f"checking liveness of {eventuality.name}")
                 check = partial(decide, paused=self._induction.findings.paused)
                 probe = None if self._is_brief else Probe(self._options.seed)
@@ -170,6 +179,11 @@ class Liveness:
                 result = structs.replace(checked, proof=proof)
                 confirmed(self._model, result.verdict)
                 self._observer.early(result)  # in case the time limit ends a later stage
+            if usual is not None and result.status == "unknown":
+                if (proof := self._found_proof(usual, eventuality, safe)) is not None:
+                    result = EventualityResult(eventuality, Possible(()), proof)
+                else:
+                    result = structs.replace(result, outline=usual.outline)
             if result.status == "proved" and isinstance(result.verdict, Reachable):
                 raise ReplayError(f"a fair execution violates {eventuality.name}, which is proved")
             proved.update([eventuality.name] * (result.status == "proved"))
@@ -245,26 +259,15 @@ class Liveness:
     def _liveness_proof(
         self, claim: Eventuality, safe: bool, blamed: Sequence[str]
     ) -> LivenessProof:
-        from accordant.pipeline.proof.liveness_proof import Tools, prove
+        from accordant.pipeline.proof.liveness_proof import prove
 
-        # The solver takes it that there is a quorum of each kind, and does not say where it did.
-        facts = (f for f in self._induction.facts if f.kind != "fact")
-        quorums = [f.name for f in facts if not isinstance(f.verdict, FactProved)]
+        quorums = self._unproved_quorums()
         if quorums or not safe:
             first, *others = names = tuple(dict.fromkeys(quorums or blamed or ["safety"]))
             more = f" and {len(others)} more are" if others else " is"
             return LivenessProof(reason=f"`{first}`{more} not proved", waits_for=names)
 
-        phase = f"checking the proof of {claim.name}"
-        self._progress(0, 1, phase)
-
-        def solved(work: Obligations, effort: Effort) -> list[Answer]:
-            answers = self._induction.solve(work, effort)
-            self._progress(0, 1, phase)
-            return answers
-
-        limit = partial(allowance, self._options.search_seconds)
-        tools = Tools(solved, limit, self._options.cache, self._options.seed)
+        tools = self._tools(f"checking the proof of {claim.name}")
         if (other := self._induction.abstraction) is None:
             return prove(self._model, claim, self._induction.axioms, tools)
         found = prove(self._model, claim, other.axioms, tools, other.model)
@@ -273,3 +276,44 @@ class Liveness:
         return prove(
             self._model, claim, self._induction.axioms, tools, unproved=self._induction.helpers
         )
+
+    def _usual_proof(self, claim: Eventuality, safe: bool) -> UsualProof | None:
+        """Return the attempt at a claim without a written proof, unless the report fails anyway.
+
+        If only some claims are verified, it does without the others.
+        """
+        if claim.proof or not self._model.calls or self._failures or self._unproved_quorums():
+            return None
+        from accordant.model.liveness.found_steps import without_assertions
+        from accordant.pipeline.proof.usual_proof import UsualProof
+
+        model = self._model
+        if not safe:
+            names = {assertion.name for assertion in assertions_of(model)}
+            model = structs.replace(without_assertions(model, names), properties=())
+        return UsualProof(model, claim, self._induction.axioms, self._options.search_seconds)
+
+    def _found_proof(
+        self, usual: UsualProof, claim: Eventuality, safe: bool
+    ) -> LivenessProof | None:
+        has_helpers = safe and self._induction.abstraction is None
+        tools = self._tools(f"looking for a proof of {claim.name}")
+        return usual.proof(tools, () if has_helpers else self._induction.helpers)
+
+    def _unproved_quorums(self) -> list[str]:
+        # The solver takes it that there is a quorum of each kind, and does not say where it did.
+        facts = (f for f in self._induction.facts if f.kind != "fact")
+        return [f.name for f in facts if not isinstance(f.verdict, FactProved)]
+
+    def _tools(self, phase: str) -> Tools:
+        """Begin a phase, and return how its obligations are solved."""
+        from accordant.pipeline.proof.liveness_proof import Tools
+
+        def solved(work: Obligations, effort: Effort) -> list[Answer]:
+            answers = self._induction.solve(work, effort)
+            self._progress(0, 1, phase)
+            return answers
+
+        self._progress(0, 1, phase)
+        limit = partial(allowance, self._options.search_seconds)
+        return Tools(solved, limit, self._options.cache, self._options.seed)

@@ -68,11 +68,29 @@ def prove(
     found = _with_additions(base, own, facts, tools, unproved, derive=abstract is None)
     if not found.obligations:
         return found
+    return _unless_vacuous(model, claim, replace(found, abstracted=abstract is not None), tools)
+
+
+def prove_as_it_is(
+    model: Model,
+    claim: Eventuality,
+    facts: Sequence[Axiom],
+    tools: Tools,
+    unproved: Collection[str],
+) -> LivenessProof:
+    """Check a proof that needs no additions, and whose failure needs no counterexample."""
+    found = _Check(model, claim, Additions(), facts, tools, unproved, explains=False).result
+    return _unless_vacuous(model, claim, found, tools) if found.obligations else found
+
+
+def _unless_vacuous(
+    model: Model, claim: Eventuality, proof: LivenessProof, tools: Tools
+) -> LivenessProof:
     deadline = tools.limit()
     if not is_ever_due(model, claim, deadline):
         late = " in time" if deadline.remaining <= 0 else ""
         return LivenessProof(reason=f"no execution was found{late} in which the goal is still due")
-    return replace(found, abstracted=abstract is not None)
+    return proof
 
 
 def _with_additions(
@@ -117,7 +135,10 @@ class _Check:
         facts: Sequence[Axiom],
         tools: Tools,
         unproved: Collection[str],
+        *,
+        explains: bool = True,
     ) -> None:
+        self._explains = explains
         self._added = added
         self._facts = facts
         self._tools = tools
@@ -151,8 +172,10 @@ class _Check:
         results = []
         for answer in self._answers:
             if not isinstance(answer.outcome, Proved):
-                limit = self._tools.limit()
-                found = _counterexample(self._problem, self._facts, answer.obligation, limit)
+                found = None
+                if self._explains:
+                    limit = self._tools.limit()
+                    found = _counterexample(self._problem, self._facts, answer.obligation, limit)
                 if found is None and answer.obligation.name not in self._added_names:
                     alone = dataclasses.replace(self._work, goals=(answer.goal,))
                     (answer,) = self._tools.solve(alone, "highest")

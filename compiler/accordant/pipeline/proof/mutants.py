@@ -32,6 +32,7 @@ from accordant.deadline import allowance
 from accordant.diagnostics import SpecError
 from accordant.finite.steps.programs import SharedPrograms
 from accordant.frontend import compile_source
+from accordant.inference.derived.timers import timer_facts
 from accordant.model.claims import assertions_of
 from accordant.model.system import Axiom, Model
 from accordant.modelcheck import LIVENESS_STATES
@@ -262,7 +263,9 @@ class _Mutant:
             model = version.model_for(claim)
             added = self._proof.additions[claim.name]
             if version.model.symbols != self._original.model.symbols:
-                added = replace(added, lemmas=())  # they are terms over the original's symbols
+                # The lemmas are terms over the original's symbols.
+                timers = {*timer_facts(model)}
+                added = replace(added, lemmas=tuple(one for one in added.lemmas if one in timers))
             try:
                 problem = version.liveness_problem(claim, added)
             except (LookupError, SpecError):  # an added step speaks of an answer that is gone

@@ -309,6 +309,9 @@ def _model_checked(document: Verification, one: ModelChecked, details: bool) -> 
             failure = f"its proof {one.proof.outcome}: {one.proof.failure}"
             remarks += failure.replace(". ", ".\n").splitlines()
             remarks += (f"  {line}" for line in (one.proof.counterexample or "").splitlines())
+        if one.outline is not None:
+            remarks.append("no proof was found; append this outline to the claim, and finish it:")
+            remarks += one.outline.splitlines()
     yield f"{name:<42} {words}"
     yield from (f"  {line}" for line in (*remarks, *claim_lines(document, one, details)))
     if one.warning is not None:

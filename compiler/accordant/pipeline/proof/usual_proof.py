@@ -1,0 +1,133 @@
+"""The proof of an `eventually` that has no written one, by the usual argument about a queue.
+
+The search in `inference/liveness/usual/` only proposes steps. They are proved like written ones.
+
+Needed by `lease_right` in tests/features/liveness_proofs/test_usual_argument.py.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from functools import cached_property
+
+from msgspec.structs import replace
+
+from accordant.cache import key_of
+from accordant.deadline import Deadline, OutOfTime, time_left
+from accordant.diagnostics import SpecError
+from accordant.inference.liveness.usual.outline import StepPrinter, found_step
+from accordant.inference.liveness.usual.queue import Queue, keyed_variables
+from accordant.inference.liveness.usual.search import Argument, Failure, Search
+from accordant.inference.liveness.usual.tables import Tables
+from accordant.model.added_steps import FoundStep
+from accordant.model.liveness.found_steps import with_found_steps
+from accordant.model.liveness_rule import step_name
+from accordant.model.system import Axiom, Eventuality, Model
+from accordant.model.term import conjunction
+from accordant.pipeline.proof.liveness_proof import Tools, prove_as_it_is
+from accordant.verdict import LivenessProof, OutlineStep
+
+_SEARCH_SHARE = 0.5
+"""Of the time that is left, so much may go into the search."""
+
+
+class UsualProof:
+    """The attempt at one claim. All properties and assertions of the model must be proved."""
+
+    def __init__(
+        self, model: Model, claim: Eventuality, facts: Sequence[Axiom], work: float
+    ) -> None:
+        self._model = model
+        self._claim = claim
+        self._facts = facts
+        self._work = work
+        self._argument: Argument | None = None
+        self._is_tried = False
+
+    @cached_property
+    def _tables(self) -> Tables:
+        return Tables(self._model)
+
+    @cached_property
+    def _queue(self) -> Queue | None:
+        """What the services do with the item that the claim is about, if it is about one."""
+        model = self._model
+        claim = self._claim
+        has_bounds = model.clocks is not None and model.clocks.bounded
+        if claim.always or has_bounds or not model.timers:
+            return None
+        formula = conjunction((claim.before, claim.after))
+        queues = (Queue(model, self._tables, v) for v in keyed_variables(model, claim, formula))
+        return next((queue for queue in queues if queue.sets), None)
+
+    @property
+    def is_promising(self) -> bool:
+        """Whether the items have deadlines or counters, which model checking finds hard."""
+        return self._queue is not None and bool(self._queue.deadlines or self._queue.counts)
+
+    def search(self) -> Argument | None:
+        """Return the steps of a proof or of an outline, unless the claim is about no queue."""
+        if self._argument is None and self._queue is not None:
+            deadline = Deadline(_SEARCH_SHARE * time_left()).after_work(self._work)
+            search = Search(
+                self._model, self._claim, self._facts, self._tables, self._queue, deadline
+            )
+            try:
+                self._argument = search.run()
+            except OutOfTime:
+                self._argument = search.outline()
+        return self._argument
+
+    def proof(self, tools: Tools, unproved: Collection[str]) -> LivenessProof | None:
+        """Return a proof, if this first attempt finds one. For `unproved`, see `prove`."""
+        if self._is_tried or self._queue is None:
+            return None
+        self._is_tried = True
+        key = key_of("usual argument", self._model.without_instances, self._claim)
+        stored = tools.cache.get(key, tuple[FoundStep, ...]) if tools.cache else None
+        if stored and (proof := self._checked(stored, tools, unproved)).obligations:
+            return proof
+        argument = self.search()
+        if argument is None or not argument.is_complete:
+            return None
+        steps = tuple(found_step(guess, self._tables) for guess in argument.steps)
+        proof = self._checked(steps, tools, unproved)
+        if not proof.obligations:
+            self._note_failure(argument, proof)
+            return None
+        if tools.cache:
+            tools.cache.put(key, steps)
+        return proof
+
+    def _checked(
+        self, steps: tuple[FoundStep, ...], tools: Tools, unproved: Collection[str]
+    ) -> LivenessProof:
+        try:
+            claim = with_found_steps(self._model, self._claim, steps)
+            proof = prove_as_it_is(self._model, claim, self._facts, tools, unproved)
+        except SpecError as error:
+            return LivenessProof(reason=error.diagnostics[0].message)
+        return replace(proof, found=steps)
+
+    def _note_failure(self, argument: Argument, proof: LivenessProof) -> None:
+        """Mark the step that the prover does not confirm."""
+        self._argument = argument._replace(is_complete=False)
+        for number, guess in enumerate(argument.steps, 1):
+            if proof.failed and proof.failed.obligation.name == step_name(self._claim, number):
+                failure = Failure(proof.failed.obligation.action)
+                self._argument = self._argument._replace(open={guess: failure})
+
+    @property
+    def outline(self) -> tuple[OutlineStep, ...]:
+        """The steps that a user would write, as far as the search has come."""
+        if (argument := self._argument) is None:
+            return ()
+        printer = StepPrinter(self._model, self._claim, self._tables)
+        steps = []
+        for guess in argument.steps:
+            is_derived = guess.kind == "inductive" and guess.is_implicit
+            if not is_derived and (text := printer.step(guess)) is not None:
+                failure = argument.open.get(guess)
+                broken_by = failure.action if failure else None
+                steps.append(OutlineStep(text, guess not in argument.open, broken_by))
+        return tuple(steps)
