@@ -17,7 +17,7 @@ from accordant.model.fairness import row_of
 from accordant.model.liveness.additions import Extended, extended
 from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Axiom, Eventuality, Model, Property, Update
-from accordant.model.term import FALSE, Term, conjunction, forall, negation
+from accordant.model.term import FALSE, Symbol, Term, conjunction, forall, negation, symbols_of
 from accordant.prove.hypotheses.used_assumptions import assumptions, work_of
 from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer
@@ -106,7 +106,10 @@ def _with_additions(
 
     A proof about calls mostly needs them, so they are tried before the solver's long attempts.
     """
-    written = _Check(model, claim, Additions(), facts, tools, unproved)
+    timers = Additions(lemmas=_unstated(model, claim))
+    written = _Check(model, claim, timers, facts, tools, unproved)
+    if written.has_unproved_additions:
+        written = _Check(model, claim, Additions(), facts, tools, unproved)
     if (not written.unproved or not model.calls) and written.result.obligations:
         return written.result
     from accordant.pipeline.proof.liveness_additions import AdditionSearch
@@ -122,6 +125,20 @@ def _with_additions(
     if longer.fails_at_an_addition and written.result.obligations:
         return written.result
     return longer.result_with(search.likely)
+
+
+def _unstated(model: Model, claim: Eventuality) -> tuple[Term, ...]:
+    """Return the facts about those timers that a proof only waits for. It will need them."""
+    awaited = set[Symbol]()
+    stated = set[Symbol]()
+    for step in claim.proof:
+        (awaited if step.kind == "never" else stated).update(symbols_of(step.formula))
+    timers = (awaited - stated).intersection(timer.armed for timer in model.timers)
+    if not (timers and model.tasks):
+        return ()
+    from accordant.inference.derived.timers import timer_facts
+
+    return tuple(fact for fact in timer_facts(model) if timers & symbols_of(fact))
 
 
 class _Check:
@@ -159,6 +176,11 @@ class _Check:
     def unproved(self) -> list[Obligation]:
         """The obligations that the first attempt has not proved."""
         return [one.obligation for one in self._answers if not isinstance(one.outcome, Proved)]
+
+    @property
+    def has_unproved_additions(self) -> bool:
+        """Whether some of these are not about a written step."""
+        return any(obligation.name in self._added_names for obligation in self.unproved)
 
     @property
     def fails_at_an_addition(self) -> bool:

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from accordant.inference.derived.timers import timer_facts
 from accordant.inference.liveness.usual.queue import Count, Queue
-from accordant.inference.liveness.usual.tables import Tables
+from accordant.inference.liveness.usual.tables import Tables, both
 from accordant.inference.liveness.usual.tasks import Wait, waits_of
 from accordant.model.fairness import Fairness, row_of
 from accordant.model.formulas.forms import instantiate, numbered, rename
@@ -165,14 +165,15 @@ class Guesses:
         """Return that the queue's item is stored like the claim's, and is short of the goal."""
         stored = [one.formula for one in lasting]
         stored = [one for one in stored if not any(s.is_history for s in symbols_of(one))]
-        return conjunction(map(self._of_any, (*stored[:1], negation(self._claim.after))))
+        is_stored = self._of_any(conjunction(stored[:1]))
+        return both(is_stored, self._of_any(negation(self._claim.after)))
 
     def blockers(self, unfinished: Term) -> Iterator[tuple[Term, Term]]:
         """Yield a status in which the item may wait for the other one, and how that one is."""
         queue = self._queue
         swapped: dict[Var, Term] = {queue.item: queue.other, queue.other: queue.item}
         for reference, status in product(queue.references, (*self._statuses, *queue.sets)):
-            is_free = self.of(conjunction((unfinished, negation(status))), queue.other)
+            is_free = self.of(both(unfinished, negation(status)), queue.other)
             yield status, conjunction((instantiate(reference, swapped), is_free))
             yield status, conjunction((reference, is_free))
 

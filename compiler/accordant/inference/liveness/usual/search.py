@@ -38,7 +38,6 @@ from accordant.model.term import (
     equal,
     equivalence,
     exists,
-    forall,
     implication,
     negation,
     subterms,
@@ -82,8 +81,6 @@ class Search:
         self._known: list[Guess] = []
         """Those of the tail that matter to the present case."""
         self._roots: set[Guess] = set()
-        self._witnessed: set[Guess] = set()
-        """Invariants with `exists` that have served a `choose`, and would only slow the solver."""
         self._failures: dict[Guess, Failure] = {}
         self._outline: list[Guess] = []
         self._ended = frozenset[str]()
@@ -177,7 +174,7 @@ class Search:
 
     @property
     def _facts(self) -> list[Guess]:
-        return [*(one for one in self._invariants if one not in self._witnessed), *self._known]
+        return [*self._invariants, *self._known]
 
     def _accept(self, guess: Guess, core: Core) -> None:
         self._uses[guess] = core
@@ -253,8 +250,9 @@ class Search:
         subject = self._subject
         chosen = Var("key item", subject.sort)
         for status, link in self._guesses.blockers(unfinished):
-            has_one = forall((queue.item,), implication(status, exists((queue.other,), link)))
-            invariant = Guess("inductive", (), has_one)
+            # Stated of all items, it would give E-matching a new item for each that it has.
+            has_one = implication(status, exists((queue.other,), link))
+            invariant = Guess("inductive", (), self._guesses.of(has_one, subject))
             if invariant not in self._invariants:
                 self._invariants.append(invariant)
             if not self._establish([invariant]):
@@ -267,7 +265,6 @@ class Search:
             is_itself = negation(waits.formula), equal(chosen, subject)
             cases = conjunction((waits.formula, is_other)), conjunction(is_itself)
             self._accept(waits, core)
-            self._witnessed.add(invariant)
             if self._choose(chosen, disjunction(cases), frozenset((invariant,))):
                 return chosen
         return subject

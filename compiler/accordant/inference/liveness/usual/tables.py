@@ -117,6 +117,12 @@ class Tables:
         )
 
 
+def both(first: Term, second: Term) -> Term:
+    """Return a conjunction in which the second formula does not repeat the first one's atoms."""
+    atoms = (part for part in conjuncts(first) if isinstance(part, Apply))
+    return conjunction((first, replace(second, dict.fromkeys(atoms, TRUE))))
+
+
 def table_in(stored: Stored) -> StoredOption | None:
     """Return the rows of a variable that is a map to options."""
     if isinstance(stored, StoredMap) and isinstance(stored.value, StoredOption):
