@@ -13,6 +13,7 @@ from itertools import product
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, budget, limited, time_left
+from accordant.describe.proofs.liveness_proof import proof_text
 from accordant.diagnostics import Source, SpecError
 from accordant.document.proofs import InferredProof
 from accordant.finite.domains.integers import has_computed_values
@@ -82,14 +83,24 @@ class _Attempt:
     def result(self) -> InferredProof:
         from accordant.inference.liveness.proof_search import BOUNDS, Search
         from accordant.modelcheck.liveness.eventually import decide
+        from accordant.pipeline.proof.usual_proof import UsualProof
 
         model, claim, options = self._spec(self._one).model, self._claim, self._options
         with budget(time_left() / 4):
             if decide(model, claim, _CHECK_WORK, options.cache).status == "refuted":
                 return InferredProof(claim.name, "refuted", "", "a fair execution violates it")
+        facts = usable(model, prove_facts(model, options.cache))
+        usual = UsualProof(model, claim, facts, options.search_seconds)
+        argument = usual.search() if model.calls else None
+        if argument is not None and argument.is_complete:
+            proof = InferredProof(claim.name, "proved", proof_text(model, usual.outline), None)
+            if not self._objection(proof):
+                return proof
         if reason := _unsupported(model, claim):
+            if argument is not None:
+                reason = f"the usual argument about a queue fails, and other {reason}"
             return InferredProof(claim.name, "unknown", "", reason)
-        facts, reason = usable(model, prove_facts(model, options.cache)), "the search found none"
+        reason = "the search found none"
         model = _with_derived(model, facts)
         attempts = [*product(enumerate(BOUNDS), _searched(model, claim))]
         for count, ((number, bounds), searched) in enumerate(attempts, 1):

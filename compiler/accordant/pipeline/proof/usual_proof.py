@@ -2,7 +2,7 @@
 
 The search in `inference/liveness/usual/` only proposes steps. They are proved like written ones.
 
-Needed by `lease_right` in tests/features/liveness_proofs/test_usual_argument.py.
+Needed by `ROWS` in tests/features/liveness_proofs/test_usual_argument.py.
 """
 
 from __future__ import annotations
@@ -62,8 +62,9 @@ class UsualProof:
 
     @property
     def is_promising(self) -> bool:
-        """Whether the items have deadlines or counters, which model checking finds hard."""
-        return self._queue is not None and bool(self._queue.deadlines or self._queue.counts)
+        """Whether items take turns, and have deadlines or counters, which slow model checking."""
+        queue = self._queue
+        return queue is not None and bool(queue.orders and (queue.deadlines or queue.counts))
 
     def search(self) -> Argument | None:
         """Return the steps of a proof or of an outline, unless the claim is about no queue."""

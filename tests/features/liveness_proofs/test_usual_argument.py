@@ -1,0 +1,175 @@
+"""`verify` proves that no job of a right queue gets stuck, without a written proof."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.describe.proofs.liveness_proof import proof_text
+from accordant.inference.liveness.usual.oracle import Oracle
+from accordant.model.added_steps import FoundStep
+from accordant.model.liveness.found_steps import with_found_steps
+from accordant.pipeline.proof.liveness_claims import Liveness
+from accordant.pipeline.proof.usual_proof import UsualProof
+from accordant.verdict import EventualityResult, Unknown
+
+from tests.compiling import model_of
+
+from .test_rule import edited
+
+QUEUES = {
+    path.stem: path.read_text("utf-8") for path in (Path(__file__).parent / "queues").iterdir()
+}
+ROWS = QUEUES["leased_rows"]
+COLUMNS = QUEUES["leased_columns"]
+
+STUCK = {
+    "the last lease ends": edited(
+        COLUMNS, "due[job] <= now by", "due[job] <= now and attempts[job] < MAX_ATTEMPTS by"
+    ),
+    "attempts are not counted": edited(COLUMNS, "            attempts[job] += 1\n", ""),
+    "new jobs go first": edited(COLUMNS, "due[job] := now\n", "due[job] := -1\n"),
+    "the reaper skips the last attempt": edited(
+        QUEUES["reaper"], "> age:", "> age and jobs[job].attempt < limit:"
+    ),
+    "nothing is restored": edited(
+        QUEUES["visibility"], "                ready += job\n", "                pass\n"
+    ),
+    "a parent is forgotten": edited(
+        QUEUES["flows"],
+        "                move_parent(job, Failed)\n            else:",
+        "            else:",
+    ),
+}
+
+WRITTEN = """    proof:
+        meanwhile j in Db.jobs and Db.jobs[j].status = Open
+        shrinks n: int where j in Db.jobs and Db.jobs[j].attempts < n and n <= MAX_ATTEMPTS
+        shrinks j in Db.jobs and Db.now <= Db.jobs[j].due
+        never j in Db.jobs and Db.now <= Db.jobs[j].due
+        shrinks k: Job where k in Db.jobs and j in Db.jobs and Db.jobs[k].status = Open
+            and Db.jobs[k].due <= Db.jobs[j].due
+        never exists w: Worker: w.every.awaits = Db.claim
+        never exists w: Worker: armed(w.every)
+        never exists w: Worker: w.every.awaits = Db.finish
+"""
+
+
+@pytest.fixture
+def without_model_checking(monkeypatch):
+    def undecided(self, claim, *checks):
+        return EventualityResult(claim, Unknown("it is not model checked"))
+
+    monkeypatch.setattr(Liveness, "_checked", undecided)
+
+
+def verified(tmp_path, text, **options):
+    spec = tmp_path / "queue.accord"
+    spec.write_text(text, "utf-8")
+    return accordant.verify(spec, cache=False, jobs=1, timeout=900, **options)
+
+
+def statuses(result):
+    return {one["status"] for one in result.data["eventualities"]}
+
+
+@pytest.mark.ci_cases("leased_rows", "visibility")
+@pytest.mark.parametrize("name", sorted(QUEUES))
+def test_a_right_queue_is_proved_and_rechecked(name, tmp_path, without_model_checking):
+    result = verified(tmp_path, QUEUES[name], check=True)
+    assert statuses(result) == {"proved"}
+    assert result.exit_code == 0
+
+
+@pytest.mark.ci_cases("the last lease ends")
+@pytest.mark.parametrize("name", STUCK)
+def test_a_stuck_queue_gets_an_outline_that_compiles(name, tmp_path, without_model_checking):
+    result = verified(tmp_path, STUCK[name])
+    (claim,) = result.data["eventualities"]
+    assert (claim["status"], claim["proof"]) == ("unknown", None)
+    assert "# The next step fails for " in claim["outline"]
+    assert "append this outline to the claim" in result.text
+    (finished,) = model_of(STUCK[name] + claim["outline"]).eventualities
+    assert "never" in {step.kind for step in finished.proof}
+
+
+@pytest.mark.ci
+def test_the_prover_has_the_last_word_on_the_steps(tmp_path, monkeypatch, without_model_checking):
+    monkeypatch.setattr(Oracle, "check", lambda self, guess, known, ended=(): frozenset())
+    assert statuses(verified(tmp_path, STUCK["the last lease ends"])) == {"unknown"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["leased_rows", "draining", "visibility", "reaper"])
+def test_the_text_of_a_found_proof_is_a_proof(name, tmp_path):
+    text = QUEUES[name].partition("\neventually ends_despite_faults")[0]
+    model = model_of(text)
+    usual = UsualProof(model, model.eventualities[0], (), 100)
+    assert usual.search().is_complete
+    assert statuses(verified(tmp_path, text + proof_text(model, usual.outline))) == {"proved"}
+
+
+@pytest.mark.slow
+def test_one_claim_is_proved_without_the_others(tmp_path):
+    text = f"{ROWS}safety wrong: forall j: Job: j not in Db.jobs\n"
+    result = verified(tmp_path, text, only=["ends"], check=True)
+    assert statuses(result) == {"proved"}
+    assert result.exit_code == 0
+
+
+@pytest.mark.ci
+def test_a_written_proof_may_count_rows_and_omit_the_facts_about_every(tmp_path):
+    certificate = tmp_path / "proof.json"
+    assert statuses(verified(tmp_path, ROWS + WRITTEN, certificate=certificate)) == {"proved"}
+    data = json.loads(certificate.read_text())
+    assert (data["version"], len(data["additions"]["ends"]["timers"])) == (6, 2)
+
+
+@pytest.mark.slow
+def test_a_certificate_has_the_steps_and_needs_them(tmp_path):
+    certificate = tmp_path / "proof.json"
+    verified(tmp_path, COLUMNS, certificate=certificate)
+    spec = tmp_path / "queue.accord"
+    assert accordant.check_proof(certificate, spec=spec).exit_code == 0
+    data = json.loads(certificate.read_text())
+    steps = data["additions"]["ends"]["proof"]
+    del steps[[step["kind"] for step in steps].index("shrinks")]
+    certificate.write_text(json.dumps(data))
+    assert accordant.check_proof(certificate, spec=spec).exit_code != 0
+
+
+STRAY = ["apply", "Db.jobs", ["apply", "Db.the"], ["variable", "k", "Job"]]
+
+
+@pytest.mark.parametrize(
+    "step",
+    [
+        FoundStep("always", STRAY),
+        FoundStep("always", STRAY, (("k", "Job"),)),
+        FoundStep("shrinks", STRAY, (("k", "Job"), ("k", "Job"))),
+        FoundStep("shrinks", STRAY, (("k", "Worker"),)),
+        FoundStep("always", 1),
+    ],
+)
+def test_a_malformed_step_is_refused(step):
+    model = model_of(COLUMNS)
+    with pytest.raises(ValueError, match="."):
+        with_found_steps(model, model.eventualities[0], [step])
+
+
+def test_a_found_step_cannot_choose_the_claims_variable_again():
+    model = model_of(COLUMNS)
+    (claim,) = model.eventualities
+    again = FoundStep("choose", True, (("j", "Job"),))
+    first, second = with_found_steps(model, claim, [again, again]).proof
+    assert len({one.name for one in (*claim.variables, *first.variables, *second.variables)}) == 3
+
+
+@pytest.mark.slow
+def test_infer_writes_the_proof(tmp_path):
+    spec = tmp_path / "queue.accord"
+    spec.write_text(COLUMNS, "utf-8")
+    assert accordant.infer(spec, write=True, cache=False, jobs=1).exit_code == 0
+    assert "shrinks n: int where Db.attempts[j] < n and n <= 3" in spec.read_text("utf-8")
