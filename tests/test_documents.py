@@ -87,6 +87,7 @@ CLAIMS = {
     "tests/examples/test_sharded_store.py": {"docs/sharding.md": "console"},
     "tests/sharded/test_keys.py": {"docs/sharding.md": "python=1"},
     "tests/examples/test_mapreduce.py": {"docs/mapreduce.md": "console=1 python=1"},
+    "tests/mapreduce/test_dask.py": {"docs/mapreduce.md": "python=2 sh=1"},
     "tests/atomic/test_documentation.py": {"docs/atomic-commit.md": "python=1 sh=1"},
     "tests/atomic/django_program.py": {"docs/atomic-commit.md": "python=1"},
     "tests/conformance/test_command.py": {"docs/existing-code.md#logs": "console"},
