@@ -155,7 +155,7 @@ STRAY = ["apply", "Db.jobs", ["apply", "Db.the"], ["variable", "k", "Job"]]
 )
 def test_a_malformed_step_is_refused(step):
     model = model_of(COLUMNS)
-    with pytest.raises(ValueError, match="."):
+    with pytest.raises(ValueError, match=r"variable|formula"):
         with_found_steps(model, model.eventualities[0], [step])
 
 
