@@ -291,22 +291,6 @@ def test_a_default_with_a_time_zone_is_stored_as_the_application_stores_it(postg
 # --- models ---
 
 
-def test_a_type_that_converts_in_sql_is_refused(sqlite):
-    class Upper(sa.TypeDecorator):
-        impl = sa.Text
-        cache_ok = True
-
-        def bind_expression(self, value):
-            return sa.func.upper(value)
-
-    columns = sa.Column("stock", sa.Integer), sa.Column("kept", Upper, default="a")
-    rows = Rows(created(engine_for(sqlite), *columns))
-    with pytest.raises(ServiceError, match=r"items\.kept: .* an SQL expression"):
-        answers(Tables(sqlite, kept=rows))
-    [refused] = outcomes(Tables(sqlite, stock=rows), ("add", "a", 1))
-    assert "needs the default of items.kept" in str(refused)
-
-
 def test_a_key_whose_form_varies_is_refused(sqlite):
     class Salted(sa.TypeDecorator):
         impl = sa.Text

@@ -7,7 +7,7 @@ import json
 import os
 import subprocess
 import sys
-from contextlib import closing
+from contextlib import AsyncExitStack, closing
 from itertools import count, product
 
 import pytest
@@ -19,8 +19,9 @@ from accordant_runtime.services.sql.transaction import Failure
 from accordant_runtime.services.state_rows import rows_in
 
 from tests.servers.postgresql import shared, wait_until
+from tests.servers.proxy import Proxy, Rule
 from tests.services.mapped.support import ROOT, application, module_file, opened, service_in, sql
-from tests.services.mapped.with_sqlalchemy import created_stock
+from tests.services.mapped.with_sqlalchemy import created_stock, stock_tables
 
 pytestmark = pytest.mark.ci
 
@@ -150,6 +151,51 @@ def test_a_lost_reply_to_the_commit_is_unknown_and_not_repeated(service, url):
     asyncio.run(main())
     assert len(commits) == 1
     assert sql(url, "SELECT quantity FROM stock") == [(1,)]
+
+
+@pytest.mark.slow
+def test_eight_callers_keep_exact_totals_while_replies_to_commits_are_lost(service, url):
+    """A caller repeats a call until it is answered. 80 orders compete for 50 old units."""
+    created_stock(url)
+    sql(url, "INSERT INTO stock VALUES ('lamp', 30), ('desk', 20), ('shelf', 7)")
+    sql(url, "INSERT INTO holds VALUES ('old', 'lamp', 4, 'sold')")
+    unknown = []
+
+    async def answered(node, *call):
+        while True:
+            try:
+                return await node.call(*call)
+            except Unknown:
+                unknown.append(call)
+
+    async def caller(node, number):
+        reserved = []
+        for turn in range(10):
+            order = f"order {number} {turn}"
+            await answered(node, "restock", ("shelf", order, 3))
+            if await answered(node, "reserve", (("lamp", "desk")[turn % 2], order, 1)):
+                assert await answered(node, "confirm", (order,))
+                reserved.append(order)
+        return reserved
+
+    async def main(proxy):
+        tables = stock_tables(shared().url(url.rpartition("/")[2], port=proxy.port))
+        async with AsyncExitStack() as stack:
+            nodes = [await stack.enter_async_context(opened(service, tables)) for _ in range(4)]
+            proxy.rules.append(Rule("drop", rb"(?s)DO \$commit\$.*COMMIT", share=0.25))
+            callers = (caller(nodes[number % 4], number) for number in range(8))
+            results = await asyncio.wait_for(asyncio.gather(*callers), 600)
+        return sorted(order for orders in results for order in orders)
+
+    with Proxy(shared().port) as proxy:
+        reserved = asyncio.run(main(proxy))
+    assert len(unknown) >= proxy.counts["dropped"] >= 10
+    assert len(reserved) == 50
+    assert dict(sql(url, "SELECT * FROM stock")) == {"lamp": 0, "desk": 0, "shelf": 7 + 80 * 3}
+    sold = dict(sql(url, "SELECT id, quantity FROM holds WHERE status = 'sold'"))
+    assert sold == {"old": 4} | dict.fromkeys(reserved, 1)
+    assert sql(url, "SELECT count(*) FROM holds") == [(51,)]
+    assert dict(sql(url, "SELECT * FROM shipments")) == dict.fromkeys(reserved, 1)
 
 
 def test_a_key_that_other_code_inserts_meanwhile_is_no_violation(service, url):

@@ -66,7 +66,7 @@ def check(file, url):
         (Tables("shops", deliveries=Rows(Delivery)), "aliases in DATABASES: default, shop"),
         (Tables(deliveries=Rows(Delivery)), "must be in PostgreSQL or SQLite"),
         (Tables("shop", deliveries=Rows(Named)), "needs a value for shop_named.slug"),
-        (Tables("shop", deliveries=Rows(Secret)), "shop_secret.id: .* an SQL expression"),
+        (Tables("shop", deliveries=Rows(Secret)), "shop_secret.id: .* converts values in SQL"),
     ):
         with pytest.raises(ServiceError, match=message):
             asyncio.run(restock(tables))

@@ -57,6 +57,7 @@ _ADVICE: Final = {
 _NOT_NULL: Final = "23502"
 _OF_DATA: Final = ("22", "23", "54", "42601")
 """Some types report a text that they cannot parse as a syntax error."""
+_OF_STATEMENTS: Final = "42"
 _KEPT_SCRIPTS: Final = 256
 _CANCEL_WAITS: Final = (0.1, 0.5)
 """Seconds to wait after each request to cancel. One that overtakes its statement has no effect."""
@@ -272,6 +273,7 @@ class Link:
         self.has_missed_lock |= code == LOCK_TIMEOUT
         failure = Conflict(text) if code in CONFLICTS else Failure(text)
         failure.is_about_data = code.startswith(_OF_DATA)
+        failure.is_about_statement = code.startswith(_OF_STATEMENTS)
         return failure
 
     def _notice(self, notice: psycopg.errors.Diagnostic) -> None:

@@ -25,7 +25,7 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Iterator, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from functools import lru_cache
 from itertools import count
 from typing import Final, NamedTuple, TypeAlias
@@ -85,7 +85,7 @@ _WRITES: Final = ("INSERT", "UPDATE", "DELETE", "WITH")
 _QUERIES: Final = ("SELECT", "(SELECT")
 _PREPARABLE: Final = (*_QUERIES, *_WRITES)
 _WITHOUT_WRITES: Final = (*_QUERIES, "BEGIN", "COMMIT", "LOCK", "SET", TURN)
-_SCHEMA: Final = re.compile(r"\$schema\b|\$literal\b")
+_SCHEMA: Final = re.compile(r"""'[^']*'|"[^"]*"|(\$schema|\$literal)\b""")
 _PARAMETER: Final = re.compile(r"""'[^']*'|"[^"]*"|\$(\d+)""")
 _TEXT_TYPE: Final = 25
 
@@ -110,11 +110,14 @@ _CATCHING_BLOCK: Final = f"""DO $commit$ {_STEPS}
 _IS_VERIFY: Final = "/* verify */"
 _IS_OWN: Final = "/* own */"
 """The mark of a statement after the last `VERIFY`, which writes the service's own tables."""
+_FOR_EACH: Final = "/* for each in "
+"""The mark of a statement whose value is a `ForEach`. The name of that setting follows."""
 _OF_SERVER: Final = "'08', '25', '53', '57', '58', 'XX'"
 """The classes of errors that say nothing about a row. A trigger may raise any other."""
 _OF_VALUES: Final = "'22', '23', '54'"
 _REFUSING_BLOCK: Final = f"""DO $commit$
-    DECLARE step text; problem text; its_table text; its_column text; its_constraint text; BEGIN
+    DECLARE step text; setting text; element text; problem text;
+        its_table text; its_column text; its_constraint text; BEGIN
     PERFORM set_config('{_OUTCOME}', '', true);
     FOREACH step IN ARRAY current_setting('accordant.value_1')::text[] LOOP
         IF starts_with(step, '{_IS_VERIFY}') THEN
@@ -122,6 +125,12 @@ _REFUSING_BLOCK: Final = f"""DO $commit$
             IF problem IS NOT NULL THEN
                 RAISE integrity_constraint_violation;
             END IF;
+        ELSIF starts_with(step, '{_FOR_EACH}') THEN
+            setting := split_part(substr(step, {len(_FOR_EACH) + 1}), ' ', 1);
+            FOR element IN SELECT * FROM json_array_elements(current_setting(setting)::json) LOOP
+                element := set_config(setting, element, true);
+                EXECUTE step;
+            END LOOP;
         ELSE
             EXECUTE step;
         END IF;
@@ -139,6 +148,19 @@ _REFUSING_BLOCK: Final = f"""DO $commit$
             problem, SQLSTATE, its_table, its_column, its_constraint, SQLERRM), true);
     END $commit$"""
 
+
+class Json(str):
+    """A value that a statement in the block gets as `jsonb`, so that it is parsed only once."""
+
+
+class ForEach(str):
+    """A JSON array, which is the only value of a write before a `VERIFY`.
+
+    The block runs that statement for each element, as if it were its `Json`.
+    """
+
+
+_TYPES: Final[Mapping[type, str]] = {list: "text[]", Json: "jsonb", ForEach: "jsonb"}
 
 Form: TypeAlias = tuple[str, tuple[type, ...]]
 """A statement's text, and the class of each of its values."""
@@ -248,10 +270,12 @@ class Script:
         steps = []
         verifying = [at for at, (text, _) in enumerate(forms) if text.startswith(VERIFY)]
         for at, (text, types) in enumerate(forms):
-            settings = [(next(numbers), "text[]" if one is list else "text") for one in types]
+            settings = [(next(numbers), _TYPES.get(one, "text")) for one in types]
             step = self._running(text, settings).replace("\\", "\\\\").replace('"', '\\"')
             if text.startswith(VERIFY):
                 step = f"{_IS_VERIFY} {step}"
+            elif ForEach in types:
+                step = f"{_FOR_EACH}accordant.value_{settings[0][0]} */ {step}"
             elif verifying and at > verifying[-1]:
                 step = f"{_IS_OWN} {step}"
             steps.append(f'"{_IS_CHECK} {step}"' if text.startswith(CHECK) else f'"{step}"')
@@ -323,8 +347,9 @@ def _with_parameters(text: str, terms: Sequence[str]) -> str:
 
 
 def _with_schema(text: str, schema: str) -> str:
+    """A name or a string stays as it is, since it may be the application's."""
     forms = {"$schema": identifier, "$literal": literal}
-    return _SCHEMA.sub(lambda found: forms[found[0]](schema), text)
+    return _SCHEMA.sub(lambda found: forms[found[1]](schema) if found[1] else found[0], text)
 
 
 def _name(text: str, signature: str) -> str:

@@ -20,13 +20,15 @@ from typing import Any, NamedTuple
 
 from accordant_runtime.contract import Write
 from accordant_runtime.services.mapping.columns import Column
+from accordant_runtime.services.mapping.compiler import Slot
 from accordant_runtime.services.mapping.conversions import Unfit
-from accordant_runtime.services.mapping.dialect import Action, Batch, Expected, Row, Step, Wire
+from accordant_runtime.services.mapping.dialect import Batch, Expected, Row, Step, Use, Wire
 from accordant_runtime.services.mapping.layout import (
     MappedTable,
     RowId,
     Unstated,
     Variable,
+    slots,
     spread,
 )
 from accordant_runtime.services.mapping.models import Field
@@ -135,27 +137,20 @@ def _changed_values(difference: _Difference) -> tuple[Column, ...]:
 
 def _step(differences: Sequence[_Difference]) -> Step:
     batches: list[Batch] = []
-    latest: dict[tuple[MappedTable, Action, tuple[Column, ...]], Batch] = {}
-    expected: dict[MappedTable, Expected] = {}
+    latest: dict[tuple[MappedTable, Use, tuple[Slot, ...]], Batch] = {}
+    expected: dict[tuple[MappedTable, bool], Expected] = {}
     for difference in differences:
         table, _, _, after = difference
-        columns = _changed_values(difference)
-        action, values = _writing(difference, columns)
-        batch = latest.get((table, action, columns))
-        # Only an insert goes through its rows in their order.
-        if batch is None or (
-            table.stored.has_rules and not (action is Action.INSERT and batch is batches[-1])
-        ):
-            batch = latest[table, action, columns] = _batch(table, action, columns)
+        use, others, values = _writing(difference)
+        batch = latest.get((table, use, others))
+        if batch is None or (table.stored.has_rules and batch is not batches[-1]):
+            batch = latest[table, use, others] = new_batch(table, use, others)
             batches.append(batch)
         batch.rows.append(values)
-        if table not in expected:
-            everything = [column.stored for column in table.values]
-            expected[table] = Expected(table.stored, batch.key, everything, [], [])
-        if after is None:
-            expected[table].gone.append(values)
-        else:
-            expected[table].rows.append(after)
+        is_gone = after is None
+        if (table, is_gone) not in expected:
+            expected[table, is_gone] = _expected(table, are_gone=is_gone)
+        expected[table, is_gone].rows.append(values if after is None else after)
     return Step(batches, [*expected.values()])
 
 
@@ -220,34 +215,43 @@ def _new_row(table: MappedTable, row_id: RowId, writes: Mapping[Variable, Write]
     return tuple([column.encode_to_store(shares[column]) for column in table.positions])
 
 
-def _writing(difference: _Difference, columns: Sequence[Column]) -> tuple[Action, Row]:
-    """Return what a statement must do, and its values for one row whose `columns` change."""
+def _writing(difference: _Difference) -> tuple[Use, tuple[Slot, ...], Row]:
+    """Return what a statement must do, its parameters besides the key, and the values of all."""
     table, _, before, after = difference
+    columns = _changed_values(difference)
     if before is None:
         assert after is not None
-        defaults = [_default(table, field) for field in table.others if field.default]
-        return Action.INSERT, (*after, *defaults)
+        defaults = dict(_default(table, field) for field in table.others if field.default)
+        return Use.INSERT, (*slots(columns), *defaults), (*after, *defaults.values())
     key = before[: len(table.key)]
     if after is None:
-        return Action.DELETE, key
-    return Action.UPDATE, (*key, *(after[table.positions[one]] for one in columns))
+        return Use.DELETE, (), key
+    return Use.UPDATE, slots(columns), (*key, *(after[table.positions[one]] for one in columns))
 
 
-def _default(table: MappedTable, field: Field) -> Wire:
+def _default(table: MappedTable, field: Field) -> tuple[Slot, Wire]:
     assert field.default is not None
+    stored = table.stored.columns[field.column]
     try:
         value = field.default()
-        return None if value is None else table.dialect.wire(value)
+        slot = Slot(field, table.dialect.cast_of(value, None if field.uses_sql else stored))
+        return slot, None if value is None else table.dialect.wire(value)
     except Exception as error:  # the application's code may raise anything
         raise Violation(
-            f"the default of {table.stored.columns[field.column].label} has raised "
-            f"{type(error).__name__}; give it one that needs no other value, or map the column"
+            f"the default of {stored.label} has raised {type(error).__name__}; give it one that "
+            "needs no other value, or map the column"
         ) from None
 
 
-def _batch(table: MappedTable, action: Action, columns: Iterable[Column]) -> Batch:
-    others = table.others if action is Action.INSERT else []
-    stored = [column.stored for column in columns]
-    stored += [table.stored.columns[field.column] for field in others if field.default]
-    expressions = {field.column: field.default_sql for field in others if field.default_sql}
-    return Batch(action, table.stored, [one.stored for one in table.key], stored, expressions, [])
+def new_batch(table: MappedTable, use: Use, others: tuple[Slot, ...]) -> Batch:
+    """Return a batch without rows, which writes `others` besides the key. Raises `Misfit`."""
+    filled = table.others if use is Use.INSERT else []
+    defaults = tuple([field for field in filled if field.has_sql_default])
+    statement = table.compiler.for_row(use, table.key_slots, others, defaults)
+    return Batch(use, table.stored, [one.stored for one in table.key], statement, [])
+
+
+def _expected(table: MappedTable, *, are_gone: bool) -> Expected:
+    values = [] if are_gone else table.values
+    query = table.compiler.for_row(Use.CHECK, table.key_slots, slots(values))
+    return Expected(table.stored, [*table.key, *values], len(table.key), query, are_gone, [])

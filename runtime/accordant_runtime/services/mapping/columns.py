@@ -3,6 +3,9 @@
 A value passes three conversions: to the application's value (conversions.py), through the library's
 field, and to the database's form. Before it is used, it is converted all the way back. So two
 values that differ in the spec never have one form, whatever the field's own code does.
+
+A field may also convert in SQL. Then the form is what that SQL takes and returns, and the check
+after each write shows that the one undoes the other.
 """
 
 from __future__ import annotations
@@ -11,6 +14,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Final
 
+from accordant_runtime.services.mapping.compiler import Slot
 from accordant_runtime.services.mapping.conversions import Unfit, conversion
 from accordant_runtime.services.mapping.declared import Converted
 from accordant_runtime.services.mapping.dialect import Dialect, StoredColumn, Wire
@@ -44,6 +48,7 @@ class Column:
         self.is_number = isinstance(self.shape, IntegerShape | IntShape)
         self.field = field
         self.stored = stored
+        self.slot = Slot(field, stored.cast)
         self.options = options
         self.places = options.places or 0
         self._dialect = dialect
@@ -93,10 +98,11 @@ class Column:
     def check_kept(self, wires: Sequence[Wire]) -> None:
         """Raise `Violation` if the column's type would turn some forms into other values."""
         for wire, kept in zip(wires, self._dialect.rewritten(self.stored, wires), strict=True):
-            if kept != wire and not self._have_one_value(wire, kept):
+            if kept != wire and not self.have_one_value(wire, kept):
                 raise self._refusal("would be rounded or rewritten")
 
-    def _have_one_value(self, wire: Wire, other: Wire) -> bool:
+    def have_one_value(self, wire: Wire, other: Wire) -> bool:
+        """Whether two forms are read as the same value."""
         with suppress(Unfit):
             return bool(canonical(self.decode(wire)) == canonical(self.decode(other)))
         return False

@@ -36,9 +36,10 @@ from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.contention import Contention
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.dialect import Dialect
-from accordant_runtime.services.mapping.fitting import apply_usage, fit
+from accordant_runtime.services.mapping.fitting import apply_usage, check_writes, fit
 from accordant_runtime.services.mapping.layout import Variable
-from accordant_runtime.services.mapping.models import Library, Misfit
+from accordant_runtime.services.mapping.library import Library
+from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.notices import log_notices
 from accordant_runtime.services.mapping.search_queries import Translator, translator
 from accordant_runtime.services.mapping.searches import MappedSearcher
@@ -210,6 +211,7 @@ class _Transactions(DatabaseConnection):
         self._usage = usage_of(declaration)
         sets = getattr(declaration.code(), "_sets", None)
         apply_usage(variables, self._usage, sets.initial if sets else {})
+        check_writes(variables)
         for index in Indexes(declaration):
             if (found := translator(declaration, index, variables)) is not None:
                 self._translators[index.number] = found
@@ -307,6 +309,8 @@ class _Transactions(DatabaseConnection):
             draft = super()._transact(calls, again)
             assert self._changes is not None
             steps = self._changes.plan()
+        except Misfit as error:  # the start cannot try every statement
+            raise Violation(str(error)) from None
         except Failure as error:
             if error.is_about_data:  # its message may quote the value
                 raise Violation("the database cannot read a value or a row", str(error)) from None

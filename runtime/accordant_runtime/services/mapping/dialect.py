@@ -8,7 +8,8 @@ from enum import Enum
 from typing import Any, NamedTuple, Protocol, TypeAlias
 
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Model
-from accordant_runtime.services.sql.transaction import Result, Statement
+from accordant_runtime.services.mapping.statements import Constant, Expression, Term
+from accordant_runtime.services.sql.transaction import Failure, Result, Statement
 
 Wire: TypeAlias = Any
 """A value as a statement takes and returns it: text in PostgreSQL. NULL is None."""
@@ -60,7 +61,9 @@ class Reference(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class StoredTable:
-    """A table as the catalog has it. `sql` is its name in a statement, and in a `Reference`.
+    """A table as the catalog has it, with its `name` for messages.
+
+    A statement names it by its `schema` and its `own_name`, and a `Reference` by `sql`.
 
     `unique` has the columns of each index that rules out equal keys. `indexed` are the columns with
     which some index begins. It `has_rules` if a constraint besides NOT NULL and its only unique
@@ -71,6 +74,8 @@ class StoredTable:
 
     name: str
     sql: str
+    schema: str | None
+    own_name: str
     columns: Mapping[str, StoredColumn]
     unique: Sequence[Sequence[str]]
     indexed: frozenset[str]
@@ -81,36 +86,70 @@ class StoredTable:
     resolves_conflicts: bool = False
 
 
-class Action(Enum):
-    """What a `Batch` does with its rows."""
+class Use(Enum):
+    """What a statement does. A `CHECK` reads a row that has been written."""
 
+    QUERY = "query"
+    CHECK = "check"
     INSERT = "insert"
     UPDATE = "update"
     DELETE = "delete"
 
 
+class Compiled(NamedTuple):
+    """The `text` of a statement. Its last parameters are `constants`, whose form `wire` gives."""
+
+    text: str
+    constants: Sequence[Constant]
+    wire: Convert
+
+    def values(self, given: Sequence[Wire]) -> Sequence[Wire]:
+        """Return all parameters, given the first ones."""
+        if not self.constants:
+            return given
+        added = (constant() for constant in self.constants)
+        return [*given, *(None if value is None else self.wire(value) for value in added)]
+
+    def bound(self, given: Sequence[Wire]) -> Statement:
+        """Return the statement with its parameters."""
+        return self.text, self.values(given)
+
+
 class Batch(NamedTuple):
-    """A statement for some `rows` of a table, each with its `key` and then the other `columns`.
+    """A `statement` that writes one row of a table, and its parameters for each of some `rows`."""
 
-    An insert also sets the columns in `expressions`.
-    """
-
-    action: Action
+    use: Use
     table: StoredTable
     key: Sequence[StoredColumn]
-    columns: Sequence[StoredColumn]
-    expressions: Mapping[str, str]
+    statement: Compiled
     rows: list[Row]
+
+
+class Written(Protocol):
+    """A column that is compared with what was written to it."""
+
+    stored: StoredColumn
+
+    def have_one_value(self, wire: Wire, other: Wire) -> bool:
+        """Whether two forms are read as the same value."""
 
 
 class Expected(NamedTuple):
-    """The `rows` that a table must have after all writes, and the keys that must be `gone`."""
+    """The `rows` that a table must have after all writes, or their keys if they `are_gone`.
+
+    The `query` returns the `columns` of a row. The first `key_length` of those are its key.
+    """
 
     table: StoredTable
-    key: Sequence[StoredColumn]
-    columns: Sequence[StoredColumn]
+    columns: Sequence[Written]
+    key_length: int
+    query: Compiled
+    are_gone: bool
     rows: list[Row]
-    gone: list[Row]
+
+    def parameters(self, row: Row) -> Sequence[Wire]:
+        """Return those of the query for a row."""
+        return self.query.values(row[: self.key_length])
 
 
 class Step(NamedTuple):
@@ -121,7 +160,7 @@ class Step(NamedTuple):
 
 
 class Dialect(Protocol):
-    """A kind of database, with an open transaction. Its table is called `t` in a statement."""
+    """A kind of database, with an open transaction."""
 
     run: Run
 
@@ -133,6 +172,9 @@ class Dialect(Protocol):
 
     def describe(self, model: Model) -> StoredTable:
         """Return a model's table. Raises `Misfit`."""
+
+    def as_read(self, column: StoredColumn, query: Statement) -> StoredColumn:
+        """Return a column with the type of a query that converts it, and has no row."""
 
     def references(self) -> list[Reference]:
         """Return the foreign keys that change rows by themselves."""
@@ -149,20 +191,26 @@ class Dialect(Protocol):
     def rewritten(self, column: StoredColumn, values: Sequence[Wire]) -> Sequence[Wire]:
         """Return the forms in which a later read would return some that `store` has accepted."""
 
-    def selected(self, column: StoredColumn) -> str:
-        """Return the SQL by which a query returns a column."""
+    def selected(self, field: Field) -> Expression:
+        """Return what a query selects for a column."""
 
     def rows(self, result: Result) -> list[Row]:
         """Return the rows of a query whose columns are `selected`."""
 
-    def compared(self, column: StoredColumn) -> str:
-        """Return the SQL for a column in a comparison or an order."""
+    def compared(self, field: Field) -> Expression:
+        """Return a column for a comparison or an order."""
 
-    def parameter(self, position: int, column: StoredColumn | None) -> str:
-        """Return the SQL for a parameter that is compared with a column, or with a `number`."""
+    def cast_of(self, value: object, column: StoredColumn | None) -> str:
+        """Return the type of the parameter for a driver's value, if it goes into a column as it is.
 
-    def literal(self, value: Wire) -> str:
-        """Return the SQL for a constant."""
+        Without a column, it is the argument of some SQL of the model's.
+        """
+
+    def parameter(self, position: int, cast: str, use: Use) -> Term:
+        """Return a parameter of a type. The first position is 1."""
+
+    def literal(self, value: Wire) -> Term:
+        """Return a constant."""
 
     def lower_bound(self, value: Wire, kind: Kind, places: int) -> Wire:
         """Return what is above all forms of lesser values, and not above any of this one."""
@@ -173,14 +221,17 @@ class Dialect(Protocol):
     def check_form(self, value: Wire, found: Any, kind: Kind, places: int) -> None:
         """Raise `Unfit` if a query would not take a form for what a plain field has `found`."""
 
-    def has_other_form(self, column: StoredColumn, kind: Kind, places: int) -> str | None:
-        """Return the SQL that is true of such a form, or None if a column cannot have one."""
+    def has_other_form(self, field: Field, places: int) -> Expression | None:
+        """Return what is true of such a form, or None if a column cannot have one."""
 
-    def number(self, column: StoredColumn, kind: Kind, places: int) -> str:
-        """Return the SQL for the spec's integer in a column, on which sums never overflow."""
+    def number(self, field: Field, places: int) -> Expression:
+        """Return the spec's integer in a column, on which sums never overflow."""
 
-    def sorted(self, column: StoredColumn, kind: Kind, places: int) -> str:
-        """Return SQL that sorts as the spec's integer in a column does, with the same ties."""
+    def sorted(self, field: Field, places: int) -> Expression:
+        """Return what sorts as the spec's integer in a column does, with the same ties."""
+
+    def explain(self, batch: Batch) -> None:
+        """Have the database plan a batch's statement. Raises `Failure` if it cannot run."""
 
     def store(self, steps: Sequence[Step], *, waits: bool) -> list[Statement]:
         """Write rows, or return the statements that do so with the commit.
@@ -201,3 +252,8 @@ def not_as_written(label: str) -> str:
         f"{label} does not keep what the operation has written, because of its type, a trigger or "
         "a foreign key; change that, or the value"
     )
+
+
+def reason_of(error: Failure) -> str:
+    """Return what the database says about a statement, without the advice on files and URLs."""
+    return str(error).rpartition("; ")[0] or str(error)

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Iterable, Sequence, Set
 from contextlib import closing
 from importlib import import_module
 from typing import Any, Final
 from zoneinfo import ZoneInfo
 
 from accordant_runtime.django_connections import call_and_close
+from accordant_runtime.services.mapping.django_statements import DjangoBuilder
 from accordant_runtime.services.mapping.models import Choice, Field, Kind, Misfit, Model
+from accordant_runtime.services.mapping.statements import Builder
 from accordant_runtime.services.sql.database_urls import as_url
 
 _db: Final[Any] = import_module("django.db")
@@ -29,7 +31,9 @@ _KINDS: Final = (
 _CONVERSIONS: Final = frozenset(
     {"from_db_value", "get_prep_value", "get_db_prep_value", "get_db_prep_save"}
 )
-_EXPRESSIONS: Final = frozenset({"get_placeholder", "get_placeholder_sql", "select_format"})
+_EXPRESSIONS: Final = frozenset(
+    {"get_placeholder", "get_placeholder_sql", "select_format", "get_col"}
+)
 
 
 class Django:
@@ -48,7 +52,7 @@ class Django:
                 "with Django's models, the first argument of `Tables` is left out, or is one of "
                 f"the aliases in DATABASES: {', '.join(_db.connections)}"
             )
-        # It only converts values, and never connects.
+        # It only converts values and compiles statements, and never connects.
         self._connection = _db.connections.create_connection(chosen)
         self.url = str(as_url(_db.connections[chosen].settings_dict))
 
@@ -64,11 +68,15 @@ class Django:
         return Model(
             name=model.__name__,
             schema=schema or None,
-            table=table,
+            table=_unescaped(table),
             fields=fields,
             primary_key=[field.name for field in getattr(options, "pk_fields", [options.pk])],
             decodes_json=False,
         )
+
+    def builder(self, schema: str | None, table: str, columns: Iterable[str]) -> Builder:
+        """Return what builds the statements on a table, given its names in the catalog."""
+        return DjangoBuilder(self._connection, schema, table, columns)
 
     def field_name(self, model: Any, attribute: object) -> str | None:
         """Return the name of an attribute such as `Product.sku`; None if it is not the model's."""
@@ -105,7 +113,9 @@ class Django:
         target = field
         while target.is_relation:
             target = target.target_field
-        default = _default(field)
+        uses_sql = _uses_sql(field) or _uses_sql(target)
+        has_sql_default = hasattr(field.default, "resolve_expression")
+        default = None if has_sql_default else _default(field)
 
         def default_for_driver() -> object:
             """Without USE_TZ, Django relies on the time zone that it gives its own sessions."""
@@ -116,16 +126,23 @@ class Django:
             return value
 
         return Field(
-            column=field.column,
+            column=_unescaped(field.column),
+            source=field,
             kind=next((kind for class_, kind in _KINDS if isinstance(target, class_)), Kind.OTHER),
             to_driver=to_driver,
             from_driver=lambda _: from_driver,
-            is_custom=_overrides(target, _CONVERSIONS),
+            is_custom=uses_sql or _overrides(target, _CONVERSIONS),
             is_automatic=isinstance(field, _models.AutoField),
-            uses_sql=_uses_sql(field) or _uses_sql(target),
+            uses_sql=uses_sql,
             choices=_choices(field),
             default=None if default is None else default_for_driver,
+            has_sql_default=has_sql_default,
         )
+
+
+def _unescaped(name: str) -> str:
+    """Django puts a name into a statement as it is, and the driver reads `%%` as `%`."""
+    return name.replace("%%", "%")
 
 
 def _overrides(field: object, methods: Set[str]) -> bool:

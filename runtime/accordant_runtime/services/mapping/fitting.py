@@ -6,12 +6,20 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
-from typing import Any, Final
+from typing import Any
 
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.mapping.changes import new_batch
 from accordant_runtime.services.mapping.columns import Column
+from accordant_runtime.services.mapping.compiler import Compiler
 from accordant_runtime.services.mapping.declared import Converted, Rows
-from accordant_runtime.services.mapping.dialect import Dialect, Reference
+from accordant_runtime.services.mapping.dialect import (
+    Dialect,
+    Reference,
+    StoredColumn,
+    Use,
+    reason_of,
+)
 from accordant_runtime.services.mapping.layout import (
     Group,
     MappedTable,
@@ -19,10 +27,14 @@ from accordant_runtime.services.mapping.layout import (
     Unstated,
     Variable,
     columns_of,
+    slots,
 )
-from accordant_runtime.services.mapping.models import Kind, Library, Misfit, Model
+from accordant_runtime.services.mapping.library import Library
+from accordant_runtime.services.mapping.models import Field, Kind, Misfit, Model
+from accordant_runtime.services.mapping.statements import NEVER, Expression, Select
 from accordant_runtime.services.mapping.usage import Usage
 from accordant_runtime.services.spellings.compared import Compared, Spellings
+from accordant_runtime.services.sql.transaction import Failure, Statement
 from accordant_runtime.services.stored_values import field_names
 from accordant_runtime.types import (
     ClassShape,
@@ -35,8 +47,6 @@ from accordant_runtime.types import (
     TupleShape,
     UnionShape,
 )
-
-_USES_SQL: Final = "its type converts values with an SQL expression, which a node does not run"
 
 
 def fit(
@@ -62,7 +72,7 @@ def fit(
         table.no_delete = _cascade(table, tables, references)
         _check_updates(table, references)
     # These fail if the user lacks a right, or if a policy would hide rows.
-    dialect.run([(f"{table.select} LIMIT 0", ()) for table in tables])
+    dialect.run([_trial(table, table.selected) for table in tables])
     return variables
 
 
@@ -82,6 +92,36 @@ def apply_usage(variables: Mapping[str, Variable], usage: Usage, sets: Mapping[s
             raise Misfit(f"`{usage.adds[name]}` adds to `{name}`, but {table.no_insert}")
         if name in usage.removes and table.no_delete:
             raise Misfit(f"`{usage.removes[name]}` removes from `{name}`, but {table.no_delete}")
+
+
+def check_writes(variables: Mapping[str, Variable]) -> None:
+    """Refuse a type or a default whose SQL cannot be written. Raises `Misfit`."""
+    for table in dict.fromkeys(variable.table for variable in variables.values()):
+        if not table.no_insert and any(field.has_sql_default for field in table.others):
+            new_batch(table, Use.INSERT, slots(table.values))
+        for column in (column for column in table.values if column.field.uses_sql):
+            with _about(column.stored.label), _running_its_sql():
+                table.dialect.explain(new_batch(table, Use.UPDATE, (column.slot,)))
+
+
+def _trial(table: MappedTable, columns: tuple[Expression, ...]) -> Statement:
+    """Return a query for some columns of no row."""
+    return table.compiler.query(Select(columns, (NEVER,)), 0).bound(())
+
+
+@contextmanager
+def _running_its_sql() -> Iterator[None]:
+    try:
+        yield
+    except Failure as error:
+        if not error.is_about_statement:
+            raise
+        raise Misfit(
+            "the node cannot run the SQL with which its type converts values "
+            f"({reason_of(error)}). That must take the type that it returns, and use no function "
+            "that only the application's connections have; convert in Python, or leave the column "
+            "unmapped"
+        ) from None
 
 
 @contextmanager
@@ -109,7 +149,11 @@ class _Fitter:
         key_shapes, shape = _entries(self._declaration.variables[name])
         model = self._library.describe(rows.model)
         stored = self._dialect.describe(model)
-        table = self.tables.setdefault(stored.sql, MappedTable(stored, self._dialect))
+        if stored.sql not in self.tables:
+            builder = self._library.builder(stored.schema, stored.own_name, stored.columns)
+            compiler = Compiler(stored.name, builder, self._dialect)
+            self.tables[stored.sql] = MappedTable(stored, self._dialect, compiler)
+        table = self.tables[stored.sql]
         keys = self._keys(table, model, rows, key_shapes)
         if shape is None and rows.value is not None:
             raise Misfit("a set has no values; give its elements' columns as `key`, and no `value`")
@@ -118,7 +162,7 @@ class _Fitter:
         if shape is not None:
             is_owner, value = self._value(table, model, rows, name, shape)
             for column in columns_of(value):
-                if any(column.stored is one.stored for one in (*table.key, *table.values)):
+                if any(column.field.column == one.field.column for one in table.key + table.values):
                     raise Misfit(
                         f"{column.stored.label} is mapped twice; give each key, field and variable "
                         "a column of its own"
@@ -212,7 +256,7 @@ class _Fitter:
             if stored.is_generated:
                 raise Misfit("the database computes it; map the columns that it is computed from")
             if field.uses_sql:
-                raise Misfit(f"{_USES_SQL}; convert them in Python, or leave the column unmapped")
+                stored = self._as_read(table, field, stored)
             if stored.kinds and field.kind not in stored.kinds:
                 raise Misfit(
                     f"it has the type {stored.type}, but {model.name} expects {field.kind.value}; "
@@ -227,6 +271,10 @@ class _Fitter:
             respell = partial(self._compared.canonical, content, known=self._spellings)
             named = replace(options, column=name)
             return Column(shape, model, field, stored, named, self._dialect, respell)
+
+    def _as_read(self, table: MappedTable, field: Field, stored: StoredColumn) -> StoredColumn:
+        with _running_its_sql():
+            return self._dialect.as_read(stored, _trial(table, (field,)))
 
 
 def _entries(shape: Shape) -> tuple[list[Shape], Shape | None]:
@@ -282,6 +330,11 @@ def _in_order_of_index(table: MappedTable, key: Sequence[Column]) -> list[Column
     """Return the columns of a key, if the database keeps exactly the spec's keys apart."""
     for column in key:
         stored = column.stored
+        if column.field.uses_sql:
+            raise Misfit(
+                f"{stored.label}: its type converts values in SQL, so the unique index need not "
+                "keep keys apart; convert them in Python, or use another column as the key"
+            )
         if not stored.compares_exactly:
             raise Misfit(
                 f"{stored.label} ({stored.type}) finds different values equal, by its type or its "
@@ -309,7 +362,7 @@ def _plan_inserts(table: MappedTable, model: Model) -> None:
     table.others = [
         field
         for field in dict.fromkeys(model.fields.values())
-        if field.column in columns.keys() - mapped and (field.default or field.default_sql)
+        if field.column in columns.keys() - mapped and (field.default or field.has_sql_default)
     ]
     filled = mapped | {field.column for field in table.others}
     table.no_insert = None
@@ -322,11 +375,6 @@ def _plan_inserts(table: MappedTable, model: Model) -> None:
         if field.column not in columns.keys() - mapped:
             continue
         label = columns[field.column].label
-        if field.uses_sql and field in table.others:
-            table.no_insert = (
-                f"a new row needs the default of {label}, and {_USES_SQL}; give it a default in "
-                "the database instead"
-            )
         if field.is_required and not (field.column in filled or columns[field.column].has_default):
             table.no_insert = (
                 f"a new row needs a value for {label}; map that column, or give it a default"

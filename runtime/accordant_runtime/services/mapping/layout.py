@@ -8,7 +8,7 @@ row with NULL in its key belongs to no variable.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 from functools import cached_property
@@ -16,9 +16,11 @@ from typing import Any, NamedTuple, TypeAlias
 
 from accordant_runtime.payloads import unpack
 from accordant_runtime.services.mapping.columns import Column
+from accordant_runtime.services.mapping.compiler import Compiler, Slot
 from accordant_runtime.services.mapping.conversions import Unfit
-from accordant_runtime.services.mapping.dialect import Dialect, Row, StoredTable
+from accordant_runtime.services.mapping.dialect import Compiled, Dialect, Row, StoredTable, Use
 from accordant_runtime.services.mapping.models import Field
+from accordant_runtime.services.mapping.statements import Expression, Infix, Select
 from accordant_runtime.services.sql.tables import Keys
 from accordant_runtime.services.sql.transaction import Violation
 from accordant_runtime.types import ClassShape, TupleShape, assembled, components
@@ -60,6 +62,11 @@ def gathered(part: Part, share: Callable[[Column], Any]) -> Any:
     if isinstance(part, Column):
         return share(part)
     return assembled(part.shape, [gathered(inner, share) for inner in part.parts])
+
+
+def slots(columns: Iterable[Column]) -> tuple[Slot, ...]:
+    """Return the parameters for the values of some columns."""
+    return tuple([column.slot for column in columns])
 
 
 class Unstated(Enum):
@@ -118,6 +125,7 @@ class MappedTable:
 
     stored: StoredTable
     dialect: Dialect
+    compiler: Compiler
     key: list[Column] = field(default_factory=list)
     values: list[Column] = field(default_factory=list)
     variables: list[Variable] = field(default_factory=list)
@@ -136,10 +144,24 @@ class MappedTable:
         return {column: at for at, column in enumerate((*self.key, *self.values))}
 
     @cached_property
-    def select(self) -> str:
-        """The beginning of a query for rows."""
-        selected = ", ".join(self.dialect.selected(column.stored) for column in self.positions)
-        return f"SELECT {selected} FROM {self.stored.sql} AS t"
+    def selected(self) -> tuple[Expression, ...]:
+        """What a query for rows selects."""
+        return tuple(self.dialect.selected(column.field) for column in self.positions)
+
+    @cached_property
+    def key_slots(self) -> tuple[Slot, ...]:
+        """The parameters for the key."""
+        return slots(self.key)
+
+    @cached_property
+    def lookup(self) -> Compiled:
+        """The query for the row with a key."""
+        dialect = self.dialect
+        where = tuple(
+            Infix(dialect.compared(one), "=", dialect.parameter(at, cast, Use.QUERY))
+            for at, (one, cast) in enumerate(self.key_slots, 1)
+        )
+        return self.compiler.query(Select(self.selected, where), len(where))
 
     def read(self, row: Row, column: Column) -> Any:
         """Return the value in a column of a row. Raises `Violation`."""

@@ -1,11 +1,11 @@
-"""What the mapping needs to know of a model. Each library has a module that provides it."""
+"""What the mapping needs to know of a model. A `Library` provides it."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, NamedTuple, Protocol, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 Convert: TypeAlias = Callable[[Any], Any]
 
@@ -35,18 +35,19 @@ class Choice(NamedTuple):
 
 @dataclass(frozen=True, eq=False, kw_only=True)
 class Field:
-    """A `column` of a model's table.
+    """A `column` of a model's table. `source` is the library's object for it.
 
     `to_driver` converts a value of the application for the database's driver. `from_driver` takes
     the code of the column's type, and returns the opposite conversion. A field `is_custom` if the
     application's own code takes part in that. It `is_automatic` if the database numbers it. It
     `uses_sql` if the library wraps its values or its column in an expression.
 
-    A new row gets the driver's value that `default` returns, or the expression `default_sql`. If
-    the field `is_required`, the application cannot read a row that has got neither.
+    A new row gets the driver's value that `default` returns, unless the field `has_sql_default`. If
+    it `is_required`, the application cannot read a row that has got neither.
     """
 
     column: str
+    source: Any
     kind: Kind
     to_driver: Convert
     from_driver: Callable[[int | None], Convert]
@@ -56,7 +57,7 @@ class Field:
     is_required: bool = False
     choices: Sequence[Choice] = ()
     default: Callable[[], object] | None = None
-    default_sql: str | None = None
+    has_sql_default: bool = False
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -72,21 +73,3 @@ class Model:
     fields: Mapping[str, Field]
     primary_key: Sequence[str]
     decodes_json: bool
-
-
-class Library(Protocol):
-    """Django or SQLAlchemy, for the database at `url`."""
-
-    url: str
-
-    def describe(self, model: Any) -> Model:
-        """Return what a model says about its table. Raises `Misfit`."""
-
-    def field_name(self, model: Any, attribute: object) -> str | None:
-        """Return the name of an attribute such as `Product.sku`; None if it is not the model's."""
-
-    def ask(self, query: str) -> str | None:
-        """Return the value of a query in a new session of the application's; None without any.
-
-        It blocks, and may raise anything.
-        """

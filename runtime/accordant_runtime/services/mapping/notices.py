@@ -1,4 +1,4 @@
-"""What a node logs about mapped tables when it starts: whole reads, and triggers."""
+"""What a node logs about mapped tables when it starts: whole reads, inserts, and triggers."""
 
 from __future__ import annotations
 
@@ -17,7 +17,11 @@ def log_notices(
     translators: Mapping[int, Translator],
     usage: Usage,
 ) -> None:
-    """Warn once of each operation that reads a whole table, and of each table with triggers."""
+    """Warn once of each operation that reads a whole table or cannot insert, and of triggers.
+
+    Such an insert does not stop the start, since its operation may only declare what other code
+    does.
+    """
     whole: dict[tuple[str, MappedTable], str] = {}
     for scan in usage.scans:
         variable = variables.get(scan.variable)
@@ -30,6 +34,15 @@ def log_notices(
             table=table.stored.name,
             advice=advice,
         )
+    for operation, name in sorted(usage.fills):
+        variable = variables.get(name)
+        if variable is not None and variable.is_owner and variable.table.no_insert:
+            logger.warning(
+                "operation cannot create its rows",
+                operation=f"{service}.{operation}",
+                table=variable.table.stored.name,
+                reason=variable.table.no_insert,
+            )
     for table in dict.fromkeys(variable.table for variable in variables.values()):
         if table.stored.triggers:
             logger.warning(

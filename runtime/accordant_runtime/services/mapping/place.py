@@ -22,7 +22,8 @@ from accordant_runtime.services.mapping.connection import MappedConnection
 from accordant_runtime.services.mapping.declared import SCHEME, Rows, Tables
 from accordant_runtime.services.mapping.dialect import Dialect
 from accordant_runtime.services.mapping.fitting import fit
-from accordant_runtime.services.mapping.models import Library, Misfit
+from accordant_runtime.services.mapping.library import Library
+from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.sessions import ApplicationSession, application_session
 from accordant_runtime.services.mapping.whole_state import read_variables
 from accordant_runtime.services.snapshots import Reading, Snapshot

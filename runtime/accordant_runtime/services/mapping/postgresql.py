@@ -3,24 +3,26 @@
 Values travel as text, which psycopg writes and reads as it would for the application. The writes,
 and the queries that compare the tables with them, run in the block of the commit
 (engines/postgresql_script.py). So no row stays locked while a node is paused, and the server logs
-no row that it has refused.
+no row that it has refused. The library's statements are on one row, so the block repeats them.
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from datetime import datetime
 from decimal import Decimal
+from functools import lru_cache
 from typing import Any, Final
 
 from psycopg import postgres
 from psycopg.adapt import PyFormat, Transformer
 from psycopg.pq import Format
 
-from accordant_runtime.services.engines.postgresql_script import VERIFY
+from accordant_runtime.services.engines.postgresql_script import VERIFY, ForEach, Json
 from accordant_runtime.services.engines.postgresql_session import check_tables, literal
 from accordant_runtime.services.mapping.dialect import (
-    Action,
     Batch,
     Expected,
     Reference,
@@ -29,12 +31,14 @@ from accordant_runtime.services.mapping.dialect import (
     Step,
     StoredColumn,
     StoredTable,
+    Use,
     Wire,
     not_as_written,
     quoted,
 )
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.sessions import ApplicationSession, location
+from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
 from accordant_runtime.services.sql.transaction import Result, Statement
 
 SETTINGS: Final[Mapping[str, str]] = {
@@ -42,8 +46,6 @@ SETTINGS: Final[Mapping[str, str]] = {
     "datestyle": "ISO",
     "intervalstyle": "postgres",
     "extra_float_digits": "1",
-    # A merge join would go through a whole index to write a few rows, if the table seemed small.
-    "enable_mergejoin": "off",
 }
 
 _GIVE_WAY: Final = "SET LOCAL lock_timeout = '50ms'"
@@ -73,6 +75,13 @@ _COLUMNS: Final = """
         JOIN pg_catalog.pg_namespace AS n ON base.typnamespace = n.oid
         LEFT JOIN pg_catalog.pg_collation AS c ON c.oid = attcollation
     WHERE attrelid = $1::oid AND attnum > 0 AND NOT attisdropped"""
+_TYPE_OF: Final = """
+    SELECT base.oid, quote_ident(nspname) || '.' || quote_ident(base.typname),
+        (SELECT json_agg(enumlabel) FROM pg_catalog.pg_enum WHERE enumtypid = base.oid)
+    FROM pg_catalog.pg_type AS own
+        JOIN pg_catalog.pg_type AS base ON base.oid = coalesce(nullif(own.typbasetype, 0), own.oid)
+        JOIN pg_catalog.pg_namespace AS n ON base.typnamespace = n.oid
+    WHERE own.oid = pg_typeof(({query}))"""
 _INDEXES: Final = """
     SELECT indisunique AND indimmediate AND indpred IS NULL, (
         SELECT json_agg(attname ORDER BY position)
@@ -128,6 +137,9 @@ _HEADER: Final = 4
 
 _LARGEST_EXPONENT: Final = 1000
 
+_GIVEN: Final = '"given row"'
+"""The name under which a check has each row that was written, as a JSON array."""
+
 
 class PostgreSQL:
     """A database in which statements `run`. `path` returns its search path.
@@ -172,11 +184,28 @@ class PostgreSQL:
         return StoredTable(
             name=name,
             sql=_qualified(schema, model.table),
+            schema=schema,
+            own_name=model.table,
             columns={row[0]: _column(name, row) for row in columns},
             unique=[names for is_unique, names in parts if is_unique],
             indexed=frozenset(names[0] for _, names in parts),
             triggers=[trigger for (trigger,) in triggers],
             has_rules=bool(rules),
+        )
+
+    def as_read(self, column: StoredColumn, query: Statement) -> StoredColumn:
+        """Return a column with the type of a query that converts it, and has no row."""
+        text, values = query
+        [[(code, cast, labels)]] = self.run([(_TYPE_OF.format(query=text), values)])
+        return replace(
+            column,
+            fraction_digits=None,
+            compares_exactly=bool(labels) or _built_in(int(code)) in _EXACT,
+            kinds=(),
+            type_code=int(code),
+            cast=cast,
+            modifier=-1,
+            labels=frozenset(json.loads(labels)) if labels else None,
         )
 
     def references(self) -> list[Reference]:
@@ -233,31 +262,53 @@ class PostgreSQL:
         """
         if column.compares_exactly:
             return values
-        numbered = "jsonb_array_elements($1::jsonb) WITH ORDINALITY AS given (parts, position)"
-        query = f"SELECT concat({_given(0, column)}) FROM {numbered} ORDER BY position"
-        [result] = self.run([_with_rows(query, [(value,) for value in values])])
+        rows = f"jsonb_array_elements($1::jsonb) WITH ORDINALITY AS {_GIVEN} (parts, position)"
+        query = f"SELECT concat({_given(1, column.cast)}) FROM {rows} ORDER BY position"
+        [result] = self.run([(query, [_json([(value,) for value in values])])])
         return [text for (text,) in result]
 
-    def selected(self, column: StoredColumn) -> str:
-        """Return the SQL for a column. A mark tells the empty text from NULL."""
-        name = self.compared(column)
-        return f"CASE WHEN num_nulls({name}) = 0 THEN concat('=', {name}) END"
+    def selected(self, field: Field) -> Expression:
+        """Return a column after a digit, which tells the empty text from NULL."""
+        return call("concat", call("num_nulls", field), field)
 
     def rows(self, result: Result) -> list[Row]:
         """Return the rows of a query whose columns are `selected`."""
-        return [tuple([text[1:] if text else None for text in row]) for row in result]
+        return [tuple([text[1:] if text[0] == "0" else None for text in row]) for row in result]
 
-    def compared(self, column: StoredColumn) -> str:
-        """Return the SQL for a column in a comparison or an order."""
-        return f"t.{quoted(column.name)}"
+    def compared(self, field: Field) -> Expression:
+        """Return a column as it is."""
+        return field
 
-    def parameter(self, position: int, column: StoredColumn | None) -> str:
-        """Return the SQL for a parameter that is compared with a column, or with a `number`."""
-        return f"${position}::{'numeric' if column is None else column.cast}"
+    def cast_of(self, value: object, column: StoredColumn | None) -> str:
+        """Return a column's type, or else the one that the application's driver would send.
 
-    def literal(self, value: Wire) -> str:
-        """Return the SQL for a constant."""
-        return literal(value)
+        A time may have an offset, which the cast of its text to a `timestamp` would drop. As a
+        `timestamptz`, it is converted to the session's time zone.
+        """
+        if column is not None and not isinstance(value, datetime):
+            return column.cast
+        if value is None:
+            return ""
+        if isinstance(value, int) and not isinstance(value, bool):
+            return "int4" if value.bit_length() < _BITS["int4"] else "int8"
+        code = self._transformer.get_dumper(value, PyFormat.TEXT).oid
+        found = postgres.types.get(code)
+        name = "text" if found is None else found.name
+        return f"pg_catalog.{name}[]" if isinstance(value, list) else f"pg_catalog.{name}"
+
+    def parameter(self, position: int, cast: str, use: Use) -> Term:
+        """Return a parameter of a type; without one, it is NULL. A write has its row as JSON."""
+        if not cast:
+            return Term("NULL")
+        if use is Use.QUERY:
+            return Term(f"${position}::{cast}")
+        if use is Use.CHECK:
+            return Term(_given(position, cast))
+        return Term(_part("$1::jsonb", position, cast))
+
+    def literal(self, value: Wire) -> Term:
+        """Return a constant."""
+        return Term(literal(value))
 
     def lower_bound(self, value: Wire, kind: Kind, places: int) -> Wire:
         """Return a value as it is, since the server compares values and not their forms."""
@@ -270,20 +321,26 @@ class PostgreSQL:
     def check_form(self, value: Wire, found: Any, kind: Kind, places: int) -> None:
         """Accept any form, since the server has written it."""
 
-    def has_other_form(self, column: StoredColumn, kind: Kind, places: int) -> str | None:
+    def has_other_form(self, field: Field, places: int) -> Expression | None:
         """Return None, for the same reason."""
         return None
 
-    def number(self, column: StoredColumn, kind: Kind, places: int) -> str:
-        """Return the SQL for the spec's integer in a column, on which sums never overflow."""
-        if kind is Kind.TIMESTAMP:
-            return f"round(extract(epoch FROM {self.sorted(column, kind, 0)}) * 1000)::numeric"
-        return f"{self.compared(column)}::numeric * {10**places}"
+    def number(self, field: Field, places: int) -> Expression:
+        """Return the spec's integer in a column, on which sums never overflow."""
+        if field.kind is not Kind.TIMESTAMP:
+            return Infix(field, "*", Term(f"{10**places}::numeric"))
+        # A float has all milliseconds of the years that Python has.
+        seconds = call("date_part", Term("'epoch'"), self.sorted(field, places))
+        return Infix(call("round", Infix(seconds, "*", Term("1000"))), "::", Term("numeric"))
 
-    def sorted(self, column: StoredColumn, kind: Kind, places: int) -> str:
-        """Return SQL that sorts as the spec's integer in a column does, with the same ties."""
-        name = self.compared(column)
-        return f"date_trunc('milliseconds', {name})" if kind is Kind.TIMESTAMP else name
+    def sorted(self, field: Field, places: int) -> Expression:
+        """Return what sorts as the spec's integer in a column does, with the same ties."""
+        is_time = field.kind is Kind.TIMESTAMP
+        return call("date_trunc", Term("'milliseconds'"), field) if is_time else field
+
+    def explain(self, batch: Batch) -> None:
+        """Have the server plan a batch's statement. Raises `Failure` if it cannot run."""
+        self.run([(f"EXPLAIN {batch.statement.text}", ["[]"])])
 
     def store(self, steps: Sequence[Step], *, waits: bool) -> list[Statement]:
         """Return the statements that write rows, and then compare the tables with them."""
@@ -296,10 +353,9 @@ def _storing(step: Step) -> list[Statement]:
     batches, expected = step
     return [
         ("SET CONSTRAINTS ALL DEFERRED", ()),
-        *(_with_rows(_writing(batch), batch.rows) for batch in batches),
+        *map(_writing, batches),
         ("SET CONSTRAINTS ALL IMMEDIATE", ()),
-        *(_with_rows(_comparing(one), one.rows) for one in expected if one.rows),
-        *(_with_rows(_missing(one), one.gone) for one in expected if one.gone),
+        *map(_comparing, expected),
     ]
 
 
@@ -340,81 +396,67 @@ def _column(table: str, row: Sequence[str]) -> StoredColumn:
     )
 
 
-_GIVEN: Final = "jsonb_array_elements($1::jsonb) AS given (parts)"
+def _json(value: object) -> str:
+    return json.dumps(value, ensure_ascii=False)
 
 
-def _with_rows(text: str, rows: Sequence[Row]) -> Statement:
-    return text, [json.dumps(rows, ensure_ascii=False)]
-
-
-def _given(position: int, column: StoredColumn) -> str:
+def _part(row: str, position: int, cast: str) -> str:
     """The cast has no limits, since a cast to `varchar(8)` would cut a text off in silence."""
-    return f"(given.parts ->> {position})::{column.cast}"
+    return f"({row} ->> {position - 1})::{cast}"
 
 
-def _in_local_time(position: int, column: StoredColumn) -> str:
-    """A default may have an offset, which the cast of a text would drop.
+def _given(position: int, cast: str) -> str:
+    return _part(f"{_GIVEN}.parts", position, cast)
 
-    The application's driver sends it as a `timestamptz`, which the session's time zone converts.
+
+def _writing(batch: Batch) -> Statement:
+    text = batch.statement.text
+    if batch.use is Use.INSERT:
+        # If another transaction has just inserted the key, this clause makes that a serialization
+        # failure, which is repeated. A duplicate in any other column remains a violation. Django
+        # has no such clause for chosen columns.
+        text += f" ON CONFLICT ({', '.join(quoted(one.name) for one in batch.key)}) DO NOTHING"
+    rows = [*map(batch.statement.values, batch.rows)]
+    return text, [Json(_json(rows[0])) if len(rows) == 1 else ForEach(_json(rows))]
+
+
+def _comparing(expected: Expected) -> Statement:
+    table, columns, key_length, query, are_gone, rows = expected
+    stored = tuple([one.stored for one in columns])
+    parameters = key_length + len(query.constants)
+    text = _comparison(table.name, stored, query.text, parameters, are_gone)
+    return text, [_json([(*expected.parameters(row), *row) for row in rows])]
+
+
+@lru_cache(maxsize=1024)
+def _comparison(
+    table: str, columns: Sequence[StoredColumn], query: str, parameters: int, are_gone: bool
+) -> str:
+    """Return what names a column or row in which the library's query differs from the writes.
+
+    Each given row has the query's `parameters`, and then the values of the `columns`.
     """
-    text = f"(given.parts ->> {position})"
-    return (
-        f"CASE WHEN {text} ~ ':[0-9.]+[+-][0-9]' THEN {text}::timestamptz::{column.cast} "
-        f"ELSE {_given(position, column)} END"
-    )
+    of_row = literal(not_as_written(table))
+    names = ", ".join(f"c{at}" for at in range(1, len(columns) + 1))
+    found = f"FROM ({query}) AS found ({names})"
+    if are_gone:
+        problem = f"max((SELECT {of_row} {found}))"
+    else:
+        cases = " ".join(
+            f"WHEN {_differs(f'found.c{at}', _given(parameters + at, column.cast), column)} "
+            f"THEN {literal(not_as_written(column.label))}"
+            for at, column in enumerate(columns, 1)
+        )
+        problem = f"nullif(max(coalesce((SELECT CASE {cases} ELSE '' END {found}), {of_row})), '')"
+    return f"{VERIFY} {problem} FROM jsonb_array_elements($1::jsonb) AS {_GIVEN} (parts)"
 
 
-def _has_key(key: Sequence[StoredColumn]) -> str:
-    return " AND ".join(f"t.{quoted(one.name)} = {_given(at, one)}" for at, one in enumerate(key))
-
-
-def _writing(batch: Batch) -> str:
-    table = batch.table.sql
-    everything = enumerate((*batch.key, *batch.columns))
-    values = {column.name: _given(at, column) for at, column in everything}
-    if batch.action is Action.DELETE:
-        return f"DELETE FROM {table} AS t USING {_GIVEN} WHERE {_has_key(batch.key)}"
-    if batch.action is Action.UPDATE:
-        changes = ", ".join(f"{quoted(one.name)} = {values[one.name]}" for one in batch.columns)
-        return f"UPDATE {table} AS t SET {changes} FROM {_GIVEN} WHERE {_has_key(batch.key)}"
-    for at, column in enumerate(batch.columns, len(batch.key)):
-        if _type_name(column) in ("timestamp", "date"):
-            values[column.name] = _in_local_time(at, column)
-    values |= batch.expressions
-    key = ", ".join(quoted(column.name) for column in batch.key)
-    # If another transaction has just inserted the key, this clause makes that a serialization
-    # failure, which is repeated. A duplicate in any other column remains a violation.
-    return (
-        f"INSERT INTO {table} ({', '.join(map(quoted, values))}) "
-        f"SELECT {', '.join(values.values())} FROM {_GIVEN} ON CONFLICT ({key}) DO NOTHING"
-    )
-
-
-def _comparing(expected: Expected) -> str:
-    """Return the query for the first column or row that differs from what was written."""
-    cases = "".join(
-        f" WHEN {_differs(at, column)} THEN {literal(not_as_written(column.label))}"
-        for at, column in enumerate(expected.columns, len(expected.key))
-    )
-    problem = f"CASE WHEN false THEN ''{cases} ELSE '' END"
-    found = f"SELECT {problem} FROM {expected.table.sql} AS t WHERE {_has_key(expected.key)}"
-    absent = literal(not_as_written(expected.table.name))
-    return f"{VERIFY} nullif(max(coalesce(({found}), {absent})), '') FROM {_GIVEN}"
-
-
-def _differs(position: int, column: StoredColumn) -> str:
-    stored = f"t.{quoted(column.name)}"
-    given = _given(position, column)
-    if column.compares_exactly:
-        return f"{stored} IS DISTINCT FROM {given}"
-    return (
-        f"num_nulls({stored}) <> num_nulls({given}) "
-        f'OR concat({stored}) COLLATE "C" <> concat({given})'
-    )
-
-
-def _missing(expected: Expected) -> str:
-    """Return the query for a row that remains although it was deleted."""
-    problem = literal(not_as_written(expected.table.name))
-    found = f"SELECT {problem} FROM {expected.table.sql} AS t WHERE {_has_key(expected.key)}"
-    return f"{VERIFY} max(({found})) FROM {_GIVEN}"
+def _differs(stored: str, given: str, column: StoredColumn) -> str:
+    if not column.compares_exactly:
+        return (
+            f"num_nulls({stored}) <> num_nulls({given}) "
+            f'OR concat({stored}) COLLATE "C" <> concat({given})'
+        )
+    # A conversion in SQL may have any collation.
+    collation = ' COLLATE "C"' if _type_name(column) in ("text", "varchar") else ""
+    return f"{stored}{collation} IS DISTINCT FROM {given}"

@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from accordant_runtime.services.mapping.columns import Column
-from accordant_runtime.services.mapping.dialect import Row, Wire
+from accordant_runtime.services.mapping.dialect import Row, Use, Wire
 from accordant_runtime.services.mapping.layout import MappedTable
+from accordant_runtime.services.mapping.statements import (
+    Expression,
+    Infix,
+    Order,
+    Select,
+    Term,
+    call,
+)
 from accordant_runtime.services.sql.transaction import Statement
 
 PAGE: Final = 2000
@@ -18,37 +26,48 @@ class Where:
     """The conditions of a query, and their parameters. It has no row with NULL in its key."""
 
     def __init__(self, table: MappedTable) -> None:
+        self._table = table
         self._dialect = table.dialect
         self.values: list[Wire] = []
-        self.conditions: list[str] = []
+        self.conditions: list[Expression] = []
         self.leave_out_null(table.key)
 
     def leave_out_null(self, columns: Iterable[Column]) -> None:
         """Add the conditions that none of some columns is NULL."""
         nullable = (column for column in columns if column.stored.is_nullable)
-        self.conditions += [f"{self.column(column)} IS NOT NULL" for column in nullable]
+        self.conditions += [is_null(column, holds=False) for column in nullable]
 
-    def column(self, column: Column) -> str:
-        """Return the SQL for a column."""
-        return self._dialect.compared(column.stored)
+    def column(self, column: Column) -> Expression:
+        """Return a column for a comparison or an order."""
+        return self._dialect.compared(column.field)
 
-    def parameter(self, column: Column | None, wire: Wire) -> str:
-        """Return the SQL for a new parameter, which is compared with a column or a sum."""
+    def parameter(self, column: Column | None, wire: Wire) -> Term:
+        """Return a new parameter, which is compared with a column or a sum."""
         self.values.append(wire)
-        return self._dialect.parameter(len(self.values), column.stored if column else None)
+        cast = "numeric" if column is None else column.stored.cast
+        return self._dialect.parameter(len(self.values), cast, Use.QUERY)
 
-    def statement(self, head: str, tail: str = "") -> Statement:
-        """Return the query with these parts around its conditions."""
-        return f"{head} WHERE {' AND '.join(self.conditions) or 'true'}{tail}", self.values
+    def rows(self, order: Sequence[Order] = (), limit: int | None = None) -> Statement:
+        """Return the query for the rows."""
+        return self._statement(Select(self._table.selected, (*self.conditions,), (*order,), limit))
+
+    def count(self) -> Statement:
+        """Return the query for their number."""
+        return self._statement(Select((call("count", Term("*")),), (*self.conditions,)))
+
+    def _statement(self, select: Select) -> Statement:
+        return self._table.compiler.query(select, len(self.values)).bound(self.values)
 
 
-def having(table: MappedTable, shares: Mapping[Column, Any]) -> Where:
-    """Return the conditions for some values in the key's columns. Raises `Violation`."""
-    where = Where(table)
-    for column, value in shares.items():
-        parameter = where.parameter(column, column.encode_to_find(value))
-        where.conditions.append(f"{where.column(column)} = {parameter}")
-    return where
+def is_null(column: Column, *, holds: bool) -> Expression:
+    """Return the condition that a column is NULL, or its opposite."""
+    return Infix(column.field, "IS" if holds else "IS NOT", Term("NULL"))
+
+
+def lookup(table: MappedTable, key: Sequence[Any]) -> Statement:
+    """Return the query for the row with some values in the key's columns. Raises `Violation`."""
+    pairs = zip(table.key, key, strict=True)
+    return table.lookup.bound([column.encode_to_find(value) for column, value in pairs])
 
 
 def pages(table: MappedTable, shares: Mapping[Column, Any]) -> Iterator[list[Row]]:
@@ -56,12 +75,15 @@ def pages(table: MappedTable, shares: Mapping[Column, Any]) -> Iterator[list[Row
     dialect = table.dialect
     last: Row | None = None
     while True:
-        where = having(table, shares)
-        order = ", ".join(map(where.column, table.key))
+        where = Where(table)
+        for column, value in shares.items():
+            parameter = where.parameter(column, column.encode_to_find(value))
+            where.conditions.append(Infix(where.column(column), "=", parameter))
+        key = [*map(where.column, table.key)]
         if last is not None:
-            start = ", ".join(map(where.parameter, table.key, last))
-            where.conditions.append(f"({order}) > ({start})")
-        [result] = dialect.run([where.statement(table.select, f" ORDER BY {order} LIMIT {PAGE}")])
+            start = map(where.parameter, table.key, last)
+            where.conditions.append(Infix(call("", *key), ">", call("", *start)))
+        [result] = dialect.run([where.rows([*map(Order, key)], PAGE)])
         rows = dialect.rows(result)
         yield rows
         if len(rows) < PAGE:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Iterator, Mapping, Sequence
+from functools import reduce
 from typing import Any, Final, NamedTuple, assert_never
 
 from accordant_runtime.contract import Role
@@ -18,7 +19,8 @@ from accordant_runtime.services.mapping import symbolic
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.layout import MappedTable, Variable
 from accordant_runtime.services.mapping.models import Kind, Misfit
-from accordant_runtime.services.mapping.queries import Where
+from accordant_runtime.services.mapping.queries import Where, is_null
+from accordant_runtime.services.mapping.statements import Expression, Infix, Order, Term
 from accordant_runtime.services.mapping.symbolic import (
     Bound,
     Entries,
@@ -40,13 +42,14 @@ _SIGNS: Final = {
     ">=": operator.ge,
     "!=": operator.ne,
 }
+_OPPOSITES: Final = {"=": "<>", ">=": "<"}
 
 
 class Alternative(NamedTuple):
     """Some matching rows: those `where` conditions hold. Their `order` depends on `sorted_by`."""
 
     where: Where
-    order: str
+    order: Sequence[Order]
     sorted_by: Sequence[Column]
 
 
@@ -113,9 +116,11 @@ class Translator:
             checked.add(column)
             if not (column.is_number or dialect.finds_equal(field)):
                 continue  # a key, whose form is checked when it is read
-            condition = dialect.has_other_form(column.stored, field.kind, column.places)
-            query = f"{self.table.select} WHERE {condition} LIMIT 1"
-            for row in dialect.rows(dialect.run([(query, ())])[0]) if condition else ():
+            if (condition := dialect.has_other_form(field, column.places)) is None:
+                continue
+            where = Where(self.table)
+            where.conditions.append(condition)
+            for row in dialect.rows(dialect.run([where.rows(limit=1)])[0]):
                 try:
                     self.table.read(row, column)
                 except Violation as error:
@@ -141,25 +146,24 @@ class Translator:
         where = Where(self.table)
         where.conditions += [_condition(self.table, where, test) for test in tests]
         if self.index.order == "equality":
-            return Alternative(where, "", ())
+            return Alternative(where, (), ())
         if any(not isinstance(part, Number | int) for part in key):
             raise TypeError("only integers have the same order in SQL")
         sums = [part.terms for part in key if isinstance(part, Number) and part.terms]
         order = [self._order(where, terms, is_last=terms is sums[-1]) for terms in sums]
         columns = [column for terms in sums for column, _ in terms]
-        return Alternative(where, f" ORDER BY {', '.join(order)}" if order else "", columns)
+        return Alternative(where, order, columns)
 
-    def _order(self, where: Where, terms: Terms, *, is_last: bool) -> str:
+    def _order(self, where: Where, terms: Terms, *, is_last: bool) -> Order:
         is_descending = self.index.order == "descending"
-        text = None
-        if symbolic.is_plain(terms):
-            [(column, factor)] = terms
-            is_descending ^= factor < 0
-            text = where.column(column)
-            # Values that the spec finds equal may differ in the column. The next part must decide.
-            if not is_last:
-                text = self.table.dialect.sorted(column.stored, column.field.kind, column.places)
-        return f"{text or _sum(self.table, terms)}{' DESC' if is_descending else ''}"
+        if not symbolic.is_plain(terms):
+            return Order(_sum(self.table, terms), is_descending)
+        [(column, factor)] = terms
+        key = where.column(column)
+        # Values that the spec finds equal may differ in the column. The next part must decide.
+        if not is_last:
+            key = self.table.dialect.sorted(column.field, column.places)
+        return Order(key, is_descending != (factor < 0))
 
 
 def translator(
@@ -177,46 +181,48 @@ def translator(
         return None
 
 
-def _condition(table: MappedTable, where: Where, test: Test) -> str:
+def _condition(table: MappedTable, where: Where, test: Test) -> Expression:
     match test:
         case IsNull(column, holds):
-            return f"{where.column(column)} IS {'' if holds else 'NOT '}NULL"
+            return is_null(column, holds=holds)
         case Is(column, member):
             # It is a constant of the spec. With a parameter, no partial index could serve.
-            return f"{where.column(column)} = {table.dialect.literal(column.encode(member))}"
+            return Infix(where.column(column), "=", table.dialect.literal(column.encode(member)))
         case Equals(column, value, holds):
             parameter = where.parameter(column, column.encode_to_find(value))
-            return f"{where.column(column)} {'=' if holds else '<>'} {parameter}"
+            return Infix(where.column(column), "=" if holds else "<>", parameter)
         case Bound():
-            text = _bound(table, where, test)
-            return text if test.holds else f"NOT ({text})"
+            return _bound(table, where, test)
         case _:
             assert_never(test)
 
 
-def _bound(table: MappedTable, where: Where, test: Bound) -> str:
+def _bound(table: MappedTable, where: Where, test: Bound) -> Expression:
+    sign = test.sign if test.holds else _OPPOSITES[test.sign]
     if not symbolic.is_plain(test.terms):
-        return f"{_sum(table, test.terms)} {test.sign} {where.parameter(None, str(test.limit))}"
+        return Infix(_sum(table, test.terms), sign, where.parameter(None, str(test.limit)))
     [(column, _)] = test.terms
-    name = where.column(column)
     kind = column.field.kind
 
-    def limit(value: int) -> str:
+    def compared(sign: str, value: int) -> Expression:
         try:
             wire = column.encode(value)
         except Violation:
             raise TypeError("the column has no such value to compare with") from None
-        return where.parameter(column, table.dialect.lower_bound(wire, kind, column.places))
+        limit = where.parameter(column, table.dialect.lower_bound(wire, kind, column.places))
+        return Infix(where.column(column), sign, limit)
 
     may_drift = kind is Kind.DECIMAL and not table.dialect.has_exact_decimals
     if test.sign == "=" and (kind is Kind.TIMESTAMP or may_drift):
-        return f"{name} >= {limit(test.limit)} AND {name} < {limit(test.limit + 1)}"
-    return f"{name} {test.sign} {limit(test.limit)}"
+        if test.holds:
+            return Infix(compared(">=", test.limit), "AND", compared("<", test.limit + 1))
+        return Infix(compared("<", test.limit), "OR", compared(">=", test.limit + 1))
+    return compared(sign, test.limit)
 
 
-def _sum(table: MappedTable, terms: Terms) -> str:
-    number = table.dialect.number
-    return " + ".join(
-        f"({factor}) * {number(column.stored, column.field.kind, column.places)}"
+def _sum(table: MappedTable, terms: Terms) -> Expression:
+    products = (
+        Infix(Term(f"({factor})"), "*", table.dialect.number(column.field, column.places))
         for column, factor in terms
     )
+    return reduce(lambda left, right: Infix(left, "+", right), products)

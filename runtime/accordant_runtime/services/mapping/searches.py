@@ -111,8 +111,7 @@ class MappedSearcher:
 
     def _count(self, query: Query) -> int:
         translator = self._translators[query[0]]
-        head = f"SELECT count(*) FROM {translator.table.stored.sql} AS t"
-        statements = [one.where.statement(head) for one in translator.alternatives(query)]
+        statements = [one.where.count() for one in translator.alternatives(query)]
         count = sum(int(result[0][0]) for result in self._run(translator, statements))
         if changed := self._changed(translator):
             stored = self._stored()
@@ -131,10 +130,7 @@ class MappedSearcher:
         for one in alternatives if kind == "first" else ():
             one.where.leave_out_null(one.sorted_by)  # which the databases sort differently
         statements = [
-            one.where.statement(
-                table.select, f"{one.order if kind == 'first' else ''} LIMIT {limit}"
-            )
-            for one in alternatives
+            one.where.rows(one.order if kind == "first" else (), limit) for one in alternatives
         ]
         found = [row_id for row_id in changed if self._matches(self._code, query, row_id)]
         for one, result in zip(alternatives, self._run(translator, statements), strict=True):

@@ -17,7 +17,8 @@ from typing import Any, Final
 
 from accordant_runtime import threads
 from accordant_runtime.services.mapping.dialect import quoted
-from accordant_runtime.services.mapping.models import Library, Misfit, Model
+from accordant_runtime.services.mapping.library import Library
+from accordant_runtime.services.mapping.models import Misfit, Model
 from accordant_runtime.services.sql.transaction import Failure
 
 _PATIENCE: Final = 10.0

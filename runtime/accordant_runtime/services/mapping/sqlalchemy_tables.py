@@ -4,12 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import enum
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import closing
 from importlib import import_module
 from typing import Any, Final
 
-from accordant_runtime.services.mapping.models import Choice, Convert, Field, Kind, Misfit, Model
+from accordant_runtime.services.mapping.models import Choice, Field, Kind, Misfit, Model
+from accordant_runtime.services.mapping.sqlalchemy_statements import (
+    SQLAlchemyBuilder,
+    same,
+    selected,
+    to_driver,
+)
+from accordant_runtime.services.mapping.statements import Builder
 from accordant_runtime.services.sql.database_urls import as_url, scheme
 
 _sql: Final[Any] = import_module("sqlalchemy")
@@ -39,8 +46,7 @@ class SQLAlchemy:
         options: dict[str, Any] = getattr(database, "get_execution_options", dict)()
         self._schemas = options.get("schema_translate_map") or {}
         driver = "sqlite.pysqlite" if scheme(url) == "sqlite" else "postgresql.psycopg"
-        # In this style, a `%` in an expression is not doubled.
-        self._dialect = import_module(f"sqlalchemy.dialects.{driver}").dialect(paramstyle="named")
+        self._dialect = import_module(f"sqlalchemy.dialects.{driver}").dialect(paramstyle="format")
 
     def describe(self, model: Any) -> Model:
         """Return what a model says about its table. Raises `Misfit`."""
@@ -59,6 +65,10 @@ class SQLAlchemy:
             primary_key=[names[by_column[column]] for column in table.primary_key],
             decodes_json=True,
         )
+
+    def builder(self, schema: str | None, table: str, columns: Iterable[str]) -> Builder:
+        """Return what builds the statements on a table, given its names in the catalog."""
+        return SQLAlchemyBuilder(self._dialect, self._schemas, schema, table, columns)
 
     def field_name(self, model: Any, attribute: object) -> str | None:
         """Return the name of an attribute such as `Product.sku`; None if it is not the model's."""
@@ -88,54 +98,45 @@ class SQLAlchemy:
     def _field(self, column: Any, mapper: Any) -> Field:
         dialect = self._dialect
         type_ = column.type.dialect_impl(dialect)
-        to_driver: Convert = type_.bind_processor(dialect) or _same
-        base = type_
+        # An expression may give the parameter and the result other types, which then convert them.
+        read = selected(column, dialect)
+        read_type = read.type.dialect_impl(dialect)
+        writes_in_sql = type_.bind_expression(_sql.bindparam("value", type_=type_)) is not None
+        convert = to_driver(self._parameter_type(column) if writes_in_sql else type_, dialect)
+        uses_sql = writes_in_sql or read is not column
+        base = type_ if isinstance(read_type, _sql.types.NullType) else read_type
         while isinstance(base, _sql.TypeDecorator):
             base = base.impl
         set_by_mapper = _set_by_mapper(column, mapper)
         default = set_by_mapper or _default(column.default)
         is_sequence = getattr(column.default, "is_sequence", False) and dialect.supports_sequences
+        is_computed = getattr(column.default, "is_clause_element", False) or (
+            is_sequence and not column.default.optional
+        )
         # It reads a text from several forms, like a custom type.
         is_spelled = isinstance(base, _sql.Uuid) and not base.as_uuid and dialect.name == "sqlite"
-        expressions = (
-            type_.bind_expression(_sql.bindparam("value")),
-            type_.column_expression(column),
-        )
         return Field(
             column=str(column.name),
+            source=column,
             kind=_kind(base),
-            to_driver=to_driver,
-            from_driver=lambda code: type_.result_processor(dialect, code) or _same,
-            is_custom=base is not type_ or _converts_itself(type_) or is_spelled,
+            to_driver=convert,
+            from_driver=lambda code: read_type.result_processor(dialect, code) or same,
+            is_custom=uses_sql or base is not type_ or _converts_itself(type_) or is_spelled,
             is_automatic=column is column.table.autoincrement_column or is_sequence,
-            uses_sql=any(one is not None for one in expressions),
+            uses_sql=uses_sql,
             is_required=column is getattr(mapper, "polymorphic_on", None),
             choices=_choices(column.type),
-            default=None if default is None else lambda: to_driver(default()),
-            default_sql=None if set_by_mapper else self._default_sql(column),
+            default=None if default is None else lambda: convert(default()),
+            has_sql_default=is_computed and not set_by_mapper,
         )
 
-    def _default_sql(self, column: Any) -> str | None:
-        default = column.default
-        if default is not None and default.is_sequence and self._dialect.supports_sequences:
-            expression = None if default.optional else default.next_value()
-        else:
-            expression = default.arg if getattr(default, "is_clause_element", False) else None
-        if expression is None:
-            return None
-        try:
-            compiled = expression.compile(
-                dialect=self._dialect,
-                compile_kwargs={"literal_binds": True},
-                schema_translate_map=self._schemas or None,
-                render_schema_translate=bool(self._schemas),
-            )
-            return str(compiled)
-        except _sql.exc.SQLAlchemyError:
-            raise Misfit(
-                f"the default of {column} cannot be written as plain SQL; give the column a "
-                "`server_default` or a function as its default"
-            ) from None
+    def _parameter_type(self, column: Any) -> Any:
+        """Return the type that a value has inside the `bind_expression` of a column."""
+        value = object()
+        compiled = _sql.bindparam(None, value, type_=column.type).compile(dialect=self._dialect)
+        return next(
+            (one.type for one in compiled.binds.values() if one.value is value), column.type
+        )
 
 
 def _table(model: Any) -> Any:
@@ -187,7 +188,3 @@ def _default(default: Any) -> Callable[[], object] | None:
     if getattr(default, "is_callable", False):
         return lambda: default.arg(None)  # there is no context, since SQLAlchemy runs no statement
     return (lambda: default.arg) if getattr(default, "is_scalar", False) else None
-
-
-def _same(value: object) -> object:
-    return value

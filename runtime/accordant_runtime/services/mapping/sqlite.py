@@ -14,12 +14,12 @@ import math
 import re
 from collections.abc import Sequence
 from decimal import Decimal
+from functools import reduce
 from itertools import groupby
 from typing import Any, Final, cast
 
 from accordant_runtime.services.mapping.conversions import Unfit
 from accordant_runtime.services.mapping.dialect import (
-    Action,
     Batch,
     Expected,
     Reference,
@@ -28,18 +28,15 @@ from accordant_runtime.services.mapping.dialect import (
     Step,
     StoredColumn,
     StoredTable,
+    Use,
     Wire,
+    Written,
     not_as_written,
-    quoted,
+    reason_of,
 )
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
-from accordant_runtime.services.sql.transaction import (
-    Failure,
-    Result,
-    Statement,
-    Unusable,
-    Violation,
-)
+from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
+from accordant_runtime.services.sql.transaction import Failure, Result, Statement, Violation
 
 _TABLE: Final = "SELECT name, type, sql FROM sqlite_master WHERE name = ? COLLATE NOCASE"
 _COLUMNS: Final = 'SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?)'
@@ -131,7 +128,9 @@ class SQLite:
         linked = (one for one in columns if one in referring or one.lower() in referenced)
         return StoredTable(
             name=name,
-            sql=quoted(name.lower()),
+            sql=_folded(name),
+            schema=None,
+            own_name=name,
             columns=columns,
             unique=unique,
             indexed=frozenset(indexed),
@@ -142,13 +141,18 @@ class SQLite:
             resolves_conflicts=_mentions(definition, "CONFLICT"),
         )
 
+    def as_read(self, column: StoredColumn, query: Statement) -> StoredColumn:
+        """Return a column as it is, once the query that converts it has run."""
+        self.run([query])
+        return column
+
     def references(self) -> list[Reference]:
         """Return the foreign keys that change rows by themselves, with one column each."""
         return [
             Reference(
-                quoted(table.lower()),
+                _folded(table),
                 [column],
-                quoted(target.lower()),
+                _folded(target),
                 [referenced] if referenced else self._primary_key(target),
                 deletes=on_delete == "CASCADE",
                 resets=on_delete in _RESETS,
@@ -184,27 +188,31 @@ class SQLite:
         """Return some forms as they are, since `store` compares the rows with them."""
         return values
 
-    def selected(self, column: StoredColumn) -> str:
-        """Return the SQL by which a query returns a column."""
-        return f"t.{quoted(column.name)}"
+    def selected(self, field: Field) -> Expression:
+        """Return a column as it is."""
+        return field
 
     def rows(self, result: Result) -> list[Row]:
         """Return the rows of a query as they are."""
         return cast(list[Row], result)
 
-    def compared(self, column: StoredColumn) -> str:
-        """Return the SQL for a column in a comparison or an order."""
-        return f"{self.selected(column)} COLLATE BINARY"
+    def compared(self, field: Field) -> Expression:
+        """Return a column for a comparison or an order."""
+        return Infix(field, "COLLATE", Term("BINARY"))
 
-    def parameter(self, position: int, column: StoredColumn | None) -> str:
-        """Return the SQL for a parameter."""
-        return f"?{position}"
+    def cast_of(self, value: object, column: StoredColumn | None) -> str:
+        """Return nothing, since a parameter has the type of its value."""
+        return ""
 
-    def literal(self, value: Wire) -> str:
-        """Return the SQL for a constant."""
+    def parameter(self, position: int, cast: str, use: Use) -> Term:
+        """Return a parameter."""
+        return Term(f"?{position}")
+
+    def literal(self, value: Wire) -> Term:
+        """Return a constant."""
         if isinstance(value, bytes):
-            return f"x'{value.hex()}'"
-        return "'" + value.replace("'", "''") + "'" if isinstance(value, str) else repr(value)
+            return Term(f"x'{value.hex()}'")
+        return Term("'" + value.replace("'", "''") + "'" if isinstance(value, str) else repr(value))
 
     def lower_bound(self, value: Wire, kind: Kind, places: int) -> Wire:
         """Return a timestamp without trailing zeros, or a decimal less half a unit.
@@ -234,32 +242,45 @@ class SQLite:
         if kind is Kind.DECIMAL and not _is_near(value, found, places):
             raise Unfit("has more digits than the model reads; round it")
 
-    def has_other_form(self, column: StoredColumn, kind: Kind, places: int) -> str | None:
-        """Return the SQL that is true of such a form, or None if a column cannot have one."""
-        name = self.compared(column)
+    def has_other_form(self, field: Field, places: int) -> Expression | None:
+        """Return what is true of such a form, or None if a column cannot have one."""
+        kind = field.kind
+        if kind is Kind.INTEGER:
+            return Infix(call("typeof", field), "NOT IN", Term("('integer', 'null')"))
         if kind is Kind.BOOLEAN:
-            return f"{name} NOT IN (0, 1)"
+            return Infix(field, "NOT IN", Term("(0, 1)"))
         if kind is Kind.TIMESTAMP:
             seconds = "dddd-dd-dd dd:dd:dd"
             forms = (seconds, *(f"{seconds}.{'d' * digits}" for digits in (6, 3, 4, 5)))
-            return " AND ".join(f"{name} NOT GLOB '{one.replace('d', '[0-9]')}'" for one in forms)
+            patterns = (self.literal(one.replace("d", "[0-9]")) for one in forms)
+            tests = (Infix(field, "NOT GLOB", pattern) for pattern in patterns)
+            return reduce(lambda left, right: Infix(left, "AND", right), tests)
         if kind is Kind.UUID:
-            return f"{name} NOT GLOB '{'[0-9a-f]' * 32}'"
+            return Infix(field, "NOT GLOB", self.literal("[0-9a-f]" * 32))
         if kind is Kind.DECIMAL:
-            units = f"{name} * 1e{places}"
-            return f"typeof({name}) IN ('text', 'blob') OR abs({units} - round({units})) > 0.03"
+            units = Infix(field, "*", Term(f"1e{places}"))
+            drift = call("abs", Infix(units, "-", call("round", units)))
+            is_no_number = Infix(call("typeof", field), "IN", Term("('text', 'blob')"))
+            return Infix(is_no_number, "OR", Infix(drift, ">", Term("0.03")))
         return None
 
-    def number(self, column: StoredColumn, kind: Kind, places: int) -> str:
+    def number(self, field: Field, places: int) -> Expression:
         """Raise an error; see `has_exact_sums`."""
         raise ValueError("SQLite has no exact sums")
 
-    def sorted(self, column: StoredColumn, kind: Kind, places: int) -> str:
-        """Return SQL that sorts as the spec's integer in a column does, with the same ties."""
-        name = self.selected(column)
-        if kind is Kind.TIMESTAMP:
-            return f"substr({name} || '.000', 1, length('2000-01-01 00:00:00.000'))"
-        return f"round({name} * 1e{places})" if kind is Kind.DECIMAL else self.compared(column)
+    def sorted(self, field: Field, places: int) -> Expression:
+        """Return what sorts as the spec's integer in a column does, with the same ties."""
+        if field.kind is Kind.TIMESTAMP:
+            length = self.literal(len("2000-01-01 00:00:00.000"))
+            return call("substr", Infix(field, "||", Term("'.000'")), Term("1"), length)
+        if field.kind is Kind.DECIMAL:
+            return call("round", Infix(field, "*", Term(f"1e{places}")))
+        return self.compared(field)
+
+    def explain(self, batch: Batch) -> None:
+        """Have SQLite plan an update of one column. Raises `Failure` if it cannot run."""
+        text, values = batch.statement.bound([None for _ in range(len(batch.key) + 1)])
+        self.run([(f"EXPLAIN {text}", values)])
 
     def store(self, steps: Sequence[Step], *, waits: bool) -> list[Statement]:
         """Write rows, and compare the tables with them. Raises `Violation`."""
@@ -271,49 +292,50 @@ class SQLite:
     def _write(self, batches: Sequence[Batch]) -> None:
         """An error in a trigger or a check, such as malformed JSON, must not stop the node."""
         try:
-            self.run([statement for batch in batches for statement in self._writing(batch)])
+            self.run([statement for batch in batches for statement in _writing(batch)])
         except Failure as error:
-            if error.is_about_data or (isinstance(error, Unusable) and error.is_about_statement):
-                reason = str(error).rpartition("; ")[0] or str(error)  # without advice on the file
-                raise Violation("a column or a trigger has refused a row", reason) from None
+            if error.is_about_data or error.is_about_statement:
+                raise Violation(
+                    "a column or a trigger has refused a row", reason_of(error)
+                ) from None
             raise
 
     def _compare(self, expected: Sequence[Expected]) -> None:
-        for table, key, columns, rows, gone in expected:
-            selected = ", ".join(map(self.selected, (*key, *columns)))
-            query = f"SELECT {selected} FROM {table.sql} AS t WHERE {self._has_key(key)}"
-            if any(self._query(query, *one) for one in gone):
-                raise Violation(not_as_written(table.name))
-            for row in rows:
-                found = self._query(query, *row[: len(key)])
-                if not found:
-                    raise Violation(not_as_written(table.name))
-                for column, stored, written in zip((*key, *columns), found[0], row, strict=True):
-                    if stored != written:
-                        raise Violation(not_as_written(column.label))
+        for one in expected:
+            for row in one.rows:
+                found = self._query(one.query.text, *one.parameters(row))
+                if bool(found) == one.are_gone:
+                    raise Violation(not_as_written(one.table.name))
+                if found:
+                    _compare_row(one.columns, found[0], row)
 
-    def _has_key(self, key: Sequence[StoredColumn]) -> str:
-        return " AND ".join(f"{self.compared(one)} = ?{at}" for at, one in enumerate(key, 1))
 
-    def _writing(self, batch: Batch) -> list[Statement]:
-        """`OR ABORT` overrides a table's `ON CONFLICT REPLACE`, which would delete other rows.
+def _compare_row(columns: Sequence[Written], found: Row, row: Row) -> None:
+    """A column may turn 1 into 1.0, which is equal, but is not the same to every field."""
+    for column, stored, written in zip(columns, found, row, strict=True):
+        is_alike = type(stored) is type(written) or column.have_one_value(stored, written)
+        if stored != written or not is_alike:
+            raise Violation(not_as_written(column.stored.label))
 
-        But it also overrides the clauses in triggers, so no other table gets it.
-        """
-        policy = " OR ABORT" if batch.table.resolves_conflicts else ""
-        table = batch.table.sql
-        everything = enumerate((*batch.key, *batch.columns), 1)
-        values = {column.name: f"?{at}" for at, column in everything}
-        if batch.action is Action.INSERT:
-            values |= {name: f"({text})" for name, text in batch.expressions.items()}
-            names = ", ".join(map(quoted, values))
-            text = f"INSERT{policy} INTO {table} ({names}) VALUES ({', '.join(values.values())})"
-            return [(text, [list(column) for column in zip(*batch.rows, strict=True)])]
-        text = f"DELETE FROM {table} AS t"
-        if batch.action is Action.UPDATE:
-            changes = ", ".join(f"{quoted(one.name)} = {values[one.name]}" for one in batch.columns)
-            text = f"UPDATE{policy} {table} AS t SET {changes}"
-        return [(f"{text} WHERE {self._has_key(batch.key)}", row) for row in batch.rows]
+
+def _writing(batch: Batch) -> list[Statement]:
+    """`OR ABORT` overrides a table's `ON CONFLICT REPLACE`, which would delete other rows.
+
+    But it also overrides the clauses in triggers, so no other table gets it. Django has no such
+    clause, so it is added here.
+    """
+    text = batch.statement.text
+    if batch.table.resolves_conflicts and batch.use is not Use.DELETE:
+        text = text.replace(" ", " OR ABORT ", 1)
+    rows = [*map(batch.statement.values, batch.rows)]
+    if batch.use is Use.INSERT:  # the connection takes its values by column
+        return [(text, [list(column) for column in zip(*rows, strict=True)])]
+    return [(text, row) for row in rows]
+
+
+def _folded(name: str) -> str:
+    """SQLite ignores the case of ASCII letters, and of no others."""
+    return name.encode().lower().decode()
 
 
 def _is_near(value: Wire, found: Decimal, places: int) -> bool:

@@ -38,7 +38,8 @@ class MappedTransaction(Transaction):
     def row(self, table: MappedTable, row_id: RowId) -> Row | None:
         """Return a row as it was when the transaction began. Raises `Violation`."""
         if row_id not in self._rows[table]:
-            self._keep_found(table, row_id, self._database.run([_lookup(table, row_id)])[0])
+            [result] = self._database.run([queries.lookup(table, row_id)])
+            self._keep_found(table, row_id, result)
         return self._rows[table][row_id]
 
     def keep(self, table: MappedTable, row: Row) -> RowId:
@@ -87,7 +88,7 @@ class MappedTransaction(Transaction):
                 at = variable.table, variable.row_id(read.keys)
                 if at not in lookups and at[1] not in self._rows[variable.table]:
                     with suppress(Violation):  # it counts only if the operation uses that key
-                        lookups[at] = _lookup(*at)
+                        lookups[at] = queries.lookup(*at)
         results = super().read(own, [*first, *lookups.values()])
         for (table, row_id), result in zip(lookups, results[len(first) :], strict=True):
             with suppress(Violation):
@@ -104,7 +105,3 @@ class MappedTransaction(Transaction):
                 table.described(row_id),
             )
         self._rows[table][row_id] = row
-
-
-def _lookup(table: MappedTable, row_id: RowId) -> Statement:
-    return queries.having(table, dict(zip(table.key, row_id, strict=True))).statement(table.select)

@@ -42,12 +42,16 @@ class Scan(NamedTuple):
 
 @dataclass
 class Usage:
-    """The `initial` entries of maps, and the operations that plainly add or remove, by variable."""
+    """The `initial` entries of maps, and the operations that plainly add or remove, by variable.
+
+    `fills` has each operation and map where the one plainly gives a value to a key without any.
+    """
 
     initial: dict[str, Any] = field(default_factory=dict)
     scans: list[Scan] = field(default_factory=list)
     adds: dict[str, str] = field(default_factory=dict)
     removes: dict[str, str] = field(default_factory=dict)
+    fills: set[tuple[str, str]] = field(default_factory=set)
 
 
 def usage_of(declaration: Declaration) -> Usage:
@@ -67,6 +71,7 @@ def usage_of(declaration: Declaration) -> Usage:
         if site.service == declaration.name:
             for attribute in _attributes(by_request[site.runs.__name__], methods):
                 reader.note(site.operation, attribute)
+    reader.usage.fills |= reader.assigned - reader.read
     return reader.usage
 
 
@@ -99,8 +104,12 @@ def _attributes(
 
 
 class _Reader:
+    """It also notes which variables each operation has `read`, and has `assigned` a value in."""
+
     def __init__(self, declaration: Declaration, class_: ast.ClassDef) -> None:
         self.usage = Usage()
+        self.read: set[tuple[str, str]] = set()
+        self.assigned: set[tuple[str, str]] = set()
         self._declaration = declaration
         self._code = declaration.code()
         self._variables = {attribute: name for name, attribute in self._code.VARIABLES.items()}
@@ -123,6 +132,10 @@ class _Reader:
             keys += 1
             if method == "get" and not isinstance(shape, MapShape | SetShape):
                 self._note_initial(name, entry)
+        if isinstance(node, ast.Subscript):  # only an assignment uses one
+            self._note_assignment(operation, name, node)
+        else:
+            self.read.add((operation, name))
         method = self._method_of(node)
         if not isinstance(shape, MapShape | SetShape):
             return
@@ -151,6 +164,27 @@ class _Reader:
         # It is a constant of the spec, so it can mention only the module and the cluster.
         names = {**vars(self._declaration.module), "self": self._code}
         self.usage.initial[name] = eval(ast.unparse(default), names)
+
+    def _note_assignment(self, operation: str, name: str, entry: ast.Subscript) -> None:
+        statement = self._parents[entry]
+        if isinstance(statement, ast.Assign) and ast.unparse(statement.value) != "None":
+            self.assigned.add((operation, name))
+            lookup = f"{ast.unparse(entry.value)}.get({ast.unparse(entry.slice)})"
+            if self._is_none_at(statement, lookup):
+                self.usage.fills.add((operation, name))
+
+    def _is_none_at(self, node: ast.AST, lookup: str) -> bool:
+        """Whether a node is in a branch that is taken only if a lookup has found nothing."""
+        while (parent := self._parents[node]) is not None:
+            if isinstance(parent, ast.If):
+                holds = node in parent.body
+                test = parent.test
+                is_split = isinstance(test, ast.BoolOp) and isinstance(test.op, ast.And) == holds
+                parts = ast.iter_child_nodes(test) if is_split else [test]
+                if f"{lookup} {'is' if holds else 'is not'} None" in map(ast.unparse, parts):
+                    return True
+            node = parent
+        return False
 
     def _is_tested(self, node: ast.AST) -> bool:
         """Whether a set is only asked for some elements, as by `x in s` or `{x} - s`."""

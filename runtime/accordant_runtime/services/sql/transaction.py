@@ -49,10 +49,12 @@ SQL: Final = {
 class Failure(Exception):
     """The database has failed, or cannot be reached. The message has no password.
 
-    It `is_about_data` if a value that a statement was given or has read is the cause.
+    It `is_about_data` if a value that a statement was given or has read is the cause. If it
+    `is_about_statement`, the database is intact, but cannot run that text.
     """
 
     is_about_data = False
+    is_about_statement = False
 
 
 class Conflict(Failure):
@@ -60,9 +62,7 @@ class Conflict(Failure):
 
 
 class Unusable(Failure):
-    """Trying again will not help. If it `is_about_statement`, the database itself is intact."""
-
-    is_about_statement = False
+    """Trying again will not help."""
 
 
 class Unreadable(Unusable):
