@@ -15,6 +15,7 @@ from textwrap import fill
 from typing import Any, NoReturn
 
 from accordant_runtime.node_command.options import DESCRIPTION, add_options
+from accordant_runtime.products.table import PRODUCTS
 
 from accordant import library
 from accordant.command.arguments import Parser, Version
@@ -23,7 +24,6 @@ from accordant.command.operating.cluster_options import (
     add_torture,
     override_options,
 )
-from accordant.command.operating.members_options import add_members
 from accordant.errors import UsageError
 from accordant.options import settings
 
@@ -33,6 +33,7 @@ _GROUPS = {
     "write specs": "check fmt step show export",
     "model check and prove": "coverage explore infer check-proof validate",
     "operate": "cluster members state audit indexes certs",
+    "products": " ".join(PRODUCTS),
     "test real systems": "torture check-trace check-history check-adapter",
 }
 """The commands in the order of the help. The others are listed as tools."""
@@ -73,8 +74,11 @@ def lazily(module: str, function: str = "run") -> Callable[[argparse.Namespace],
 
 
 @cache
-def command_line() -> argparse.ArgumentParser:
-    """Return the parser of the whole command line. Callers share it, and must not change it."""
+def command_line(*, with_products: bool = True) -> argparse.ArgumentParser:
+    """Return the parser of the whole command line. Callers share it, and must not change it.
+
+    Without `with_products`, it only lists the runtime's commands, and loads none of them.
+    """
     parser = _Overview(
         prog="accordant",
         description=(
@@ -93,7 +97,6 @@ def command_line() -> argparse.ArgumentParser:
     _node_options(commands)
     _state_options(commands)
     _indexes_options(commands)
-    _certs_options(commands)
     _format_options(commands)
     _explain_options(commands)
     _cache_options(commands)
@@ -101,8 +104,12 @@ def command_line() -> argparse.ArgumentParser:
     _mcp_options(commands)
     _bundled_options(commands)
     add_cluster(commands, lazily("operating.cluster"))
-    add_members(commands, lazily("operating.members"))
     add_torture(commands, lazily("operating.torture"))
+    for name, product in PRODUCTS.items():
+        command = commands.add_parser(name, help=product.summary)
+        command.set_defaults(run=product.run)
+        if with_products:
+            product.add_options(command)
     return parser
 
 
@@ -382,36 +389,6 @@ def _service_arguments(parser: Parser) -> None:
     parser.add_argument("module", type=library.module, metavar="MODULE")
     parser.add_argument("service", metavar="SERVICE")
     parser.add_argument("place", metavar="URL", help="the URL at which the nodes use the service")
-
-
-def _certs_options(commands: argparse._SubParsersAction[Parser]) -> None:
-    parser = commands.add_parser(
-        "certs",
-        help="create TLS certificates for nodes and clients",
-        description="Create TLS certificates. Only `renew` replaces existing files.",
-    )
-    kinds = parser.add_subparsers(required=True, metavar="WHAT", dest="what", parser_class=Parser)
-    for what, text, several in (
-        ("init", "create a certificate authority (CA): ca.pem and ca-key.pem", None),
-        ("node", "create node certificates, signed by the CA", "NODE"),
-        ("client", "create client certificates, signed by the CA", "CLIENT"),
-        ("admin", "create administrator certificates, signed by the CA", "ADMIN"),
-        ("renew", "extend certificates, keeping their keys; `ca` names the CA", "NAME"),
-    ):
-        kind = kinds.add_parser(what, help=text, description=text[0].upper() + text[1:] + ".")
-        kind.add_argument("directory", type=Path, metavar="DIRECTORY")
-        if several is not None:
-            kind.add_argument("names", nargs="+", metavar=several)
-        if what == "node":
-            kind.add_argument(
-                "--host",
-                action="append",
-                default=[],
-                metavar="HOST",
-                help="a host name or address that clients connect to (default: loopback)",
-            )
-        kind.count("--days", "validity period in days (default 3650)", 3650)
-    parser.set_defaults(run=lazily("operating.certs"))
 
 
 def _init_options(commands: argparse._SubParsersAction[Parser]) -> None:
