@@ -122,7 +122,7 @@ class SQLAlchemy:
             to_driver=convert,
             from_driver=lambda code: read_type.result_processor(dialect, code) or same,
             is_custom=uses_sql or base is not type_ or _converts_itself(type_) or is_spelled,
-            is_automatic=column is column.table.autoincrement_column or is_sequence,
+            is_automatic=column is _numbered(column.table) or is_sequence,
             uses_sql=uses_sql,
             is_required=column is getattr(mapper, "polymorphic_on", None),
             choices=_choices(column.type),
@@ -150,6 +150,12 @@ def _table(model: Any) -> Any:
     if not isinstance(table, _sql.Table):
         raise Misfit("the first argument of `Rows` must be a `Table`, or a class that has one")
     return table
+
+
+def _numbered(table: Any) -> Any:
+    """Before SQLAlchemy 2.0.4, this has only a private name."""
+    is_public = hasattr(table, "autoincrement_column")
+    return table.autoincrement_column if is_public else table._autoincrement_column
 
 
 def _kind(type_: Any) -> Kind:
