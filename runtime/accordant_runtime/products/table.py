@@ -65,6 +65,11 @@ PRODUCTS: Final = {
         "accordant_runtime.cluster.command.certs_options",
         "accordant_runtime.cluster.command.certs",
     ),
+    "mapreduce": Product(
+        "run your own map and reduce over files, here or on Dask",
+        "accordant_runtime.mapreduce.options",
+        "accordant_runtime.mapreduce.command",
+    ),
 }
 
 PARTIAL: Final = {
