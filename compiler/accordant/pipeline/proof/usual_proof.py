@@ -9,15 +9,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from functools import cached_property
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from accordant.cache import key_of
 from accordant.deadline import Deadline, OutOfTime, time_left
 from accordant.diagnostics import SpecError
-from accordant.inference.liveness.usual.outline import StepPrinter, found_step
 from accordant.inference.liveness.usual.queue import Queue, keyed_variables
-from accordant.inference.liveness.usual.search import Argument, Failure, Search
 from accordant.inference.liveness.usual.tables import Tables
 from accordant.model.added_steps import FoundStep
 from accordant.model.liveness.found_steps import with_found_steps
@@ -26,6 +25,9 @@ from accordant.model.system import Axiom, Eventuality, Model
 from accordant.model.term import conjunction
 from accordant.pipeline.proof.liveness_proof import Tools, prove_as_it_is
 from accordant.verdict import LivenessProof, OutlineStep
+
+if TYPE_CHECKING:
+    from accordant.inference.liveness.usual.search import Argument
 
 _SEARCH_SHARE = 0.5
 """Of the time that is left, so much may go into the search."""
@@ -69,6 +71,8 @@ class UsualProof:
     def search(self) -> Argument | None:
         """Return the steps of a proof or of an outline, unless the claim is about no queue."""
         if self._argument is None and self._queue is not None:
+            from accordant.inference.liveness.usual.search import Search
+
             deadline = Deadline(_SEARCH_SHARE * time_left()).after_work(self._work)
             search = Search(
                 self._model, self._claim, self._facts, self._tables, self._queue, deadline
@@ -91,7 +95,13 @@ class UsualProof:
         argument = self.search()
         if argument is None or not argument.is_complete:
             return None
-        steps = tuple(found_step(guess, self._tables) for guess in argument.steps)
+        from accordant.inference.liveness.usual.outline import found_step
+
+        try:
+            steps = tuple(found_step(guess, self._tables) for guess in argument.steps)
+            with_found_steps(self._model, self._claim, steps)
+        except ValueError:  # a step has a sum or a quotient, which only a written proof can have
+            return None
         proof = self._checked(steps, tools, unproved)
         if not proof.obligations:
             self._note_failure(argument, proof)
@@ -112,6 +122,8 @@ class UsualProof:
 
     def _note_failure(self, argument: Argument, proof: LivenessProof) -> None:
         """Mark the step that the prover does not confirm."""
+        from accordant.inference.liveness.usual.oracle import Failure
+
         self._argument = argument._replace(is_complete=False)
         for number, guess in enumerate(argument.steps, 1):
             if proof.failed and proof.failed.obligation.name == step_name(self._claim, number):
@@ -123,6 +135,8 @@ class UsualProof:
         """The steps that a user would write, as far as the search has come."""
         if (argument := self._argument) is None:
             return ()
+        from accordant.inference.liveness.usual.outline import StepPrinter
+
         printer = StepPrinter(self._model, self._claim, self._tables)
         steps = []
         for guess in argument.steps:

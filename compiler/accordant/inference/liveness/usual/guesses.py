@@ -43,7 +43,8 @@ class Guess(Struct, frozen=True, cache_hash=True):
     The `variables` of a `never` are those of its `exists`. A guess is tried only once the one that
     it `needs` holds. `edge` is the value of the last variable that leaves a counter's set next.
     A guess that `is_usual` belongs in an outline even if it fails. One that `is_implicit` need not
-    be written, since `verify` adds it to a written proof.
+    be written, since `verify` adds it to a written proof. One that `is_auxiliary` serves only the
+    guess that needs it.
     """
 
     kind: Literal["inductive", "meanwhile", "choose", "always", "shrinks", "never", "every"]
@@ -54,6 +55,7 @@ class Guess(Struct, frozen=True, cache_hash=True):
     name: str = ""
     is_usual: bool = False
     is_implicit: bool = False
+    is_auxiliary: bool = False
 
     @property
     def is_plain(self) -> bool:
@@ -221,7 +223,7 @@ class Guesses:
             scope = conjunction((unfinished, ahead))
             settles = Guess("shrinks", (self._item,), scope)
             yield settles
-            yield from (replace(one, needs=settles) for one in self._sets_within(scope))
+            yield from self._sets_within(scope, settles)
             yield from self._holders(scope, settles)
             if not self._claim.stable:  # a call is sure to be answered only if its item is fixed
                 yield from self._holders(negation(scope), settles)
@@ -231,13 +233,23 @@ class Guesses:
                 yield Guess("shrinks", wait.row, conjunction((wait.waits, wait.answered, outcome)))
         yield from () if self._claim.stable else self._delayed_calls(subject)
 
-    def _sets_within(self, scope: Term) -> Iterator[Guess]:
+    def _sets_within(self, scope: Term, needs: Guess | None = None) -> Iterator[Guess]:
+        """Yield that the counters and statuses of some items settle.
+
+        Solvers seldom find the right instance of a set of pairs of an item and a number. So a
+        second step restates it with the counter's own value, which they can match.
+        """
         queue = self._queue
         for count in queue.counts:
-            yield self._counting(count, (self._item,), scope)
+            left = self._counting(count, (self._item,), scope)
+            left = replace(left, needs=needs, is_auxiliary=True)
+            yield left
+            stands = equal(count.value, left.variables[-1]), _has_room(count)
+            formula = conjunction((scope, self._tables.guarded(conjunction(stands))))
+            yield Guess("shrinks", left.variables, formula, left, count.value)
         for state in (*self._statuses, *queue.sets):
             if (formula := conjunction((scope, state))) != scope:
-                yield Guess("shrinks", (self._item,), formula)
+                yield Guess("shrinks", (self._item,), formula, needs)
 
     def _counting(self, count: Count, variables: tuple[Var, ...], scope: Term) -> Guess:
         """Return that the values between a counter and its bound become fewer."""
@@ -287,7 +299,9 @@ class Guesses:
                 has_run = conjunction((wait.waits, wait.answered))
                 cases = (conjunction((has_run, one)) for one in wait.outcomes(self._model))
                 guesses += (Guess("every", wait.row, one) for one in (wait.waits, has_run, *cases))
-        yield from (replace(guess, kind="every", name=task) for guess in guesses)
+        for guess in guesses:
+            needs = guess.needs and replace(guess.needs, kind="every", name=task)
+            yield replace(guess, kind="every", name=task, needs=needs)
 
     def undisturbed(self) -> Iterator[Guess]:
         """Yield that tasks take turns, so that an item stays as its holder has found it."""
@@ -306,12 +320,13 @@ class Guesses:
 
     def _copies(self, wait: Wait) -> Iterator[Term]:
         """Yield that a task has a value of its item, such as the token of its lock."""
-        for cell in self._queue.cells:
+        guarded = self._tables.guarded
+        for cell, is_present in self._queue.cells.items():
             value = Var("a value", cell.sort)
             for has in wait.having((*wait.locals, *wait.answer), value):
-                yield self._tables.guarded(instantiate(has, {value: cell}))
+                yield guarded(conjunction((is_present, instantiate(has, {value: cell}))))
             if cell.sort == wait.row[0].sort:
-                yield self._tables.guarded(equal(cell, wait.row[0]))
+                yield guarded(conjunction((is_present, equal(cell, wait.row[0]))))
 
     def _turns(self) -> Iterator[Term]:
         """Yield for each pair of tasks that no two instances of them are in a call at once."""

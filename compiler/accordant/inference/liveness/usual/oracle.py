@@ -295,7 +295,8 @@ class Oracle:
     def _shown(
         self, guess: Guess, transition: _Transition, goal: Formula, known: Sequence[Guess]
     ) -> Core | None:
-        usable = [*self._proved, *known]
+        restates = guess.needs is not None and guess.needs.is_auxiliary
+        usable = [*self._proved, *(one for one in known if restates or not one.is_auxiliary)]
         if guess.kind != "inductive":
             usable.append(self._due)
         if guess.kind not in ("inductive", "meanwhile"):

@@ -14,7 +14,7 @@ from accordant.model.added_steps import FoundStep
 from accordant.model.formulas.forms import numbered, rename
 from accordant.model.layout import Leaf, Product, leaves
 from accordant.model.system import Eventuality, Model, TimerLayout
-from accordant.model.term import INT, Symbol, Term, Var, exists
+from accordant.model.term import INT, Symbol, Term, Var, exists, free_variables
 from accordant.model.term_json import to_json
 
 
@@ -42,8 +42,10 @@ class StepPrinter(FormulaPrinter):
         self._kept = {*self._register_tables()}
         for timer in model.timers:
             self._atoms[timer.armed] = partial(self._armed, timer)
-        written = [name for name, columns in claim.names for _ in range(columns)]
-        self._names = dict(zip(claim.variables, written, strict=True))
+        written = [(name, columns) for name, columns in claim.names for _ in range(columns)]
+        pairs = zip(claim.variables, written, strict=True)
+        self._names = {variable: name for variable, (name, columns) in pairs if columns == 1}
+        self.reserved = self.reserved.union(name for name, _ in claim.names)
 
     def _register_tables(self) -> Iterator[Symbol]:
         """Yield the symbols that a spec can write: `k in T`, and `T[k].f` for a plain field."""
@@ -84,17 +86,20 @@ class StepPrinter(FormulaPrinter):
         names = self._names | name_variables(variables, taken)
         if "n" not in taken.union(names.values()) and variables and variables[-1].sort == INT:
             names[variables[-1]] = "n"
-        if guess.kind == "choose":
-            self._names = names
+        if not free_variables(formula) <= names.keys():
+            return None
         formula = self._tables.relational(formula, self._kept)
         if not self.can_express(formula):
             formula = self._writer.plain(formula)
         head = f"every {guess.name} shrinks" if guess.kind == "every" else guess.kind
         try:
             binders = f" {self.declared(variables, names)} where" if variables else ""
-            return f"{head}{binders} {self.render(formula, names)}"
+            text = f"{head}{binders} {self.render(formula, names)}"
         except Inexpressible:
             return None
+        if guess.kind == "choose":
+            self._names = names
+        return text
 
 
 def _membership(place: str) -> Callable[[Sequence[str], bool], str]:

@@ -67,7 +67,7 @@ class Queue:
     | --- | --- |
     | `sets` | that it is in a set or table |
     | `statuses` | for each enum or flag that it has, a formula for each value |
-    | `cells` | its other values |
+    | `cells` | its other values, each with the condition that it is not `none` |
     | `counts` | its counters |
     | `deadlines` | formulas `now <= t`, after which no comparison with `now` changes any more |
     | `timed` | those comparisons |
@@ -83,7 +83,7 @@ class Queue:
         self.other = Var("another item", subject.sort)
         self.sets: list[Term] = []
         self.statuses: list[list[Term]] = []
-        self.cells: list[Apply] = []
+        self.cells: dict[Apply, Term] = {}
         self.references: list[Term] = []
         self.counts: list[Count] = []
         self.deadlines: list[AtMost] = []
@@ -131,7 +131,7 @@ class Queue:
         elif values := members(self._model).get(cell.sort):
             self.statuses.append([guarded(equal(cell, value)) for value in values])
         else:
-            self.cells.append(cell)
+            self.cells[cell] = is_present
         if cell.sort == self.item.sort:
             self.references.append(guarded(conjunction((is_present, equal(cell, self.other)))))
 

@@ -16,8 +16,7 @@ from accordant.deadline import Deadline
 from accordant.inference.derived.candidate import Kind
 from accordant.inference.derived.derivation import candidates
 from accordant.inference.liveness.usual.guesses import Guess, Guesses
-from accordant.inference.liveness.usual.oracle import Core, Oracle
-from accordant.inference.liveness.usual.oracle import Failure as Failure
+from accordant.inference.liveness.usual.oracle import Core, Failure, Oracle
 from accordant.inference.liveness.usual.queue import Queue
 from accordant.inference.liveness.usual.tables import Tables
 from accordant.model.fairness import Fairness
@@ -242,6 +241,8 @@ class Search:
                 self._ended |= names
                 return True
         self._outline = [guess for guess in guesses if guess.is_usual]
+        for guess in self._outline:  # even if its set does not grow, it does not end the chain
+            self._uses.pop(guess, None)
         return False
 
     def _blocker(self, unfinished: Term) -> Var:
