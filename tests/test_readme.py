@@ -303,9 +303,14 @@ FINISHED = {
 
 
 def test_every_spec_of_the_guide_is_finished_but_the_one_that_keeps_its_bug() -> None:
+    """`leases` only shows a proof of progress. It has no safety claim for `coverage` to measure."""
     pages = [*GUIDE, "docs/billing.md"]
     names = {Path(item["name"] or "") for page in pages for item in ITEM.finditer(read(page))}
-    assert {name.stem for name in names if name.suffix == ".accord"} == {*FINISHED, "table"}
+    assert {name.stem for name in names if name.suffix == ".accord"} == {
+        *FINISHED,
+        "table",
+        "leases",
+    }
 
 
 @pytest.mark.ci
