@@ -233,6 +233,7 @@ int expand(u64 states, u64 edges, double time) {
     if (setjmp(G.full)) return -1;
     if (setjmp(worker.late)) {                  /* the state is expanded again by the next call */
         G.targets.count = G.by.count = FIRST_EDGE(G.ends.count);
+        worker.cases = 0;
         return 0;
     }
     G.deadline = seconds() + time;
@@ -246,6 +247,7 @@ int expand(u64 states, u64 edges, double time) {
         else for (const Renewal *one = G.renewals; one != G.renewals_end; one++) renew(one, worker.s);
         push(&G.marked, intern(&G.marks, &G.mark, sizeof G.mark));
         push(&G.ends, G.by.count);
+        if (G.ends.count % 16 == 0 && seconds() > G.deadline) break;
     }
     return 0;
 }

@@ -20,7 +20,7 @@ from math import inf
 from typing import Literal, TypeAlias, get_args
 from weakref import finalize
 
-from accordant.deadline import OutOfTime, spend
+from accordant.deadline import OutOfTime, spend, time_left
 from accordant.native.build import NoCompiler, load
 from accordant.native.layout import WORD, Layout
 from accordant.native.renewal import Renewals
@@ -98,14 +98,16 @@ class NativeGraph:
         return bool(self._library.has_run(action))
 
     def _optimize(self) -> None:
-        """Change to the optimized program, and expand the same states in it."""
+        """Change to the optimized program, and expand the same states in it. Raises `OutOfTime`."""
         self._unoptimized_seconds = inf
         expanded = self.count("ends")
         with suppress(NoCompiler):  # the first program still works
             library = load(self._files)
             self._free()
             self._use(library)
-            _checked(library.expand(expanded, 1 << 63, inf))
+            _checked(library.expand(expanded, 1 << 63, time_left()))
+            if self.count("ends") < expanded:
+                raise OutOfTime
 
     def _set_renewals(self, renewals: Renewals, state_bytes: int, event_bytes: int) -> None:
         """Hand the renewals to C, in the form of the structures of graph.h."""

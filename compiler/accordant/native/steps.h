@@ -96,6 +96,7 @@ typedef struct Worker {
     u64 generated, found, all;                  /* all: with those that differ in names alone */
     u64 ticks, quota, begun, least, again;      /* see `look_at_clock` */
     u64 look;                                   /* the ticks at which that is next called */
+    u64 cases_tried;                            /* see `next_case` */
     u64 effort;                                 /* in sixteenths of a tick; not yet in `ticks` */
     u64 rounds;                                 /* of inner loops; not yet in `ticks` either */
     Pool pool;

@@ -11,6 +11,7 @@ from typing import Final, TypeAlias, cast
 
 from msgspec.structs import replace
 
+from accordant.diagnostics import Span
 from accordant.finite.domains.clock_taint import timed_symbols
 from accordant.finite.domains.integer_classes import IntegerClasses, Place, Slot, result_of
 from accordant.finite.steps.priority import event_inputs
@@ -71,7 +72,7 @@ from accordant.native.zone_values import (
     Reading,
     clock_read,
 )
-from accordant.native.zones import TIME, Unsupported, Zones
+from accordant.native.zones import TIME, Unsupported, Zones, located
 
 Form: TypeAlias = tuple[tuple[int, Term], ...]
 """A sum of terms with their factors."""
@@ -181,11 +182,26 @@ class Translation(ABC):
             if isinstance(owner, Symbol) and owner.kind == "arbitrary":
                 continue
             if isinstance(owner, Sort) or (isinstance(owner, Symbol) and not owner.mutable):
-                raise Unsupported("a reading is inside a list, a map, a set's value or a constant")
+                problem = "a reading is inside a list, a map, a set's value or a constant"
+                raise Unsupported(problem, self._origin((owner, column)))
             if isinstance(owner, Symbol) and owner.result != BOOL and column != result_of(owner)[1]:
-                raise Unsupported(f"a reading is a key of {owner}")
-        if any(classes.is_timed(*operand) for operand in classes.operands):
-            raise Unsupported("a reading is summed or is an index")
+                raise Unsupported(f"a reading is a key of {owner}", self._origin((owner, column)))
+        for place, operand in classes.operands:
+            if classes.is_timed(place, operand):
+                raise Unsupported("a reading is summed or is an index", self._span(place))
+
+    def _origin(self, slot: Slot) -> Span | None:
+        """Return a handler that puts a reading into the class of a slot."""
+        classes = self._classes
+        own = (
+            self._span(place)
+            for whole, place, term in classes.sources
+            if whole == classes.find(slot) and classes.is_timed(place, term)
+        )
+        return next(own, None)
+
+    def _span(self, place: Place) -> Span | None:
+        return next((action.span for action in self._model.actions if action.name == place), None)
 
     def _clock(self, term: Term) -> ClockRead | None:
         return clock_read(self._layout, term, self._amount)
@@ -461,13 +477,17 @@ class Translation(ABC):
         stored = [old for new, old in originals.items() if new != old]
         codes = {sort: self._codes(self._held.of_class(slot)) for slot, sort in self._sorts.items()}
         names = {sort: tuple(map(str, values)) for sort, values in codes.items()}
+        actions = []
+        for action in model.actions:
+            with located(action.span):
+                actions.append(self._action(action, stored))
         new = replace(
             model,
             sorts=(*model.sorts, *(EnumSort(sort, elements) for sort, elements in names.items())),
             symbols=(TIME, *originals),
             axioms=(),
             initial=(),
-            actions=tuple(self._action(action, stored) for action in model.actions),
+            actions=tuple(actions),
             properties=tuple(
                 replace(p, formula=self._term(p.name, p.formula)) for p in model.properties
             ),

@@ -52,6 +52,11 @@ INLINE void begin_case(Case *c) { c->depth = c->loaded = c->changed = c->passes 
 
 /* Advance to the next path; return whether there is one. */
 static int next_case(Worker *w, Case *c) {
+    if (!c->outer && ++w->cases_tried % 1024 == 0) {    /* one state can have millions */
+        w->cases = 0;
+        look_at_clock(w);
+        w->cases = c;
+    }
     while (c->depth && c->path >> (c->depth - 1) & 1) c->depth--;
     if (c->depth && ++c->number == MOST_CASES) note_limit(BY_RANGE), c->depth = 0;
     if (!c->depth) return w->cases = c->outer, 0;

@@ -11,9 +11,11 @@ that are not real, so a violation counts only once it has real times.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 
+from accordant.diagnostics import Span
 from accordant.finite.structure import Structure
 from accordant.model.system import (
     Action,
@@ -37,7 +39,25 @@ TIME = Symbol("time passes", (), BOOL, mutable=True)
 
 
 class Unsupported(TooLarge):
-    """The model does something with a reading that zones cannot express; the message says what."""
+    """The model does something with a reading that zones cannot express; the message says what.
+
+    `advice` says what to write instead, if that is particular. `span` is where it happens.
+    """
+
+    def __init__(self, message: str, span: Span | None = None, advice: str = "") -> None:
+        super().__init__(message)
+        self.span = span
+        self.advice = advice
+
+
+@contextmanager
+def located(span: Span | None) -> Iterator[None]:
+    """Give a place to the body's `Unsupported`, unless it has one."""
+    try:
+        yield
+    except Unsupported as error:
+        error.span = error.span or span
+        raise
 
 
 @dataclass(frozen=True, slots=True)

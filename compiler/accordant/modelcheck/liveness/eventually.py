@@ -44,6 +44,7 @@ from accordant.modelcheck.instances.scope import BUDGETS, Scope, size_option
 from accordant.modelcheck.liveness.all_kinds import says_more, second_model, second_work
 from accordant.modelcheck.liveness.bounds import is_cut_short
 from accordant.modelcheck.liveness.clocks import timed
+from accordant.modelcheck.liveness.clocks.refusals import refusal
 from accordant.modelcheck.liveness.clocks.zone_graphs import with_zones
 from accordant.modelcheck.liveness.confirm_fairness import omitted_integers, unfairness
 from accordant.modelcheck.liveness.draws import with_draws
@@ -189,7 +190,7 @@ def _decide(
             plain = None
             verdict = with_collapsing(model)
     except Unsupported as error:
-        verdict = Unknown(f"{timed.UNSUPPORTED}: {error}", cause=Cause.UNSUPPORTED)
+        verdict = refusal(error, eventuality)
     except NoCompiler as error:
         verdict = Unknown(
             f"it depends on clocks, and zones need a C compiler: {error}", cause=Cause.NO_COMPILER

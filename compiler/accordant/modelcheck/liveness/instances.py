@@ -115,8 +115,6 @@ _CUT_LISTS = f"{_CUT} or exceeds the length of lists"
 Verdict: TypeAlias = Possible | Reachable | Unknown
 _Found: TypeAlias = Explored | Skipped | Reachable | Unknown
 
-TIMED = Unknown(UNSUPPORTED, cause=Cause.UNSUPPORTED)
-
 
 def with_ticks(model: Model, verdict: Verdict) -> Verdict:
     """Return a verdict on an untimed or compacted model as one on `model`."""
@@ -772,6 +770,8 @@ class Survey:
         for start in starts(model, known, parameters, deadline=self.deadline, offsets=False):
             try:
                 instance = self.instance(scope, start)
+            except Unsupported:
+                raise  # no other instance would do better
             except TooLarge as error:
                 return Skipped(sizes, str(error), cause=Cause.TOO_LARGE)
             limit = self.states if needed else max(1, left)

@@ -57,6 +57,7 @@ from accordant.modelcheck.instances.initial_states import Keys
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.liveness.all_kinds import says_more, second_model, second_work
 from accordant.modelcheck.liveness.calls import delays, named
+from accordant.modelcheck.liveness.clocks.refusals import timed_possibility
 from accordant.modelcheck.liveness.draws import (
     holders,
     occurs,
@@ -67,7 +68,7 @@ from accordant.modelcheck.liveness.draws import (
     with_draws,
 )
 from accordant.modelcheck.liveness.fairness import looked_at
-from accordant.modelcheck.liveness.instances import TIMED, Survey, with_ticks
+from accordant.modelcheck.liveness.instances import Survey, with_ticks
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import with_endless_copies
 from accordant.modelcheck.liveness.loss import LOSS, with_loss
@@ -133,11 +134,22 @@ def _decide(
 ) -> PossibilityResult:
     picked = {symbol.arguments[0] for symbol in orders(model)}
     if not picked.isdisjoint(collection_sorts(model)):
-        reason = "it is not known which of several lists or maps generated code picks"
+        spans = (
+            action.span
+            for action in model.actions
+            for choice in action.choices
+            if choice.kind == "pick"
+            and any(v.sort in collection_sorts(model) for v in choice.variables)
+        )
+        line = next((f" (line {span.line})" for span in spans if span is not None), "")
+        reason = (
+            f"it is not known which of several lists or maps generated code picks{line}; "
+            "pick a key under which the list or map is stored"
+        )
         return PossibilityResult(possibility, Unknown(reason, cause=Cause.UNSUPPORTED))
     plain = untimed(model, (possibility.formula,))
     if plain is None:
-        return PossibilityResult(possibility, TIMED)
+        return PossibilityResult(possibility, timed_possibility(model, possibility))
     plain, deadline = with_draws(compacted(plain)), allowance(work)
     first = _Reachability(plain, possibility, deadline, states, sizes)
     first.branches = branches

@@ -41,7 +41,7 @@ from accordant.model.term import (
     symbols_of,
 )
 from accordant.modelcheck.liveness.reductions import keeps_all_executions
-from accordant.native.zones import Unsupported
+from accordant.native.zones import Unsupported, located
 
 _Homes: TypeAlias = Mapping[Var, Term | None]
 """The home of each variable; None if that is a message or the like. Formals have no entry."""
@@ -51,7 +51,10 @@ _Homes: TypeAlias = Mapping[Var, Term | None]
 def with_explicit_comparisons(model: Model, stores: Collection[Symbol]) -> Model:
     """Return the model that looks up no reading in some relations. Raises `Unsupported`."""
     classes = IntegerClasses(model)
-    actions = (_Lookups(classes, stores, action).explicit() for action in model.actions)
+    actions = []
+    for action in model.actions:
+        with located(action.span):
+            actions.append(_Lookups(classes, stores, action).explicit())
     return replace(model, actions=tuple(actions))
 
 

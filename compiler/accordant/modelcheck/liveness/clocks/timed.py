@@ -70,15 +70,15 @@ from accordant.modelcheck.liveness import links
 from accordant.modelcheck.liveness.calls import call_step
 from accordant.modelcheck.liveness.clocks.equal_readings import with_explicit_comparisons
 from accordant.modelcheck.liveness.clocks.new_readings import excused, excusing, without_fair_loss
+from accordant.modelcheck.liveness.clocks.refusals import UNSUPPORTED as UNSUPPORTED
 from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
 from accordant.modelcheck.liveness.observed import fair_arguments, observed_symbols
 from accordant.modelcheck.liveness.reductions import Bound, keeps_all_executions
 from accordant.modelcheck.untimed import formals, retimed
 from accordant.native.liveness_zones import liveness_zones
-from accordant.native.zones import TIME, Unsupported, Zones, any_value
+from accordant.native.zones import TIME, Unsupported, Zones, any_value, located
 from accordant.verdict import Cause, Reachable, Step, Unknown
 
-UNSUPPORTED: Final = "it depends on a clock in a way that liveness checking does not support"
 SPURIOUS: Final = Unknown(
     "a cycle avoids the goal, but no times were found with which it repeats",
     cause=Cause.UNCONFIRMED,
@@ -132,8 +132,12 @@ def _late(model: Model) -> set[Symbol]:
     }
 
 
-def after(updates: Iterable[Update], formula: Term) -> Term:
-    """Return that a formula holds after some updates."""
+def after(updates: Iterable[Update], formula: Term, prefix: str = "later ") -> Term:
+    """Return that a formula holds after some updates. Its variables get names with a `prefix`.
+
+    `IntegerClasses` knows a variable by its name. So two results in one action need different
+    prefixes, or it would take a count in one for a reading in the other.
+    """
 
     def value(atom: Apply) -> Term:
         if (update := own.get(atom.symbol)) is None:
@@ -141,7 +145,7 @@ def after(updates: Iterable[Update], formula: Term) -> Term:
         given = dict(zip(update.formals, atom.arguments, strict=True))
         return forms.rename(update.value, fresh, given)
 
-    own, fresh = {update.symbol: update for update in updates}, forms.numbered("later ")
+    own, fresh = {update.symbol: update for update in updates}, forms.numbered(prefix)
     return forms.transform(forms.rename(formula, fresh, {}), value)
 
 
@@ -284,7 +288,7 @@ def prepared(
             for variable, value in reversed(action.definitions_in(part).items()):
                 whole = forms.instantiate(whole, {variable: value})
             if free_variables(whole) & readings:
-                raise Unsupported(f"{action.name} waits for a reading in a message or an option")
+                raise Unsupported("a step waits for a reading in a message or an option")
             new[part] = flagged(whole) if timed & symbols_of(whole) else part
         guard, assumption, above, sets = (
             conjunction(new.get(part, part) for part in conjuncts(formula))
@@ -297,7 +301,7 @@ def prepared(
         if isinstance(action.trigger, Ticked):  # the first state has no real values for these
             new |= arbitrary_symbols(model)
         read = (flag for flag in flags.values() if symbols_of(flag.value) & new)
-        updates = (replace(flag, value=after(action.updates, flag.value)) for flag in read)
+        updates = (_later(flag, action.updates) for flag in read)
         return replace(action, updates=(*action.updates, *updates))
 
     def ignoring(handlers: list[Action]) -> Iterator[Action]:
@@ -306,13 +310,18 @@ def prepared(
             step = links.ignoring(model, own, lambda h, row: Apply(h, (*row[: len(h.arguments)],)))
             yield replace(step, name=f"{step.name} at this time")
 
-    claim = replace(claim, before=flagged(claim.before), after=flagged(claim.after))
-    waited = list(map(waiting, model.actions))
+    own_names = forms.numbered("claimed ")  # the claim becomes a part of every action
+    premise, goal = (forms.rename(one, own_names, {}) for one in (claim.before, claim.after))
+    claim = replace(claim, before=flagged(premise), after=flagged(goal))
+    waited = []
+    for action in model.actions:
+        with located(action.span):
+            waited.append(waiting(action))
     if any(symbol.kind == "arbitrary" for symbol in model.symbols):
         known = [f for f in flags.values() if not symbols_of(f.value) & arbitrary_symbols(model)]
         waited = [_consulting(action, known) for action in waited]
     actions = tuple(map(setting, waited))
-    first = (replace(flag, value=after(model.initial, flag.value)) for flag in flags.values())
+    first = (_later(flag, model.initial) for flag in flags.values())
     symbols = (*model.symbols, *(flag.symbol for flag in flags.values()))
     model = replace(model, symbols=symbols, initial=(*model.initial, *first), actions=actions)
     kept = relevant(model, observed_symbols(model, claim))
@@ -321,7 +330,7 @@ def prepared(
         stored = (u for u in action.updates if u.symbol in kept and u.symbol.kind == "variable")
         read = action.unfolded(action.assumption, *(update.value for update in stored))
         if any(inexact & symbols_of(term) for term in read):
-            raise Unsupported(_INEXACT)
+            raise Unsupported(_INEXACT, action.span)
     unread = {s for s in timed - kept if not _is_message(s) and s.kind != "clock"}
     model = _without_updates(model, unread)
     reliable = {link.message for link in model.links if link.reliable}
@@ -336,6 +345,10 @@ def prepared(
     timed = timed_symbols(model)
     ignored = (step for own in links.channels(model).values() for step in ignoring(own))
     return replace(model, actions=(*model.actions, *(() if claim.stable else ignored))), claim
+
+
+def _later(flag: Update, updates: Iterable[Update]) -> Update:
+    return replace(flag, value=after(updates, flag.value, f"{flag.symbol} "))
 
 
 def _consulting(action: Action, flags: Iterable[Update]) -> Action:
@@ -450,11 +463,26 @@ def restored(model: Model, found: Reachable) -> Reachable:
     return retimed(model, replace(found, trace=trace))
 
 
+def _with_own_formals(action: Action) -> Action:
+    """Return an action in which no two updates have the same name for an integer column."""
+
+    def renamed(update: Update) -> Update:
+        integers = (formal for formal in update.formals if formal.sort == INT)
+        names = {formal: Var(f"{formal.name} of {update.symbol}", INT) for formal in integers}
+        if not names:
+            return update
+        row = tuple(names.get(formal, formal) for formal in update.formals)
+        return Update(update.symbol, row, forms.instantiate(update.value, names))
+
+    return replace(action, updates=tuple(map(renamed, action.updates)))
+
+
 @keeps_all_executions("it asks less of a fair execution")
 def projected(asked: Labelled) -> tuple[Labelled, dict[Symbol, list[int]]]:
     """Return a labelled model whose events have no readings, and the columns that have some."""
     unread = {s for s in asked.model.symbols if s not in asked.kept and s.kind != "clock"}
     model = _without_updates(asked.model, unread)
+    model = replace(model, actions=tuple(map(_with_own_formals, model.actions)))
     classes = IntegerClasses(model)
     timed = {slot for whole in classes.timed for slot in classes.slots(whole)}
     columns = {s: sorted(cast(int, n) for owner, n in timed if owner == s) for s in model.symbols}
@@ -510,22 +538,21 @@ def zoned(asked: Labelled, start: Structure, precision: Precision) -> tuple[Labe
     count = messages + sum(map(prod, sizes))
     armed = [timer.armed for timer in asked.model.timers]
     rows = {s for s in readings if s.result == BOOL and not _is_message(s)} - _late(asked.model)
-    try:
-        for s in (s for s in rows if s.holder or s in armed or s.kind in _STORING):
-            if not s.unique or (s.kind == "deadline" and readings[s][1:]):
-                raise Unsupported("a reading is in a set or in a timer's fields")
-        stores = {s for s in rows if s.kind in (*_STORING, "output", "requested")}
-        model = with_explicit_comparisons(asked.model, stores)
-        if precision.at_once:
-            steps = zip_longest(model.actions, asked.lasts)
-            actions = (
-                a if lasts or not isinstance(a.trigger, Ticked) else replace(a, guard=FALSE)
-                for a, lasts in steps
-            )
-            model = replace(model, actions=tuple(actions))
-        zones = liveness_zones(model, start, min(count, precision.instants), precision.aligned)
-    except Unsupported as error:
-        raise Unsupported(f"{UNSUPPORTED}: {error},") from None
+    for s in (s for s in rows if s.holder or s in armed or s.kind in _STORING):
+        if not s.unique or (s.kind == "deadline" and readings[s][1:]):
+            writers = (action.span for action in asked.model.actions if s in action.changed)
+            problem = "a reading is in a set or in a timer's fields"
+            raise Unsupported(problem, next(filter(None, writers), None))
+    stores = {s for s in rows if s.kind in (*_STORING, "output", "requested")}
+    model = with_explicit_comparisons(asked.model, stores)
+    if precision.at_once:
+        steps = zip_longest(model.actions, asked.lasts)
+        actions = (
+            a if lasts or not isinstance(a.trigger, Ticked) else replace(a, guard=FALSE)
+            for a, lasts in steps
+        )
+        model = replace(model, actions=tuple(actions))
+    zones = liveness_zones(model, start, min(count, precision.instants), precision.aligned)
     names = zones.originals.items()
     kept = {TIME, *(new for new, old in names if old in asked.kept or new != old)}
     monotone = frozenset(new for new, old in names if old in asked.monotone)

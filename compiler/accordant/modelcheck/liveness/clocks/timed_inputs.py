@@ -85,7 +85,17 @@ def with_marks(model: Model, claim: Eventuality, given: Collection[str]) -> Mode
             break
         marked |= found
     if not met.isdisjoint(map(classes.find, _inside_collections(model))):
-        raise Unsupported("a list, set, map or option from outside has integers that meet a clock")
+        places = (
+            place
+            for place, test in classes.tests
+            if classes.is_timed(place, test.left) or classes.is_timed(place, test.right)
+        )
+        spans = {action.name: action.span for action in model.actions}
+        raise Unsupported(
+            "a list, set, map or option from outside has integers that meet a clock",
+            next(filter(None, map(spans.get, places)), None),
+            "pass each duration in an `int` field of its own",
+        )
     return whole
 
 
@@ -231,7 +241,10 @@ def _marking(model: Model, marks: Collection[Symbol]) -> Model:
     for update in model.initial:
         read = sorted(symbols_of(update.value) & marked.keys(), key=str)
         if read and update.symbol not in _integer_variables(model):
-            raise Unsupported(f"the first value of {update.symbol} depends on {read[0]}")
+            raise Unsupported(
+                f"the first value of {update.symbol} depends on {read[0]}",
+                advice="assign that value in `on start`",
+            )
         if read:
             marked[update.symbol] = marked[read[0]]
     axioms = []

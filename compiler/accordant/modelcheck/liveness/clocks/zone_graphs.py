@@ -24,6 +24,7 @@ from accordant.model.system import (
 )
 from accordant.modelcheck.liveness.clocks import timed
 from accordant.modelcheck.liveness.clocks.input_limits import with_limits
+from accordant.modelcheck.liveness.clocks.refusals import refusal
 from accordant.modelcheck.liveness.clocks.timed import INSTANTS, SPURIOUS, Precision
 from accordant.modelcheck.liveness.clocks.timed_calls import with_named_fields
 from accordant.modelcheck.liveness.clocks.timed_inputs import (
@@ -74,7 +75,7 @@ def with_zones(
         verdict = _Graphs(marked, claim, survey).verdict(cache)
     except Unsupported as error:
         marked = None
-        verdict = Unknown(f"{timed.UNSUPPORTED}: {error}", cause=Cause.UNSUPPORTED)
+        verdict = refusal(error, claim)
     if not isinstance(verdict, Unknown):
         return verdict
     if marked is not None and _has_unread_stamps(marked, claim):

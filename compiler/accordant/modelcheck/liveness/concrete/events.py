@@ -232,8 +232,9 @@ class Events:
 
     def _slack(self, timer: TimerLayout) -> int:
         low, high = timer.delay
-        is_slower = any(other.delay[1] < low for other in self.model.timers)
-        return high - low if self.claim.stable and timer.is_random and is_slower else 0
+        timers = self.model.timers
+        has_race = any(a.is_random and b.delay[1] < a.delay[0] for a, b in product(timers, timers))
+        return high - low if self.claim.stable and timer.is_random and has_race else 0
 
     def _readers(self) -> Iterator[Term]:
         """Yield what steps read, but not to receive a message or to draw a fresh value."""

@@ -19,7 +19,7 @@ is the last pass, in which each query is unsatisfiable. Each round is also taken
 which must agree.
 
 **The execution.** From a state of the set, make each fair request. Then let time pass until the
-next timer fires, and take its round. Repeat.
+next timer fires, or for a millisecond if none runs, and take that timer's round. Repeat.
 
 - *It is one of the model.* Each guard is evaluated, and no earlier handler accepts the event. All
   clocks run slow, which the drift allows, and so they agree. A tick reaches any later reading.
@@ -31,8 +31,9 @@ next timer fires, and take its round. Repeat.
   and slack unless it is restarted or stopped, whenever it was armed: each region has its own
   timers, and the rounds are shown for all readings. A guard that becomes true later is therefore
   seen.
-- *A faster timer wins its races.* If a timer has a random delay and another is faster, its slack is
-  its whole range. The set is then closed under any delays, and so under random ones.
+- *A faster timer wins its races.* If some timer has a random delay and another is faster, the slack
+  of each is its whole range. The set is then closed under any delays, and so under those that let
+  the faster one win.
 - *Fair questions get each answer.* The set is closed under every sequence of answers to them within
   a round. So each question can get its answers in turn, for each of its arguments.
 - *Time diverges.* At the end of a round, each timer is either as it was or not yet due. So only
@@ -70,6 +71,9 @@ _REGIONS: Final = 64
 _ANSWERS: Final = 16
 _ORDERED: Final = 256
 """The most regions, sequences of fair answers in a round, and values of an ordered type."""
+
+_ROOM: Final = 4
+"""A counterexample should need no more further values of an ordered type."""
 
 _WIDENINGS: Final = 5
 """A bound is dropped when it has been moved so often."""
@@ -311,8 +315,18 @@ class _Proof:
         for condition, outcomes in obligation.rounds:
             ends = [self._within(one.region, [n.node for n in one.numbers]) for one in outcomes]
             query.append(-circuit.conjunction([condition, *ends]))
-        if not circuit.solve([circuit.conjunction(query)], self._deadline):
+        whole = circuit.conjunction(query)
+        if not circuit.solve([whole], self._deadline):
             return None
+        # A run needs all ordered values up to its greatest, so small ones are preferred.
+        sizes = [
+            (node, len(self._rigid.carriers[sort]) + _ROOM)
+            for node, sort in zip(region.unknowns, region.sorts, strict=True)
+            if sort != INT
+        ]
+        if any(circuit.assignment[node] > size for node, size in sizes):
+            small = [circuit.at_most(node, circuit.number(size)) for node, size in sizes]
+            circuit.solve([whole, circuit.conjunction(small)], self._deadline)
         return [Quantity(circuit.assignment[node], node) for node in region.unknowns]
 
     def _rounds(self, region: _Region, obligation: _Obligation, numbers: list[Quantity]) -> _Rounds:

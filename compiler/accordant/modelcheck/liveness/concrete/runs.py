@@ -206,6 +206,8 @@ class Run:
                 rivals.append((handler.action, known))
                 continue
             if step.action.raises or self._is_passed_over(rivals):
+                if move.event in self.events.fair_requests:
+                    raise Unsuited("a fair request is neither taken nor refused")
                 return False
             arrived = (
                 one for one in self.flying if self.events.channels[one[0]].event is move.event

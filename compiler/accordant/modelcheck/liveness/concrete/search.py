@@ -24,7 +24,7 @@ from accordant.finite.steps.successors import initial_structure
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.clocks import is_clock, rounded
 from accordant.model.system import Eventuality, Model, Received, Ticked, TimedOut
-from accordant.model.term import Number, Term, children, subterms
+from accordant.model.term import BOOL, Number, Term, children, subterms
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scope import Scope, Sizes, with_parameters, with_range
 from accordant.modelcheck.liveness.concrete.events import Event, Events, Unsuited
@@ -32,7 +32,7 @@ from accordant.modelcheck.liveness.concrete.runs import Environment, Happen, Los
 from accordant.modelcheck.liveness.concrete.tails import Instant, Tail
 from accordant.modelcheck.liveness.instances import with_sets
 from accordant.modelcheck.liveness.lasso import violation
-from accordant.modelcheck.replay import ReplayError, replay
+from accordant.modelcheck.replay import replay
 from accordant.modelcheck.shrinking import shrunk
 from accordant.modelcheck.task_order import TaskOrder
 from accordant.verdict import Endless, Reachable
@@ -49,6 +49,9 @@ _FAULTS: Final = ("crash", "crash", "unknown", "delayed")
 
 _INSTANTS: Final = 60
 """A tail that has not reached the goal after so many instants is a candidate."""
+
+_GLANCE: Final = 16
+"""The same while moves are removed, if the state never comes to rest."""
 
 _HASTY: Final = 4
 """The patience of most tails. The others never let a heartbeat be late."""
@@ -263,11 +266,11 @@ class ConcreteSearch:
 
         return Environment(walk.excused, walk.choices, answer)
 
-    def _tail(self, walk: _Walk, run: Run) -> list[_Checkpoint]:
+    def _tail(self, walk: _Walk, run: Run, most: int = _INSTANTS) -> list[_Checkpoint]:
         """Return the instants of a tail, if one goal is owed in all of its second half."""
         tail = Tail(run, self._environment(walk), self._longest(walk), walk.patience)
         found = []
-        for instant in tail.instants(_INSTANTS):
+        for instant in tail.instants(most):
             shape = tail.shape()
             if shape not in self._seen:
                 self._seen.add(shape)
@@ -304,22 +307,23 @@ class ConcreteSearch:
             try:
                 run = self._replayed(other)
                 moves = list(run.moves)
-                tail = self._tail(other, run)
+                tail = self._tail(other, run, _GLANCE if is_moving else _INSTANTS)
             except Unsuited:
                 return None
             # A state that keeps changing may still be on its way to the goal.
             return moves if tail and (is_moving or not tail[-1].instant.has_changed) else None
 
+        def with_fewer_moves(one: _Walk) -> _Walk:
+            return replace(one, moves=shrunk(one.moves, lambda m: possible(replace(one, moves=m))))
+
         is_moving = self._tail(walk, self._replayed(walk))[-1].instant.has_changed
-        walk = replace(walk, moves=shrunk(walk.moves, lambda m: possible(replace(walk, moves=m))))
-        smaller = (
-            replace(walk, start=one) for one in self._starts[: self._starts.index(walk.start)]
-        )
-        for other in smaller:
-            if (moves := possible(other)) is not None:
-                walk = replace(other, moves=moves)
-                break
-        return replace(walk, moves=shrunk(walk.moves, lambda m: possible(replace(walk, moves=m))))
+        for _ in range(2):  # fewer moves may need fewer nodes
+            for start in self._starts[: self._starts.index(walk.start)]:
+                if (moves := possible(replace(walk, start=start))) is not None:
+                    walk = replace(walk, start=start, moves=moves)
+                    break
+            walk = with_fewer_moves(walk)
+        return walk
 
     # --- the report -------------------------------------------------------------------------------
 
@@ -327,9 +331,10 @@ class ConcreteSearch:
         model = self._model
         run = self._loop(walk, entry, row)
         start = initial_structure(model, run.state)
-        if (trace := replay(model, start, run.steps)) is None:
-            raise ReplayError("an execution with concrete times does not replay")
         again = len(entry.steps)
+        trace = replay(model, start, run.steps)
+        if trace is None or not self._is_same(entry.state, trace.states[again]):
+            return None  # a step depends on the values that were added later
         is_timed = any(map(is_clock, subterms(self._claim.after)))
         since = again if is_timed else entry.since[row]
         endless = Endless(since, again, stable=self._claim.stable, is_excerpt=True)
@@ -342,6 +347,15 @@ class ConcreteSearch:
         trace = structs.replace(trace, parameters=scope.parameters)
         bound = f"with concrete times and {scope.describe(model)}"
         return violation(model, self._claim, trace, row, endless, bound)
+
+    def _is_same(self, state: Structure, larger: Structure) -> bool:
+        """Whether a state with further values has the variables of another."""
+        return all(
+            state.relations[symbol] == larger.relations[symbol]
+            if symbol.result == BOOL
+            else state.functions[symbol].items() <= larger.functions[symbol].items()
+            for symbol in self._events.kept
+        )
 
     def _loop(self, walk: _Walk, entry: Run, row: Row) -> Run:
         """Return a run that goes on until each timer has fired, and the state is as it was.

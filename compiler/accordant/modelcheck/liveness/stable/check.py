@@ -66,6 +66,7 @@ from accordant.modelcheck.liveness.stable.zones import Delay
 from accordant.modelcheck.replay import ReplayError, take
 from accordant.native.build import TooLarge
 from accordant.native.renewal import Renewal
+from accordant.native.zones import Unsupported
 from accordant.verdict import (
     Cause,
     Endless,
@@ -194,6 +195,8 @@ class StableNetwork(Survey):
             self.open.discard(scope)
             try:
                 found = super().scope(scope, needed, until_cut=until_cut)
+            except Unsupported:
+                raise
             except TooLarge as error:
                 return Skipped(
                     scope.describe(self.model), str(error), self.states, cause=Cause.STATES

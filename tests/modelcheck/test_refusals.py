@@ -1,0 +1,84 @@
+"""Each refusal of the liveness checker has a line, and advice that works."""
+
+import pytest
+from accordant.modelcheck.liveness import eventually, possible
+from accordant.verdict import Cause, Possible
+
+from tests.compiling import model_of
+
+EXPIRY = """protocol Expiry
+clocks drift 1 percent
+record Row(tries: int, due: int)
+request Begin
+role Node single never crashes:
+    begun: bool
+    done: bool
+    {variable}
+    on request Begin when not begun:
+        begun := true
+        {store}
+    every 100:
+        if begun and {test}: done := true
+{claim}
+"""
+ENDS = "eventually ends: forall n: Node: n.begun leads to n.done"
+PLAIN = {"variable": "due: int", "store": "due := now + 500", "test": "due <= now", "claim": ENDS}
+
+REFUSED = {
+    "set": (
+        {
+            "variable": "due: set int",
+            "store": "due += now + 500",
+            "test": "any(t <= now for t in due)",
+        },
+        9,
+    ),
+    "key": (
+        {"variable": "due: map int to int", "store": "due[now] := 1", "test": "due[now] = 0"},
+        9,
+    ),
+    "own_integer": (
+        {
+            "claim": "eventually ends: forall n: Node, t: int: n.due = t leads to n.now > t"
+        },
+        14,
+    ),
+}
+
+
+def verdict(**parts):
+    model = model_of(EXPIRY.format_map(PLAIN | parts))
+    if model.possibilities:
+        return possible.decide(model, model.possibilities[0], 60).verdict
+    return eventually.decide(model, model.eventualities[0], 60).verdict
+
+
+@pytest.mark.parametrize("name", REFUSED)
+def test_a_refusal_has_a_line_and_advice(name):
+    parts, line = REFUSED[name]
+    refusal = verdict(**parts)
+    assert refusal.cause is Cause.UNSUPPORTED
+    assert f"(line {line}); " in refusal.reason
+    assert "an `int` variable of its own" in refusal.reason
+
+
+def test_a_possible_claim_is_refused_where_code_reads_the_clock():
+    refusal = verdict(claim="possible ends: forall n: Node: n.done")
+    assert "(line 9); state it as an `eventually`" in refusal.reason
+
+
+@pytest.mark.ci
+def test_the_advice_works():
+    assert isinstance(verdict(), Possible)
+
+
+@pytest.mark.ci
+def test_a_count_beside_a_time_is_not_taken_for_a_reading():
+    held = verdict(
+        variable="row: option Row\n    other: option int",
+        store="row := some Row(1, now + 500)\n        other := some now",
+        test="row is some r and r.due <= now",
+        claim="eventually ends: forall n: Node: n.row is some and n.other is some "
+        "leads to n.done and n.row is some r and r.tries = 1",
+    )
+    assert isinstance(held, Possible)
