@@ -4,7 +4,8 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.deadline import allowance
+from accordant.deadline import allowance, budget
+from accordant.finite.steps.successors import machine
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scope import Scope, Sizes
@@ -12,6 +13,7 @@ from accordant.modelcheck.liveness.concrete.events import Events
 from accordant.modelcheck.liveness.concrete.recurrence import avoids_for_ever
 from accordant.modelcheck.liveness.concrete.runs import Environment, Happen, Run
 from accordant.modelcheck.liveness.concrete.search import ConcreteSearch
+from accordant.modelcheck.liveness.eventually import decide
 from accordant.modelcheck.liveness.instances import with_sets
 
 from tests.compiling import model_of
@@ -34,7 +36,12 @@ def searched(text, work, seed=0):
 
 
 def case(name, seed):
-    is_quick = seed == 0 and name in ("last_attempt_setting", "endless_retry", "lost_result")
+    is_quick = seed == 0 and name in (
+        "last_attempt_setting",
+        "endless_retry",
+        "lost_result",
+        "counted_twice",
+    )
     return pytest.param(name, seed, marks=pytest.mark.ci if is_quick else pytest.mark.slow)
 
 
@@ -77,6 +84,20 @@ def test_the_report_shows_the_row_of_the_stuck_job():
     assert f"{job} is stuck with Db.jobs[{job}] = {row}" in result.text
     assert f"{job} is stuck with Db.jobs[{job}]" in result.html()
     assert claim["lasso"]["excerpt"]
+
+
+def test_nested_writes_to_a_record_do_not_try_all_integers():
+    model = model_of(text_of("stalled_child", FIXES["stalled_child"]))
+    finish = next(a for a in model.actions if a.name == "Redis.finish_of_worker_runs")
+    assert " in sorted(" not in machine(model).updates(finish).source
+
+
+@pytest.mark.slow
+def test_a_graph_with_wide_rows_obeys_the_time_limit():
+    model = model_of(text_of("last_attempt", FIXES["last_attempt"]))
+    with budget(20):
+        verdict = decide(model, model.eventualities[0], 600).verdict
+    assert verdict.out_of_time
 
 
 # --- the confirmation alone, from the state in which all nodes have just started ------------------

@@ -1,7 +1,8 @@
 """When the search with concrete times gets its turns at an `eventually`.
 
 Zones are slow or refuse where a service's rows hold times, so there it runs first: briefly before
-any proof is looked for, and longer before model checking. Elsewhere it runs only if model checking
+any proof is looked for, and longer before model checking. In other specs with services or
+clocks, it runs only if model checking
 has left the claim open.
 """
 
@@ -27,7 +28,10 @@ _BRIEF: Final = 0.02
 """The work of the first turn, for each action of the model."""
 
 _LONGER: Final = 3.0
-"""The work of the turn before model checking, and of the one after it."""
+"""The work of the turn before model checking."""
+
+_LAST: Final = 8.0
+"""The work of the turn after it."""
 
 _SHARE: Final = 0.25
 """Of the work for a claim's model check, a turn gets at most so much in addition."""
@@ -58,9 +62,10 @@ class ConcreteRefutation:
         if self._is_first and (found := self._turn(_LONGER)) is not None:
             return found
         result = model_check()
-        is_open = isinstance(result.verdict, Unknown) and has_ticks(self._model)
+        is_suited = has_ticks(self._model) or bool(self._model.calls)
+        is_open = isinstance(result.verdict, Unknown) and is_suited
         has_budget = not BUDGETS.keys().isdisjoint(dict(self._options.sizes))
-        return (self._turn(_LONGER) if is_open and not has_budget else None) or result
+        return (self._turn(_LAST) if is_open and not has_budget else None) or result
 
     @cached_property
     def _is_first(self) -> bool:

@@ -18,6 +18,7 @@ from typing import Final, NamedTuple
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, allowance, working_on
+from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.domains.collections import size_of
 from accordant.finite.evaluate import carrier
 from accordant.finite.steps.successors import initial_structure
@@ -27,6 +28,7 @@ from accordant.model.system import Eventuality, Model, Received, Ticked, TimedOu
 from accordant.model.term import BOOL, Number, Term, children, subterms
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scope import Scope, Sizes, with_parameters, with_range
+from accordant.modelcheck.liveness.concrete.deadlines import with_deadlines, without_ticks
 from accordant.modelcheck.liveness.concrete.events import Event, Events, Unsuited
 from accordant.modelcheck.liveness.concrete.runs import Environment, Happen, Lose, Move, Run, Wait
 from accordant.modelcheck.liveness.concrete.tails import Instant, Tail
@@ -57,7 +59,7 @@ _HASTY: Final = 4
 """The patience of most tails. The others never let a heartbeat be late."""
 
 _STALE: Final = 150
-"""The search ends after so many walks in a row that have ended in known kinds of states."""
+"""A turn ends after so many walks in a row that have ended in known kinds of states."""
 
 _CONFIRMATION, _SHORTENING = 3.0, 1.0
 """The most work for one recurrent set, and for removing moves."""
@@ -95,7 +97,8 @@ class ConcreteSearch:
     def __init__(
         self, model: Model, claim: Eventuality, seed: int = 0, sizes: Mapping[str, int] = {}
     ) -> None:
-        self._model = model
+        self._original = model
+        self._model = model if has_ticks(model) else with_deadlines(model)
         self._claim = claim
         self._rng = Random(seed)
         self._sizes = sizes
@@ -108,6 +111,7 @@ class ConcreteSearch:
     def refutation(self, work: float) -> Reachable | None:
         """Go on for so much work; return a confirmed counterexample if one is found."""
         deadline = allowance(work)
+        self._stale = 0
         working_on("fair rounds with concrete times")
         with suppress(OutOfTime):
             self._prepare(deadline)
@@ -337,6 +341,12 @@ class ConcreteSearch:
             return None  # a step depends on the values that were added later
         is_timed = any(map(is_clock, subterms(self._claim.after)))
         since = again if is_timed else entry.since[row]
+        if model is not self._original:
+            is_shown = [not isinstance(step.action.trigger, Ticked) for step in trace.steps]
+            since = sum(is_shown[:since])
+            again = sum(is_shown[:again])
+            if (trace := without_ticks(self._original, trace)) is None:
+                return None
         endless = Endless(since, again, stable=self._claim.stable, is_excerpt=True)
         sizes = dict(walk.start.scope.sizes)
         for sort in (*model.orders, *self._events.used):
@@ -346,7 +356,7 @@ class ConcreteSearch:
         scope = Scope(tuple(sizes.items()), walk.start.scope.parameters)
         trace = structs.replace(trace, parameters=scope.parameters)
         bound = f"with concrete times and {scope.describe(model)}"
-        return violation(model, self._claim, trace, row, endless, bound)
+        return violation(self._original, self._claim, trace, row, endless, bound)
 
     def _is_same(self, state: Structure, larger: Structure) -> bool:
         """Whether a state with further values has the variables of another."""
