@@ -38,9 +38,7 @@ REFUSED = {
         9,
     ),
     "own_integer": (
-        {
-            "claim": "eventually ends: forall n: Node, t: int: n.due = t leads to n.now > t"
-        },
+        {"claim": "eventually ends: forall n: Node, t: int: n.due = t leads to n.now > t"},
         14,
     ),
 }
