@@ -76,7 +76,8 @@ class Bank:
 
     def kept(self):
         """Return the number of decisions."""
-        return sql(self.decisions, "SELECT count(*) FROM prepared_commit__decisions")[0][0]
+        query = "SELECT count(*) FROM prepared_commit__decisions WHERE began >= 0"
+        return sql(self.decisions, query)[0][0]
 
 
 def move(east, west, account=0):

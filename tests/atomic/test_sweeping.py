@@ -130,7 +130,8 @@ def test_the_log_does_what_the_spec_declares(bank, real):
             assert answer == effects[-1].output.result
             verdicts.add((name, answer))
     assert len(verdicts) == 2 * len(spec.Verdict)
-    rows = sql(bank.decisions, "SELECT began, id, committed FROM prepared_commit__decisions")
+    query = "SELECT began, id, committed FROM prepared_commit__decisions WHERE began >= 0"
+    rows = sql(bank.decisions, query)
     kept = declared.decisions.items()
     assert set(rows) == {(tx.began, tx.id, verdict == spec.Verdict.COMMIT) for tx, verdict in kept}
 

@@ -17,7 +17,7 @@ import sqlalchemy
 from accordant_runtime import HostOptions, ServiceError, alembic_filter, start
 from accordant_runtime.cluster.services import absolute
 from accordant_runtime.embedding import migration_tools
-from accordant_runtime.services.engines.postgresql import _parse
+from accordant_runtime.services.engines.postgresql import parse_url
 from accordant_runtime.services.sql.database_urls import as_url, sqlite_file
 from accordant_runtime.services.sql.tables import owned_table_name
 from accordant_runtime.services.sql.transaction import Unusable
@@ -71,7 +71,7 @@ ODD = "@/?&=% +é"
     ],
 )
 def test_forms_for_postgresql(place, more):
-    assert _parse(as_url(place)) == PARSED | {"schema": None} | more
+    assert parse_url(as_url(place)) == PARSED | {"schema": None} | more
 
 
 @pytest.mark.parametrize(
@@ -92,7 +92,7 @@ def test_forms_for_postgresql(place, more):
 )
 def test_a_refused_option_is_named_unless_it_may_be_part_of_a_password(place, advice):
     with pytest.raises(Unusable, match=advice) as caught:
-        _parse(as_url(place))
+        parse_url(as_url(place))
     assert "secret" not in str(caught.value)
 
 
@@ -141,8 +141,8 @@ def test_generated_urls_mean_what_they_mean_to_sqlalchemy():
         url = random_url(random)
         text = url.render_as_string(hide_password=False) + random.choice(["", "&user="])
         _, expected = dialect.create_connect_args(sqlalchemy.make_url(text))
-        assert normalized(_parse(text)) == normalized(expected), text
-        assert normalized(_parse(as_url(url))) == normalized(expected), text
+        assert normalized(parse_url(text)) == normalized(expected), text
+        assert normalized(parse_url(as_url(url))) == normalized(expected), text
 
 
 def test_generated_urls_mean_what_they_mean_to_libpq():
@@ -159,7 +159,7 @@ def test_generated_urls_mean_what_they_mean_to_libpq():
         options += ["port=3", "port=4", "user=", random.choice(["ssl=true", "sslmode=verify-ca"])]
         query = "&".join(random.sample(options, random.randrange(5)))
         text = f"postgresql://{user}{hosts}/{part()}?{query}"
-        assert normalized(_parse(text)) == normalized(conninfo_to_dict(text)), text
+        assert normalized(parse_url(text)) == normalized(conninfo_to_dict(text)), text
 
 
 def test_generated_paths_mean_what_they_mean_to_sqlalchemy(tmp_path):

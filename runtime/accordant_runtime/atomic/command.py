@@ -1,4 +1,4 @@
-"""`accordant commit`: the commands that sweep, and list what is in doubt."""
+"""`accordant commit`: the commands that sweep, list what is in doubt, and look after copies."""
 
 from __future__ import annotations
 
@@ -15,12 +15,13 @@ from typing import Final, NoReturn
 from accordant_common.command_line.progress import progress
 from accordant_common.errors import without_passwords
 
-from accordant_runtime.atomic import names
+from accordant_runtime.atomic import copies, names
 from accordant_runtime.atomic.databases import Databases
 from accordant_runtime.atomic.errors import Unavailable, UsageError
 from accordant_runtime.atomic.log import Log
 from accordant_runtime.atomic.options import add_options
 from accordant_runtime.atomic.results import Branch, Outcome
+from accordant_runtime.services.copies.decisions import Refused, require_acceptance
 
 _UNAVAILABLE: Final = 1
 _BAD_INPUT: Final = 2
@@ -143,6 +144,34 @@ def _keep_sweeping(databases: Databases, options: argparse.Namespace) -> None:
             time.sleep(3600)
 
 
+def _sweep(databases: Databases, options: argparse.Namespace) -> None:
+    # A sweeper that keeps running must start by itself after a failover.
+    doubts = databases.doubts(failovers=options.every is None)
+    require_acceptance(doubts, "sweep", is_accepted=options.accept_unclear)
+    if options.every is None:
+        _sweep_once(databases, options)
+    else:
+        _keep_sweeping(databases, options)
+
+
+def _detach(options: argparse.Namespace) -> None:
+    def accept(doubts: Sequence[str]) -> None:
+        require_acceptance(doubts, "detach", is_accepted=options.accept_unclear)
+
+    urls = _urls(options.databases)
+    detached = list(urls) if copies.detach(urls, options.decisions, accept) else []
+    if options.json:
+        print(json.dumps({"detached": detached}))
+    else:
+        print(f"detached {', '.join(detached)}" if detached else "already detached")
+
+
+def _confirm(options: argparse.Namespace) -> None:
+    urls = _urls(options.databases)
+    copies.confirm(urls, options.decisions)
+    print(json.dumps({"confirmed": list(urls)}) if options.json else f"confirmed {', '.join(urls)}")
+
+
 def run(options: argparse.Namespace) -> int:
     """Run a parsed command line, and return its exit code."""
     logging.basicConfig(level=logging.INFO, format="%(message)s")
@@ -156,11 +185,13 @@ def run(options: argparse.Namespace) -> int:
         ) as databases:
             if options.command == "in-doubt":
                 _list(databases, options)
-            elif options.every is None:
-                _sweep_once(databases, options)
+            elif options.command == "sweep":
+                _sweep(databases, options)
+            elif options.command == "detach":
+                _detach(options)
             else:
-                _keep_sweeping(databases, options)
-    except UsageError as error:
+                _confirm(options)
+    except (UsageError, Refused) as error:
         print(error, file=sys.stderr)
         return _BAD_INPUT
     except Unavailable as error:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from typing import Final, Self
 
 from accordant_common.errors import AccordantError
@@ -13,7 +13,7 @@ from accordant_runtime.atomic import names
 from accordant_runtime.atomic.defaults import GRACE as GRACE
 from accordant_runtime.atomic.defaults import INTERVAL as INTERVAL
 from accordant_runtime.atomic.defaults import RETENTION as RETENTION
-from accordant_runtime.atomic.errors import UsageError
+from accordant_runtime.atomic.errors import Unavailable, UsageError
 from accordant_runtime.atomic.log import Log
 from accordant_runtime.atomic.protocol import Node, spec
 from accordant_runtime.atomic.results import Branch, Outcome, Transaction
@@ -145,6 +145,17 @@ class Databases:
         any fork.
         """
         return in_background(self._sweepers(report), _seconds("interval", interval))
+
+    def doubts(self, *, failovers: bool = True) -> list[str]:
+        """Connect, and say of which databases it is unclear whether they are copies.
+
+        Without `failovers`, this leaves out those that have been promoted since they were recorded.
+        """
+        for site in self._sites.values():
+            with suppress(Unavailable, UsageError):  # whatever uses the site reports it
+                Signals().watch(site.examine)
+        doubts = self._log.partners.doubts.copy().values()
+        return [doubt.text for doubt in doubts if failovers or not doubt.is_promoted]
 
     def close(self) -> None:
         """Close the connections that this object has opened."""

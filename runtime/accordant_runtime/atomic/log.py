@@ -4,6 +4,10 @@
 - `prepared_commit__decisions` has a row for each key of `decisions`, with its `branches`.
 - `prepared_commit__sites` has `settled`, and the `identity` of the database that a name stands for.
 
+The row of the decisions whose `began` is -1 is no decision. It says where the log and the sites
+were seen (services/copies/records.py). There it needs no further right, and earlier versions, which
+read and purge only rows from 0 on, leave it alone.
+
 Times are milliseconds since 1970. Each operation is one transaction, sent in one message, so a
 paused client holds no lock. A proposal keeps the horizon still with a shared lock on its table. A
 lock on its row would not do, since overlapping proposals could keep `advance` waiting for ever.
@@ -12,17 +16,34 @@ lock on its row would not do, since overlapping proposals could keep `advance` w
 
 from __future__ import annotations
 
+import logging
 import secrets
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
+from contextlib import suppress
 from typing import Any, Final
 
-from accordant_runtime.atomic.errors import UsageError
+import msgspec
+from accordant_common.command_line.spelling import spelled
+
+from accordant_runtime.atomic.errors import Unavailable, UsageError
 from accordant_runtime.atomic.pool import Pool
 from accordant_runtime.atomic.protocol import spec
-from accordant_runtime.services.sql.transaction import Database, Unusable
+from accordant_runtime.services.copies.partners import Mixed, Partners
+from accordant_runtime.services.copies.postgresql import PostgreSQLSource
+from accordant_runtime.services.copies.records import KEY, Entry, Record, parse_record
+from accordant_runtime.services.copies.sources import Member
+from accordant_runtime.services.engines.postgresql import Server
+from accordant_runtime.services.engines.postgresql_session import Run
+from accordant_runtime.services.sql.transaction import Database, Statement, Unusable
 
 FORMAT: Final = "1"
 PURGED_AT_ONCE = 10_000
+
+DECISIONS: Final = "(decisions)"
+"""The log's label among its partners. No site has such a name."""
+
+_TITLE: Final = "the database of the decisions"
+_logger: Final = logging.getLogger("accordant_runtime.atomic")
 
 _TABLES: Final = [f"prepared_commit__{name}" for name in ("horizon", "decisions", "sites")]
 _HORIZON, _DECISIONS, _SITES = (f"$schema.{table}" for table in _TABLES)
@@ -54,14 +75,27 @@ _BATCH_END: Final = f"""SELECT began + 1 FROM {_DECISIONS}
     WHERE began >= (SELECT settled FROM {_SITES} WHERE name = $1) AND began < $2::bigint
     ORDER BY began OFFSET $3::bigint LIMIT 1"""
 
+_RECORD: Final = f"SELECT branches[1] FROM {_DECISIONS} WHERE began = -1 AND id = '{KEY}'"
+_STORE_RECORD: Final = f"""INSERT INTO {_DECISIONS} VALUES (-1, '{KEY}', false, ARRAY[$1::text])
+    ON CONFLICT (began, id) DO UPDATE SET branches = excluded.branches"""
+_AT_ONCE: Final = "SET LOCAL synchronous_commit = local"
+
 
 class Log:
-    """The log at a URL. Its tables are created at the first use, if it `may_create` them."""
+    """The log at a URL. Its tables are created at the first use, if it `may_create` them.
 
-    def __init__(self, place: object, *, may_create: bool) -> None:
+    If it `compares`, it and its sites are admitted as `partners`.
+    """
+
+    def __init__(self, place: object, *, may_create: bool, compares: bool = True) -> None:
         self._may_create = may_create
         self._instance: str | None = None
-        self._pool = Pool("the database of the decisions", place, _TABLES, self._check)
+        self._pool = Pool(_TITLE, place, _TABLES, self._check)
+        self._source = PostgreSQLSource(self._pool.url, _TABLES[0], _read_record)
+        self._compares = compares
+        self._pinned: Mapping[str, str] = {}
+        self._is_recorded = False
+        self.partners = Partners(_warn)
 
     # --- the operations of the spec ---
 
@@ -95,6 +129,75 @@ class Log:
         if not rows:
             return spec.Verdict.FORGOTTEN
         return spec.Verdict.COMMIT if rows == [("t",)] else spec.Verdict.ABORT
+
+    # --- copies ---
+
+    def admit(self, member: Member) -> None:
+        """Refuse a connection that would mix copies with originals. Raises `Unusable`."""
+        incarnation = member.sighting.incarnation
+        if self._pinned.get(member.label, incarnation) != incarnation:
+            raise Unusable("it has moved or restarted; repeat the command")
+        try:
+            if self._compares:
+                self.partners.admit(member)
+        except Mixed as error:
+            raise Unusable(
+                f"{error}. Give the URLs of only the originals, or of only their copies; "
+                f"`{spelled('commit detach')}` makes copies independent. If a database has moved, "
+                f"drop the old one, or run `{spelled('commit confirm')}`"
+            ) from None
+
+    def member(self) -> Member:
+        """Return where the log is now."""
+        return self._pool.use(self._member)
+
+    def is_recorded(self, *, afresh: bool = False) -> bool:
+        """Whether the log has a record of its place."""
+        if afresh and not self._is_recorded:
+            self._is_recorded = bool(self._pool.read((_RECORD, ()))[0])
+        return self._is_recorded
+
+    def store_news(self) -> None:
+        """Bring the record up to date. If that fails, the next process that connects will."""
+        news = self.partners.take_news(DECISIONS)
+        if news is None:
+            return
+        with suppress(Unavailable, UsageError):
+            bound = {DECISIONS, *self.identities()}
+            entries = {label: entry for label, entry in news.entries.items() if label in bound}
+            # Whoever overwrites another's news has seen the same places.
+            [rows] = self._pool.read((_RECORD, ()))
+            record = parse_record(rows[0][0] if rows else None)
+            record = record.updated(Record(entries, news.system))
+            self._pool.read((_AT_ONCE, ()), (_STORE_RECORD, [record.text]))
+            self.partners.has_stored(DECISIONS, record)
+            self._is_recorded = True
+
+    def store(self, record: Record) -> None:
+        """Replace the record."""
+        self._pool.transact((_STORE_RECORD, [record.text]))
+
+    def pin(self, incarnations: Mapping[str, str]) -> None:
+        """Refuse any later connection that does not lead to these incarnations, by label."""
+        self._pinned = incarnations
+
+    def rebind(self, identities: Mapping[str, str]) -> None:
+        """Let names stand for other databases."""
+        update = f"UPDATE {_SITES} SET identity = $2 WHERE name = $1"
+        self._pool.transact(*((update, [name, one]) for name, one in identities.items()))
+
+    def renew(self, record: Record) -> None:
+        """Take a new instance, together with a record. The log can no longer be used."""
+        instance = _new_instance()
+        own = record.entries[DECISIONS].original
+        assert own is not None
+        entry = Entry(msgspec.structs.replace(own, instance=instance))
+        record = Record({**record.entries, DECISIONS: entry}, record.system)
+        update: Statement = (f"UPDATE {_HORIZON} SET instance = $1", [instance])
+        self._pool.transact(update, (_STORE_RECORD, [record.text]))
+
+    def _member(self, server: Server) -> Member:
+        return Member(DECISIONS, _TITLE, self._source, self._source.look_through(server), True)
 
     # --- the rest ---
 
@@ -160,7 +263,7 @@ class Log:
         """Close the idle connections."""
         self._pool.close()
 
-    def _check(self, database: Database) -> None:
+    def _check(self, database: Server) -> None:
         if not database.run([(_EXISTS, _TABLES[:1])])[0]:
             if not self._may_create or self._instance is not None:
                 raise Unusable(
@@ -176,13 +279,29 @@ class Log:
             raise Unusable(f"its tables have the format {format}, which needs a later Accordant")
         if self._instance not in (None, instance):
             raise Unusable("its tables were replaced while this process ran; restore them")
+        member = self._member(database)
+        self.admit(member)
+        self._is_recorded = bool(member.view.record.entries)
         self._instance = instance
+
+
+def _read_record(run: Run) -> tuple[str, Record]:
+    instances, records = run([(f"SELECT instance FROM {_HORIZON}", ()), (_RECORD, ())])
+    return instances[0][0] if instances else "", parse_record(records[0][0] if records else None)
+
+
+def _warn(doubt: str) -> None:
+    _logger.warning("%s. If it is the original, run `%s`", doubt, spelled("commit confirm"))
+
+
+def _new_instance() -> str:
+    return secrets.token_hex(8)
 
 
 def _create(database: Database) -> None:
     begin = ("BEGIN ISOLATION LEVEL READ COMMITTED", ())
     *_, exists = database.run([begin, (_CREATING, _TABLES[:1]), (_EXISTS, _TABLES[:1])])
     if not exists:
-        first_row = (f"INSERT INTO {_HORIZON} VALUES ($1, {FORMAT}, 0)", [secrets.token_hex(8)])
+        first_row = (f"INSERT INTO {_HORIZON} VALUES ($1, {FORMAT}, 0)", [_new_instance()])
         database.run([*((text, ()) for text in _CREATE), first_row])
     database.run([("COMMIT", ())])

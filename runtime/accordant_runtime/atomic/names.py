@@ -3,18 +3,37 @@
 A transaction's id is `LOG-BEGAN-RANDOM`: the instance of its log, the milliseconds since 1970 at
 which it began, and a UUID in hexadecimal digits. A branch is prepared as `accordant:ID:DATABASE`.
 Only its own log can decide a transaction, so a name with another instance is not ours.
+
+The UUID has the version 8 if the log had a record of its place, and otherwise 4. Sites have no
+table in which to vouch for the log, but such a branch shows that a log without a record is a copy.
 """
 
 from __future__ import annotations
 
 import re
 from typing import Any, Final
+from uuid import uuid4
 
 from accordant_runtime.atomic.protocol import spec
 
 DATABASE: Final = re.compile(r"[A-Za-z0-9_-]{1,63}")
 _ID: Final = re.compile(r"(?P<log>[0-9a-f]{16})-(?P<began>[1-9][0-9]{0,17})-(?P<id>[0-9a-f]{32})")
 _BRANCH: Final = re.compile(rf"accordant:(?P<id>[^:]+):(?P<database>{DATABASE.pattern})")
+_VERSION_AT: Final = 12
+_OF_RECORDED_LOG: Final = "8"
+
+
+def random_part(*, is_recorded: bool) -> str:
+    """Return the `id` of a new `Tx`, for a log that `is_recorded` or not."""
+    digits = uuid4().hex
+    if not is_recorded:
+        return digits
+    return digits[:_VERSION_AT] + _OF_RECORDED_LOG + digits[_VERSION_AT + 1 :]
+
+
+def is_of_recorded_log(tx: Any) -> bool:
+    """Whether a transaction's log had a record when it began."""
+    return bool(tx.id[_VERSION_AT] == _OF_RECORDED_LOG)
 
 
 def transaction_id(log: str, tx: Any) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser
 
 from accordant_runtime.atomic.defaults import GRACE, RETENTION
+from accordant_runtime.services.copies.options import CONFIRM, DETACH, add_flag
 
 
 def add_options(parser: ArgumentParser) -> None:
@@ -36,3 +37,6 @@ def add_options(parser: ArgumentParser) -> None:
         ("--every", None, "keep sweeping, with this pause (default: sweep once)"),
     ):
         sweep.add_argument(option, type=float, default=default, metavar="SECONDS", help=summary)
+    add_flag(sweep)
+    add_flag(add("detach", DETACH))
+    add("confirm", CONFIRM)

@@ -18,7 +18,6 @@ from accordant_runtime.atomic.errors import Unavailable, UsageError
 from accordant_runtime.services.sql.database import PATIENCE
 from accordant_runtime.services.sql.database_urls import as_url, scheme
 from accordant_runtime.services.sql.transaction import (
-    Database,
     Failure,
     Result,
     Statement,
@@ -26,7 +25,7 @@ from accordant_runtime.services.sql.transaction import (
 )
 
 try:
-    from accordant_runtime.services.engines.postgresql import open_database
+    from accordant_runtime.services.engines.postgresql import Server, open_database
     from accordant_runtime.services.engines.postgresql_standbys import CONFIRM
 except ImportError as missing:
     raise ImportError(
@@ -43,18 +42,18 @@ class Pool:
     """Connections to the database that errors call `title`. `check` examines each new one."""
 
     def __init__(
-        self, title: str, place: object, tables: list[str], check: Callable[[Database], None]
+        self, title: str, place: object, tables: list[str], check: Callable[[Server], None]
     ) -> None:
         url = as_url(place)
         if not isinstance(url, str) or scheme(url) not in ("postgresql", "postgres"):
             raise UsageError(f"{title}: give a URL like postgresql://USER@HOST:PORT/DATABASE")
         self.may_be_pooled = True
         self._title = title
-        self._url = url
+        self.url = url
         self._tables = tables
         self._check = check
         # By process: after a fork, the parent's connections must be neither used nor closed.
-        self._idle: dict[int, deque[tuple[Database, float]]] = {}
+        self._idle: dict[int, deque[tuple[Server, float]]] = {}
         self._turns: dict[int, threading.RLock] = {}
         with self._translating():
             open_database(url, tables)  # this only reads the URL
@@ -76,7 +75,7 @@ class Pool:
         """Have a connection ready."""
         self.run()
 
-    def use(self, work: Callable[[Database], _T]) -> _T:
+    def use(self, work: Callable[[Server], _T]) -> _T:
         """Lend a connection. After an error it is dropped, so it never reconnects unchecked."""
         turn = self._turns.setdefault(os.getpid(), threading.RLock())
         try:
@@ -91,7 +90,7 @@ class Pool:
             except RuntimeError:
                 pass
 
-    def _lend(self, work: Callable[[Database], _T]) -> _T:
+    def _lend(self, work: Callable[[Server], _T]) -> _T:
         database = self._take() or self._open()
         try:
             result = work(database)
@@ -108,10 +107,10 @@ class Pool:
             while True:
                 self._own().pop()[0].close()
 
-    def _own(self) -> deque[tuple[Database, float]]:
+    def _own(self) -> deque[tuple[Server, float]]:
         return self._idle.setdefault(os.getpid(), deque())
 
-    def _take(self) -> Database | None:
+    def _take(self) -> Server | None:
         try:
             database, used = self._own().pop()
         except IndexError:
@@ -125,8 +124,8 @@ class Pool:
             return None
         return database
 
-    def _open(self) -> Database:
-        database = open_database(self._url, self._tables)
+    def _open(self) -> Server:
+        database = open_database(self.url, self._tables)
         try:
             self._check(database)
         except BaseException:

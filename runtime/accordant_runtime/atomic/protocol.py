@@ -32,11 +32,13 @@ class Node:
         role: str,
         adapters: Mapping[str, object],
         is_overdue: Callable[[str, Any], bool] | None = None,
+        fresh: Callable[[], str] = lambda: uuid4().hex,
     ) -> None:
         self.failures: list[Exception] = []
         self._code = spec.ROLES[role](role, _CLUSTER)
         self._adapters = adapters
         self._is_overdue = is_overdue
+        self._fresh = fresh
 
     def request(self, request: object) -> list[Any]:
         """Run all the steps that follow from a request, and return their outputs."""
@@ -61,7 +63,7 @@ class Node:
 
     def _answer(self, question: Any) -> dict[str, object]:
         if isinstance(question, spec.FreshId):
-            return {"fresh Id": uuid4().hex}
+            return {"fresh Id": self._fresh()}
         assert self._is_overdue is not None
         return {"is_overdue": self._is_overdue(question.site, question.tx)}
 

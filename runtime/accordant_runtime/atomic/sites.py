@@ -6,8 +6,10 @@ import math
 import os
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Any, Final, NamedTuple
 
 from accordant_runtime.atomic import names
@@ -16,7 +18,9 @@ from accordant_runtime.atomic.log import Log
 from accordant_runtime.atomic.pool import Pool
 from accordant_runtime.atomic.results import Branch
 from accordant_runtime.atomic.signals import Signals
-from accordant_runtime.services.sql.transaction import Database
+from accordant_runtime.services.copies.postgresql import PostgreSQLSource
+from accordant_runtime.services.copies.sources import Member
+from accordant_runtime.services.engines.postgresql import Server
 
 EXAMINE: Final = """SELECT
     (SELECT system_identifier FROM pg_catalog.pg_control_system())::text || '/' || oid::text,
@@ -30,6 +34,7 @@ _PREPARED: Final = """SELECT gid, extract(epoch FROM prepared), extract(epoch FR
     FROM pg_catalog.pg_prepared_xacts WHERE database = current_database() ORDER BY prepared"""
 _OWNER: Final = "SELECT owner FROM pg_catalog.pg_prepared_xacts WHERE gid = $1"
 _FRESH_SECONDS: Final = 1.0
+_NO_TABLE: Final = "prepared_commit"
 
 
 class Login(NamedTuple):
@@ -63,7 +68,8 @@ class Site:
         self._login: Login | None = None
         self._bound_identity: str | None = None
         self._fresh_until = math.inf
-        self._pool = Pool(f"the database `{name}`", place, ["prepared_commit"], self._check)
+        self._pool = Pool(_title(name), place, [_NO_TABLE], self._check)
+        self._source = PostgreSQLSource(self._pool.url, _NO_TABLE, None)
 
     def confirm(self, tx: Any) -> None:
         """Wait until the standbys have a prepared branch. Raises `Unavailable`."""
@@ -173,15 +179,33 @@ class Site:
             waited = timedelta(seconds=max(float(age), 0))
             yield log, tx, Branch(names.transaction_id(log, tx), database, since, waited)
 
-    def _check(self, database: Database) -> None:
+    def _check(self, database: Server) -> None:
         [[row]] = database.run([(EXAMINE, ())])
         login = Login.of(row)
         identity = login.identity
         if self._bound_identity != identity:
             is_bound = self._log.is_bound(self.name, identity, self._sites)
             self._bound_identity = identity if is_bound else None
+        if not self.is_reached_by(login):
+            self._log.admit(_member(self.name, self._source, database))
         self._login = login
         self._fresh_until = time.monotonic() + _FRESH_SECONDS
+
+
+def unchecked_member(name: str, place: object, identity: str) -> Member:
+    """Return where a URL leads. A database without the recorded `identity` is not the original."""
+    with closing(Pool(_title(name), place, [_NO_TABLE], lambda _: None)) as pool:
+        member = pool.use(partial(_member, name, PostgreSQLSource(pool.url, _NO_TABLE, None)))
+    return replace(member, is_created=member.sighting.instance != identity)
+
+
+def _member(name: str, source: PostgreSQLSource, server: Server) -> Member:
+    view = source.look_through(server)
+    return Member(name, _title(name), source, view, is_hub=False, keeps_record=False)
+
+
+def _title(name: str) -> str:
+    return f"the database `{name}`"
 
 
 class Sites(dict[str, Site]):
@@ -199,14 +223,14 @@ class Sites(dict[str, Site]):
 
     def connect(self) -> None:
         """Open our own connections, once in a process, before its blocks can fill a pooler."""
-        if self._connected_in == os.getpid():
-            return
-        self._log.connect()
-        for site in self.values():
-            with suppress(Unavailable, UsageError):  # a block that uses the site will report it
-                site.examine()
-                site.bind()
-        self._connected_in = os.getpid()
+        if self._connected_in != os.getpid():
+            self._log.connect()
+            for site in self.values():
+                with suppress(Unavailable, UsageError):  # a block that uses the site reports it
+                    site.examine()
+                    site.bind()
+            self._connected_in = os.getpid()
+        self._log.store_news()
 
     def close(self) -> None:
         """Close the idle connections."""

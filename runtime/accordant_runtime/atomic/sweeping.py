@@ -11,6 +11,7 @@ from typing import Any, Final, TypeAlias
 
 from accordant_common.errors import AccordantError
 
+from accordant_runtime.atomic import names
 from accordant_runtime.atomic.errors import UsageError
 from accordant_runtime.atomic.log import Log
 from accordant_runtime.atomic.protocol import Node, spec
@@ -40,27 +41,41 @@ class Sweeper:
 
     def sweep(self) -> None:
         """Finish the overdue branches, and purge. Raises the first failure, after the rest."""
+        self.finish_overdue()
+        if self._log.is_recorded():  # as with names, only a block makes the first record
+            self._log.store_news()
+        # A name that is not recorded yet may come to stand for another database.
+        if self._site.is_bound():
+            self._is_purging = True
+            self._purge()
+        if self._node.failures:
+            raise self._node.failures[0]
+
+    def finish_overdue(self) -> None:
+        """Do the first half of `sweep`."""
         failures = self._node.failures
         failures.clear()
         self._is_purging = False
         self._node.request(spec.Sweep(self._site.name))
-        if not failures and self._misnamed:
+        if failures:
+            raise failures[0]
+        if self._misnamed:
             branch = self._misnamed[0]
             raise UsageError(
                 f"the database given as `{self._site.name}` has {branch.id} in doubt under the "
                 f"name `{branch.database}`; sweep it under that name"
             )
-        # A name that is not recorded yet may come to stand for another database.
-        if not failures and self._site.is_bound():
-            self._is_purging = True
-            self._purge()
-        if failures:
-            raise failures[0]
 
     def in_doubt(self, site: str) -> frozenset[Any]:
         """Return the transactions that have a prepared branch."""
         # A branch that a failover brings back would need its decision.
         found = self._site.in_doubt(confirmed=self._is_purging)
+        for tx, branch in found:
+            if names.is_of_recorded_log(tx) and not self._log.is_recorded(afresh=True):
+                raise UsageError(
+                    f"the decisions are a copy from before {branch.id} began, so they cannot say "
+                    "how it ends; give the URL of the original"
+                )
         self._found = {tx: branch for tx, branch in found if branch.database == site}
         self._misnamed = [branch for _, branch in found if branch.database != site]
         return frozenset(self._found)

@@ -46,7 +46,7 @@ class Writer:
         self._refusal: Exception | None = None
         self._may_commit = False
         self._committed = False
-        self._node = Node("Writer", {"Db": self, "Log": self})
+        self._node = Node("Writer", {"Db": self, "Log": self}, fresh=self._fresh)
 
     @contextmanager
     def block(self, connections: Sequence[object]) -> Iterator[Transaction]:
@@ -133,6 +133,9 @@ class Writer:
             self._refuse_second(participant.site)
             self._releases.callback(self._release, participant)
             participant.begin()
+
+    def _fresh(self) -> str:
+        return names.random_part(is_recorded=self._log.is_recorded())
 
     def _refuse_second(self, site: str) -> None:
         if site in self._branches:

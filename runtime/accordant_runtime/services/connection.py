@@ -79,6 +79,9 @@ class Caller:
     `ServiceError`; then no call runs, and `connect` or `call` raises that error.
 
     Unless the caller `is_patient`, `connect` does not wait for servers that are down.
+
+    `on_connect` gets the database after each new connection to PostgreSQL, before that is used, in
+    the connection's thread. It may raise `ServiceError`, which closes the connection.
     """
 
     node: NodeId
@@ -90,6 +93,14 @@ class Caller:
     went_back: Callable[[str], None] = _ignore
     is_patient: bool = True
     on_adapter_error: Callable[[BaseException], object] | None = None
+    on_connect: Callable[[Any], None] | None = None
+
+
+@runtime_checkable
+class Reconnects(Protocol):
+    """A database whose URL may lead elsewhere each time that it connects; see `Caller`."""
+
+    on_connect: Callable[[Any], None] | None
 
 
 class State(NamedTuple):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from importlib import import_module
+from pathlib import Path
 from types import ModuleType
 from typing import Final
 
@@ -56,6 +57,12 @@ def database_of(service: str, place: object) -> object:
     if not is_mapped(place):
         return place
     return import_module(_MODULES[SCHEME]).url_of(service, place)
+
+
+def servers_of(url: str, directory: Path) -> list[str]:
+    """Return the addresses of the servers of a `raft:` URL, in order. Raises `ServiceError`."""
+    servers: list[str] = import_module(_MODULES["raft"]).servers_of(url, directory)
+    return servers
 
 
 def check_kind(declaration: Declaration, place: object, caller: Caller) -> None:

@@ -21,7 +21,8 @@ The identity is a JSON object with these fields:
   cluster that used it. Its entries `service NAME` and `URL given for NAME` record the services that
   belong together. `unproved upgrade N` records the override by which the version at that position
   took over. The state of a group has its name in `group`, and `service NAME.GROUP` records the
-  instance of a group.
+  instance of a group. `places` says where the service and its partners were seen
+  (copies/records.py), and `probe` is a random value that a client has looked for elsewhere.
 """
 
 from __future__ import annotations

@@ -42,6 +42,7 @@ from accordant_runtime.host.calls.service_opening import (
     given_places,
     labels_for,
     locate,
+    new_partners,
     open_services,
 )
 from accordant_runtime.host.config import ClusterConfig, ConfigError
@@ -94,7 +95,8 @@ class ServiceCalls:
         self._declarations: dict[str, Declaration] = {}
         self._spellings: dict[Connection, ServiceSpellings | None] = {}
         self._grouped = grouped_services(host.module)
-        self._groups = ServiceGroups(host, self._connections)
+        self._partners = new_partners(host.logger)
+        self._groups = ServiceGroups(host, self._connections, self._partners)
         self._agreed: Mapping[str, str] = {}
         self._used: Mapping[str, str] = {}  # the notes of instances from earlier runs
         self._open: set[asyncio.Task[None]] = set()
@@ -138,7 +140,8 @@ class ServiceCalls:
         groups = [one for one in wanted if group_of(one.label)]
         deployment.found_groups(await self._groups.inspect(groups, self._used))
         plain = [one for one in wanted if not group_of(one.label)]
-        await open_services(plain, deployment, self._connections, host.logger)
+        partners = self._partners if self._grouped or len(plain) > 1 else None
+        await open_services(plain, deployment, partners, self._connections, host.logger)
         await self._groups.open()
         if any(is_adapter(one.place) for one in wanted):
             await self._check_versions(wanted, named, config, data)
@@ -518,6 +521,7 @@ class ServiceCalls:
         for spellings in filter(None, self._spellings.values()):
             spellings.close()
         await self._groups.close()
+        await self._partners.close()
         if self._saving is not None:
             self._saving.cancel()
         if self._seen is not None:

@@ -28,6 +28,7 @@ from accordant_runtime.services.connection import (
     Unknown,
     Unreachable,
 )
+from accordant_runtime.services.copies.connections import PartnerConnections
 from accordant_runtime.services.group_records import (
     THIS_NODE,
     Contradiction,
@@ -71,8 +72,11 @@ class _Group:
 class ServiceGroups:
     """The groups that the role of a `Host` calls. It adds those that are open to `connections`."""
 
-    def __init__(self, host: Any, connections: dict[str, Connection]) -> None:
+    def __init__(
+        self, host: Any, connections: dict[str, Connection], partners: PartnerConnections
+    ) -> None:
         self._host = host
+        self._partners = partners
         self._connections = connections
         self._records = GroupRecords(services(host.module), host.options.rebind)
         self._groups: dict[str, _Group] = {}
@@ -190,6 +194,7 @@ class ServiceGroups:
         is_news = type(group.error) is not kind
         group.error = kind(str(error) if isinstance(error, Contradiction) else f"{label}: {reason}")
         self._records.forget(label)
+        self._partners.forget(label)
         if kind is Unreachable:
             if is_news:
                 host.logger.warning("group is unreachable", service=label, reason=reason)
@@ -214,10 +219,13 @@ class ServiceGroups:
         await self._consult_witnesses(group)
         instance = group.identity.instance if group.identity else None
         caller = replace(wanted.caller, instance=instance)
-        connection = await places.connect(wanted.declaration, wanted.place, caller)
+        connection = await self._partners.connect(
+            wanted.declaration, wanted.place, caller, was_read=True
+        )
         try:
             await warn_of_overrides(wanted.declaration, connection, self._host.logger)
             await self._register(group, connection)
+            await self._partners.use(label, connection)
         except BaseException:
             self._peers.pop(label, None)
             await connection.close()
@@ -236,7 +244,9 @@ class ServiceGroups:
             return
         # Only a record from before the read shows a loss: another node may be creating the state.
         was_recorded = self._records.witness_of(label) is not None
-        identity = await places.stored_identity(wanted.declaration, wanted.place, wanted.caller)
+        identity = await self._partners.stored_identity(
+            wanted.declaration, wanted.place, wanted.caller
+        )
         if identity is not None:
             check_group(wanted.declaration, identity)
             self._records.learn(label, identity.founding)

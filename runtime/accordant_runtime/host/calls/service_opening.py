@@ -10,9 +10,12 @@ import asyncio
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from time import monotonic
 from typing import Any, Final
+
+from accordant_common.command_line.spelling import spelled
 
 from accordant_runtime.calls import Calls, services
 from accordant_runtime.contract import Module
@@ -29,6 +32,7 @@ from accordant_runtime.services.connection import (
     ServiceError,
     Unknown,
 )
+from accordant_runtime.services.copies.connections import PartnerConnections
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.deployment import Deployment, how_to_rebind
 from accordant_runtime.services.identity import INSTANCE_OF, OtherState, admit
@@ -128,23 +132,49 @@ def locate(
     return f"sqlite:///{file}", directory, directory / file
 
 
+def new_partners(logger: Any) -> PartnerConnections:
+    """Return what keeps a node from using copies of services together with originals."""
+
+    def warn(doubt: str) -> None:
+        advice = f"if it is the original, run `{spelled('copies confirm')}`"
+        logger.warning("service may be a copy", reason=doubt, advice=advice)
+
+    advice = (
+        "Give the URLs of only the originals, or of only their copies; "
+        f"`{spelled('copies detach')}` makes copies independent. If the service has moved, drop "
+        f"the old database, or run `{spelled('copies confirm')}`"
+    )
+    return PartnerConnections(warn, lambda declaration: declaration.label, advice)
+
+
 async def open_services(
-    wanted: Sequence[Wanted], deployment: Deployment, opened: dict[str, Connection], logger: Any
+    wanted: Sequence[Wanted],
+    deployment: Deployment,
+    partners: PartnerConnections | None,
+    opened: dict[str, Connection],
+    logger: Any,
 ) -> None:
-    """Add a connection to `opened` for each service. Raises `ServiceError`."""
-    if len(wanted) > 1 or deployment.has_records:
-        wanted = await _all_inspected(wanted, deployment)
+    """Add a connection to `opened` for each service. Raises `ServiceError`.
+
+    A node that can use only one service has no `partners`.
+    """
+    connect = places.connect if partners is None else partners.connect
+    if partners is not None and (len(wanted) > 1 or deployment.has_records):
+        wanted = await _all_inspected(wanted, deployment, partners)
         deployment.check()
+        connect = partial(partners.connect, was_read=True)
     # An adapter that cannot be made is found before any state is created.
     for one in sorted(wanted, key=lambda one: not places.is_adapter(one.place)):
         with _advice(one):
-            opened[one.name] = await places.connect(one.declaration, one.place, one.caller)
+            opened[one.name] = await connect(one.declaration, one.place, one.caller)
         deployment.found(one.name, opened[one.name].instance)
     for one in sorted(wanted, key=lambda one: one.name):
         if len(services(one.declaration.module)) > 1:
             await _record(opened[one.name], deployment)
     instances = {INSTANCE_OF + name: str(one.instance) for name, one in opened.items()}
     for one in wanted:
+        if partners is not None:
+            await partners.use(one.name, opened[one.name])
         # From here on, a rebinding by another node stops this one (`admit`).
         one.declaration.founding = one.declaration.founding | instances
         logger.info("service opened", service=one.name, instance=opened[one.name].instance)
@@ -154,7 +184,9 @@ async def open_services(
             logger.warning("service has no URL, so it is on SQLite", service=one.name, file=file)
 
 
-async def _all_inspected(wanted: Sequence[Wanted], deployment: Deployment) -> list[Wanted]:
+async def _all_inspected(
+    wanted: Sequence[Wanted], deployment: Deployment, partners: PartnerConnections
+) -> list[Wanted]:
     """Read all places, and those without a state again until no further state appears.
 
     Another node may create a state meanwhile, and record it in a place that is read later.
@@ -163,14 +195,16 @@ async def _all_inspected(wanted: Sequence[Wanted], deployment: Deployment) -> li
     unread = wanted
     while True:
         for one in unread:
-            found[one.name] = await _inspected(one, deployment)
+            found[one.name] = await _inspected(one, deployment, partners)
         empty = [one for one in unread if not deployment.has_state(one.name)]
         if len(empty) == len(unread):
             return list(found.values())
         unread = empty
 
 
-async def _inspected(wanted: Wanted, deployment: Deployment) -> Wanted:
+async def _inspected(
+    wanted: Wanted, deployment: Deployment, partners: PartnerConnections
+) -> Wanted:
     """Read a place and check it; return what opens exactly the state that it has."""
     declaration = wanted.declaration
     place = wanted.place
@@ -180,7 +214,7 @@ async def _inspected(wanted: Wanted, deployment: Deployment) -> Wanted:
         if places.is_adapter(place):
             deployment.found(wanted.name, ADAPTED)
             return wanted
-        identity = await places.stored_identity(declaration, place, caller)
+        identity = await partners.stored_identity(declaration, place, caller)
         admit(declaration, identity.text if identity else None, caller.instance)
     instance = identity.instance if identity else None
     deployment.found(wanted.name, instance, identity)

@@ -90,6 +90,15 @@ async def read(reading: Reading, place: str) -> Role:
         await client.close()
 
 
+def servers_of(place: str, directory: Path) -> list[str]:
+    """Return the addresses in the cluster file of a URL, in order. Raises `ServiceError`."""
+    try:
+        config = read_config(directory / place.removeprefix("raft:").partition("?certificate=")[0])
+    except ConfigError as error:
+        raise ServiceError(str(error)) from None
+    return sorted(str(node.address) for node in config.nodes.values())
+
+
 class _Client:
     def __init__(self, declaration: Declaration, place: str, caller: Caller) -> None:
         self._declaration, self._caller = declaration, caller

@@ -22,7 +22,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any, Final, Protocol
@@ -278,7 +278,7 @@ def snapshot(
 
 def _options(declaration: Declaration, place: str) -> dict[str, Any]:
     try:
-        return _parse(place)
+        return parse_url(place)
     except Unusable as error:
         problem = str(error)
     raise ServiceError(f"{declaration.name}: {problem}")
@@ -292,13 +292,16 @@ class Server(Database, Protocol):
     def is_pooled(self) -> bool:
         """Whether the latest connection has led through a pooler."""
 
+    def info(self) -> psycopg.ConnectionInfo:
+        """Return where the open connection has gone."""
+
 
 def open_database(url: str, tables: list[str]) -> Server:
     """Return the database at a URL, for tables that are no service's. Raises `Unusable`."""
-    return _PostgreSQL(_parse(url), tables)
+    return _PostgreSQL(parse_url(url), tables)
 
 
-def _parse(url: str) -> dict[str, Any]:
+def parse_url(url: str) -> dict[str, Any]:
     """Return libpq's options, and perhaps a `schema`. Raises `Unusable`.
 
     It refuses a URL in which part of a password could pass for something that errors show.
@@ -329,6 +332,7 @@ class _PostgreSQL:
         settings: Mapping[str, str] | None = None,
     ) -> None:
         self.path: Sequence[str] = ()
+        self.on_connect: Callable[[Any], None] | None = None
         self._more_settings = settings or {}
         defaults = {"connect_timeout": 10, "fallback_application_name": "accordant"}
         fixed = {"client_encoding": "UTF8", "target_session_attrs": session}
@@ -338,6 +342,7 @@ class _PostgreSQL:
         self._tables = tables
         self._schema: str | None = None  # chosen once, so that it never changes under a node
         self._link: Link | None = None
+        self._info: psycopg.ConnectionInfo | None = None
         self._listens = False
         self._pooled = False
         self._settings: list[Statement] = []
@@ -350,7 +355,7 @@ class _PostgreSQL:
         except Exception as error:
             was_connected = self._link is not None
             self.close()  # unread results must not pass for those of later statements
-            if isinstance(error, Failure):
+            if isinstance(error, Failure | ServiceError):
                 raise
             text = one_line(str(error))
             if not was_connected:
@@ -361,6 +366,7 @@ class _PostgreSQL:
     def _connect(self) -> Link:
         connection = psycopg.connect(autocommit=True, **self._options)
         link = self._link = Link(connection)
+        self._info = connection.info
         if connection.info.parameter_status("server_encoding") not in ("UTF8", "SQL_ASCII"):
             raise Unusable("its database must have the encoding UTF8")
         try:
@@ -384,6 +390,11 @@ class _PostgreSQL:
         except Conflict as error:  # the connection must not be used without all this
             raise Failure(str(error)) from None
         link.configure(self._schema, prepares=not session.pooled)
+        if self.on_connect is not None:
+            try:
+                self.on_connect(self)
+            except Conflict as error:  # as above
+                raise Failure(str(error)) from None
         return link
 
     def _run(self, link: Link, statements: Sequence[Statement]) -> list[Result]:
@@ -433,6 +444,10 @@ class _PostgreSQL:
 
     def is_pooled(self) -> bool:
         return self._pooled
+
+    def info(self) -> psycopg.ConnectionInfo:
+        assert self._info is not None
+        return self._info
 
     def holds_locks(self) -> bool:
         return False

@@ -48,6 +48,7 @@ from accordant_runtime.services.connection import (
     BrokenPlace,
     Caller,
     LastAnswer,
+    Reconnects,
     ServiceError,
     State,
     Unknown,
@@ -181,6 +182,8 @@ class DatabaseConnection:
         self.instance, self._keeps_outputs = caller.instance, caller.keep_outputs
         self._declaration, self._database = declaration, database
         self._logger = caller.logger
+        if isinstance(database, Reconnects):
+            database.on_connect = caller.on_connect
         self._plain = PlainCodec(declaration.module)
         self._stored: dict[str, Table] = {}
         self._tables: dict[str, Table] = {}

@@ -1,0 +1,93 @@
+"""`accordant copies`: detaching copies of a spec's services, and confirming originals."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import sys
+from argparse import Namespace
+from collections.abc import Callable, Mapping, Sequence
+
+from accordant_runtime.calls import services
+from accordant_runtime.contract import Module
+from accordant_runtime.groups import service_of, wrong_label
+from accordant_runtime.load import load
+from accordant_runtime.services import places
+from accordant_runtime.services.connection import ADAPTED, Caller, ServiceError
+from accordant_runtime.services.copies import decisions
+from accordant_runtime.services.copies.operating import Service, carry_out, decide
+from accordant_runtime.services.identity import INSTANCE_OF, Identity, described
+from accordant_runtime.services.snapshots import Reading
+
+
+class _Quiet:
+    """Drops the events of a connection, which concern nodes."""
+
+    def __getattr__(self, level: str) -> Callable[..., None]:
+        return lambda event, **fields: None
+
+
+def run(options: Namespace) -> int:
+    """Run a parsed command line, and return its exit code."""
+    module = load(options.module)
+    urls = _urls(module, options.service)
+    found = asyncio.run(_services(module, urls))
+    if options.command == "detach":
+        decision = asyncio.run(decide(found, decisions.detachment))
+        decisions.require_acceptance(decision.doubts, "detach", is_accepted=options.accept_unclear)
+    else:
+        decision = asyncio.run(decide(found, decisions.confirmation))
+    asyncio.run(carry_out(found, decision))
+    done = "detached" if options.command == "detach" else "confirmed"
+    if options.json:
+        print(json.dumps({done: list(decision.records)}))
+    else:
+        print(f"{done} {', '.join(decision.records)}" if decision.records else f"already {done}")
+    return 0
+
+
+def _urls(module: Module, arguments: Sequence[str]) -> dict[str, str]:
+    urls = {}
+    for position, argument in enumerate(arguments, 1):
+        label, equals, url = argument.partition("=")
+        if not equals or ":" in label:
+            raise ServiceError(f"give service {position} as NAME=URL")
+        if label in urls:
+            raise ServiceError(f"{label} is given twice")
+        urls[label] = url
+    if problem := wrong_label(module, list(urls)):
+        raise ServiceError(problem)
+    urls = {label: url for label, url in urls.items() if not places.is_adapter(url)}
+    if not urls:
+        raise ServiceError("an adapter stores no record; give the URLs of the other services")
+    return urls
+
+
+async def _services(module: Module, urls: Mapping[str, str]) -> list[Service]:
+    """Return the services as their places describe them, if they belong together."""
+    caller = Caller("copies", _Quiet())
+    found = []
+    identities: dict[str, Identity] = {}
+    for label, url in urls.items():
+        reading = Reading(module, label)
+        stored = await places.stored_identity(reading.provisional, url, caller)
+        declaration, identities[label] = reading.declared(stored.text if stored else None)
+        declaration.label = label
+        declaration.group = reading.provisional.group
+        found.append(Service(declaration, url, caller, label))
+    missing = set()
+    for witness, identity in identities.items():
+        for key, instance in identity.founding.items():
+            label = key.removeprefix(INSTANCE_OF)
+            if key == label or service_of(label) not in services(module) or instance == ADAPTED:
+                continue
+            if label not in identities:
+                missing.add(label)
+            elif identities[label].instance != instance:
+                raise ServiceError(
+                    f"{label}: {witness} has been used with {described(instance)} for it, but its "
+                    f"URL leads to {described(identities[label].instance)}; correct the URLs"
+                )
+    for label in sorted(missing):
+        print(f"warning: {label} is not given; add it if it is still in use", file=sys.stderr)
+    return found

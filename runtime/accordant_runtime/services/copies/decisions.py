@@ -1,0 +1,116 @@
+"""What an operator can decide about some databases: that they are independent, or the originals."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from uuid import uuid4
+
+from accordant_common.errors import AccordantError
+
+from accordant_runtime.services.copies.options import FLAG
+from accordant_runtime.services.copies.partners import Assessment, assess
+from accordant_runtime.services.copies.records import Entry, Record
+from accordant_runtime.services.copies.sources import Member
+from accordant_runtime.services.copies.standing import Standing, Survey
+
+
+class Refused(AccordantError):
+    """A decision would harm an original, or has not been confirmed. Nothing has changed."""
+
+
+@dataclass(frozen=True, slots=True)
+class Decision:
+    """The `records` to store, by label, once an operator has accepted the `doubts`."""
+
+    records: Mapping[str, Record]
+    doubts: Sequence[str] = ()
+
+
+def detachment(members: Sequence[Member]) -> Decision:
+    """Return the records that make copies a system of their own. Raises `Refused`.
+
+    Each record is complete, so any one of them shows what an interrupted run was doing.
+    """
+    survey = Survey(members, (), {})
+    detached = _detached(assess(members, survey))
+    system = detached[0].view.record.system if detached else uuid4().hex
+    rest = [one for one in members if not detached or (one.keeps_record and one not in detached)]
+    assessment = assess(rest, survey)
+    if mixture := assessment.copy_with_original() or _beside_twin(assessment):
+        raise Refused(f"{mixture}. Give the URLs of only copies")
+    for member in assessment.having(Standing.ORIGINAL):
+        raise Refused(
+            f"{member.title} at {member.sighting.address} is an original. Give the URLs of only "
+            "copies"
+        )
+    doubts = [
+        f"{one.title} at {one.sighting.address} cannot be shown to be a copy"
+        for one in rest
+        if assessment.findings[one.label].standing is not Standing.COPY and not one.is_created
+    ]
+    record = Record(_entries(members), system)
+    return Decision({one.label: record for one in rest if one.keeps_record}, doubts)
+
+
+def confirmation(members: Sequence[Member]) -> Decision:
+    """Return the records that make members the originals. Raises `Refused`."""
+    assessment = assess(members, Survey(members, (), {}))
+    if mixture := assessment.other_system():
+        raise Refused(mixture)
+    for member in assessment.having(Standing.COPY):
+        if (twin := assessment.findings[member.label].twin) is not None:
+            raise Refused(
+                f"{member.title} at {member.sighting.address} is a copy of the one at "
+                f"{twin.address}, which takes writes. Drop that, or make it read-only"
+            )
+    news = Record(_entries(members), max(one.view.record.system for one in members))
+    holders = [one for one in members if one.keeps_record]
+    return Decision({one.label: one.view.record.updated(news) for one in holders})
+
+
+def require_acceptance(doubts: Sequence[str], action: str, *, is_accepted: bool) -> None:
+    """Ask at the terminal whether to do an `action` despite some doubts. Raises `Refused`."""
+    if is_accepted or not doubts:
+        return
+    text = "\n".join(doubts)
+    if sys.stdin is None or not sys.stdin.isatty():
+        raise Refused(f"{text}\nTo {action} anyway, repeat the command with {FLAG}")
+    sys.stderr.write(f"{text}\n{action.capitalize()} anyway? [y/N] ")
+    sys.stderr.flush()
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        raise Refused("nothing has changed")
+
+
+def _entries(members: Sequence[Member]) -> dict[str, Entry]:
+    return {one.label: Entry(one.sighting) for one in members}
+
+
+def _detached(assessment: Assessment) -> list[Member]:
+    """Return the members that an earlier run on the same databases has detached."""
+    members = assessment.members
+    detached = [
+        holder
+        for holder, findings in zip(members, assessment.by_record, strict=True)
+        if holder.view.record.system
+        and holder.label in findings
+        and all(finding.standing is Standing.ORIGINAL for finding in findings.values())
+    ]
+    systems = {one.view.record.system for one in detached}
+    # A system that was detached long ago is an original to its own copies.
+    has_own_copy = any(one.view.record.system in systems for one in members if one not in detached)
+    return [] if has_own_copy or len(systems) > 1 else detached
+
+
+def _beside_twin(assessment: Assessment) -> str | None:
+    """Name a member that shares a server with another's twin, which that other has left."""
+    for member in assessment.members:
+        twin = assessment.findings[member.label].twin
+        for other in assessment.having(Standing.UNRECORDED):
+            if twin and other.sighting.server == twin.server != member.sighting.server:
+                return (
+                    f"{other.title} at {other.sighting.address} is beside {twin.address}, which "
+                    f"has the same state as {member.title}, so it seems to be an original"
+                )
+    return None

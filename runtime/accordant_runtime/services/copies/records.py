@@ -1,0 +1,168 @@
+"""The JSON document in which a database says where it and its partners were seen.
+
+A service keeps it in the entry `places` of `Identity.founding`, and atomic commit among its
+decisions. Earlier versions keep it without reading it. It has no password.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+import socket
+from collections.abc import Mapping
+from typing import Final, Literal, TypeAlias
+
+import msgspec
+from msgspec.structs import replace
+
+KEY: Final = "places"
+
+Kind: TypeAlias = Literal["postgresql", "sqlite", "file", "raft", "s3"]
+
+_KEPT: Final = 4
+"""So many local addresses are kept, and as many others."""
+
+
+class Address(msgspec.Struct, frozen=True, omit_defaults=True):
+    """How a client has reached a database. The `host` can also be a path.
+
+    A local address, such as a path or `localhost`, has the `machine` on which it had that meaning.
+    """
+
+    host: str
+    port: int = 0
+    database: str = ""
+    schema: str = ""
+    user: str = ""
+    machine: str = ""
+
+    @property
+    def is_foreign(self) -> bool:
+        """Whether it may mean something else on this machine."""
+        return self.machine not in ("", this_machine())
+
+    def reads_like(self, other: Address | None) -> bool:
+        """Whether two addresses are spelled alike, apart from the user."""
+        return other is not None and self == replace(other, user=self.user, machine=self.machine)
+
+    def __str__(self) -> str:
+        return f"{self.host}:{self.port}/{self.database}" if self.port else self.host
+
+
+class Sighting(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The state `instance`, as it was seen at some `addresses`, the latest first.
+
+    No two places that exist at one time have the same `incarnation`. A restart may change it.
+    `server` is the same for the databases of one running server, or the files of one folder.
+
+    PostgreSQL also reports the `endpoint` and `port` at which it listens. Physical clones and
+    standbys share a `lineage`, and a promotion raises the `timeline`.
+
+    A sighting `is_presumed` if it has replaced one from another machine that nobody could check.
+    """
+
+    kind: Kind
+    instance: str
+    incarnation: str
+    server: str
+    addresses: tuple[Address, ...]
+    endpoint: Address | None = None
+    port: int = 0
+    lineage: str = ""
+    timeline: int = 0
+    is_presumed: bool = False
+
+    @property
+    def address(self) -> Address:
+        """The latest address."""
+        return self.addresses[0]
+
+    def after(self, earlier: Sighting | None) -> Sighting:
+        """Return this sighting, with what remains true of an earlier one."""
+        if earlier is None or earlier.instance != self.instance:
+            return self
+        if earlier.incarnation != self.incarnation:
+            return replace(self, is_presumed=self.is_presumed or earlier.is_presumed)
+        known = {replace(one, user="") for one in earlier.addresses}
+        new = [one for one in self.addresses if replace(one, user="") not in known]
+        addresses = [*new, *earlier.addresses]
+        local = [one for one in addresses if one.machine][:_KEPT]
+        others = [one for one in addresses if not one.machine][:_KEPT]
+        return replace(
+            earlier,
+            addresses=tuple(one for one in addresses if one in local or one in others),
+            endpoint=earlier.endpoint or self.endpoint,
+            timeline=max(earlier.timeline, self.timeline),
+        )
+
+
+class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
+    """Where the `original` of a database is.
+
+    A database that may or may not have succeeded it notes itself as the `candidate`, so that its
+    own copies are recognized.
+    """
+
+    original: Sighting | None = None
+    candidate: Sighting | None = None
+
+    def of(self, instance: str) -> Entry:
+        """Return the entry without the sightings of a state that has been replaced since."""
+        sightings = (self.original, self.candidate)
+        return Entry(*(one if one and one.instance == instance else None for one in sightings))
+
+
+class Record(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The `entries` by label. `system` is a random name that `detach` gives, or empty."""
+
+    entries: Mapping[str, Entry] = {}
+    system: str = ""
+
+    def entry(self, label: str, instance: str) -> Entry:
+        """Return what is recorded of a state."""
+        return self.entries.get(label, Entry()).of(instance)
+
+    def updated(self, news: Record) -> Record:
+        """Return this record with some newer entries. A record never changes its system."""
+        if self.entries and self.system != news.system:
+            return self
+        entries = dict(self.entries)
+        for label, entry in news.entries.items():
+            old = entries.get(label, Entry())
+            if entry.original is not None:
+                entries[label] = Entry(entry.original.after(old.original))
+            elif entry.candidate is not None:
+                entries[label] = Entry(old.original, entry.candidate.after(old.candidate))
+        return Record(entries, news.system)
+
+    @property
+    def text(self) -> str:
+        """The record as JSON."""
+        return msgspec.json.encode(self).decode()
+
+
+def parse_record(text: str | None) -> Record:
+    """Return the record in a text. A damaged one is as good as none, and is written again."""
+    try:
+        record = msgspec.json.decode(text or "{}", type=Record)
+    except msgspec.MsgspecError:
+        return Record()
+    sightings = (one for e in record.entries.values() for one in (e.original, e.candidate) if one)
+    return record if all(one.addresses for one in sightings) else Record()
+
+
+def this_machine() -> str:
+    """Return the name for `Address.machine`."""
+    return socket.gethostname() or "?"
+
+
+def is_loopback(host: str) -> bool:
+    """Whether a host of PostgreSQL is a socket or a loopback address."""
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host.startswith(("/", "@")) or host.partition(".")[0] == "localhost"
+
+
+def machine_of(host: str) -> str:
+    """Return the `Address.machine` for a host. A name without a domain may be a container's."""
+    return this_machine() if is_loopback(host) or not {".", ":"} & set(host) else ""

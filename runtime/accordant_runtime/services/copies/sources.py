@@ -1,0 +1,84 @@
+"""What the comparison needs of each kind of database."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Protocol
+
+from accordant_runtime.services.copies.records import KEY, Address, Record, Sighting, parse_record
+from accordant_runtime.services.stored_identity import Identity
+
+
+class Miss(Enum):
+    """Why a look has not shown a database."""
+
+    ABSENT = auto()
+    """The file or the database does not exist."""
+    DOWN = auto()
+    """The machine answers, and nothing listens at the port."""
+    LOCKED = auto()
+    """Something is there, and does not let us read it."""
+    SILENT = auto()
+    """There is no answer."""
+
+
+@dataclass(frozen=True, slots=True)
+class View:
+    """What a look has shown. The sighting's instance is empty if the place has no such state.
+
+    `peer` is the sighting's address, with the host's name resolved.
+    """
+
+    sighting: Sighting
+    record: Record
+    is_writable: bool = True
+    peer: Address | None = None
+
+
+class Source(Protocol):
+    """The URL that a process was given for a database. Its methods may block, and never raise."""
+
+    def look(self) -> View | Miss:
+        """Return what the URL leads to now."""
+
+    def look_at(self, address: Address, others: Sequence[Source]) -> View | Miss:
+        """Look for the same state elsewhere, and change nothing there.
+
+        Credentials come only from a source, this or one of the `others`, that names that server.
+        """
+
+    def names(self, address: Address) -> bool:
+        """Whether the URL lists the server of an address."""
+
+    def guesses(self, own: Sighting, partner: Sighting) -> list[Address]:
+        """Return where the state would be if it were kept beside a partner."""
+
+
+@dataclass(frozen=True, slots=True)
+class Member:
+    """A database that a process uses under a `label`, and that messages call `title`.
+
+    A *hub* is a partner of all members; any other is a partner only of the hubs, if there are some.
+    A member `is_created` if it is known to be nobody's original, as when its place was empty.
+    Unless it `keeps_record`, it has no table of ours, and only its partners say where it is.
+    """
+
+    label: str
+    title: str
+    source: Source
+    view: View
+    is_hub: bool
+    is_created: bool = False
+    keeps_record: bool = True
+
+    @property
+    def sighting(self) -> Sighting:
+        """Where it is."""
+        return self.view.sighting
+
+
+def record_in(identity: Identity | None) -> Record:
+    """Return the record of a service."""
+    return parse_record(identity.founding.get(KEY) if identity else None)

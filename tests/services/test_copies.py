@@ -1,0 +1,280 @@
+"""A node uses no copy of a service together with the originals of the others."""
+
+import shutil
+import socket
+from pathlib import Path
+
+import psycopg
+import pytest
+from accordant.emit.module import emit_module
+from accordant_runtime import ServiceError, start
+from accordant_runtime.products.main import main
+from accordant_runtime.services.copies import command, operating, records
+from accordant_runtime.services.copies.connections import source_of
+from accordant_runtime.services.copies.partners import Partners
+from accordant_runtime.services.copies.records import Address
+from accordant_runtime.services.copies.sources import Miss
+from accordant_runtime.services.snapshots import Reading
+
+from tests.atomic.bank import sql
+from tests.compiling import compile_text
+from tests.servers import postgresql
+from tests.servers.copying import Clone, become_standby, dumped, from_template, on, promoted
+from tests.servers.postgresql import PASSWORD, USER, PostgreSQL
+from tests.servers.proxy import Proxy
+from tests.servers.raft import RaftServers, in_thread
+from tests.services.test_running_groups import (
+    ALONE,
+    WITH_DIRECTORY,
+    add,
+    both,
+    directory,  # noqa: F401
+    module,
+    node,
+    opens,
+    url,
+)
+
+DISCONNECT = "SELECT pg_terminate_backend(pid, 9000) FROM pg_stat_activity WHERE datname = 'test_0'"
+FILES = {"directory": "one/directory", "a": "one/a", "b": "one/b"}
+COPIES = {name: file.replace("one", "two") for name, file in FILES.items()}
+
+
+@pytest.fixture
+def doubts(monkeypatch):
+    """The warnings of all nodes."""
+    found = []
+    init = Partners.__init__
+    monkeypatch.setattr(Partners, "__init__", lambda self, warn: init(self, found.append))
+    return found
+
+
+def create(spec=WITH_DIRECTORY):
+    Path("one").mkdir()
+    with node(spec, **FILES) as client:
+        assert add(client, "a") == 1
+
+
+def contents(folder):
+    return {file.name: file.read_bytes() for file in Path(folder).iterdir()}
+
+
+def refused(spec, match="is a copy", **places):
+    with pytest.raises(ServiceError, match=match):
+        opens(spec, **places)
+
+
+@pytest.fixture
+def copies(monkeypatch):
+    """Run `accordant copies` on the directory and some groups."""
+    monkeypatch.setattr(command, "load", lambda _: module(WITH_DIRECTORY))
+
+    def run(verb, *flags, directory, **groups):
+        urls = {"Directory": directory} | {f"Store.{name}": one for name, one in groups.items()}
+        services = [f"--service={label}={url(one)}" for label, one in urls.items()]
+        return main(["copies", verb, "tally", *services, *flags])
+
+    return run
+
+
+@both
+def test_a_copied_file_is_refused_beside_originals(spec, doubts):
+    create(spec)
+    shutil.copytree("one", "two")
+    refused(spec, **FILES | {"b": COPIES["b"]})
+    refused(spec, **COPIES | {"b": FILES["b"]})
+    with node(spec, **FILES) as client:
+        assert add(client, "a", "other") == 2
+    with node(spec, **COPIES) as client:
+        assert add(client, "a", "staging") == 2
+    refused(spec, **COPIES | {"b": FILES["b"]})
+    assert not doubts
+
+
+def test_a_late_group_is_refused_if_it_is_a_copy():
+    create()
+    shutil.copytree("one", "two")
+    with node(WITH_DIRECTORY, directory=FILES["directory"], a=FILES["a"]) as client:
+        with pytest.raises(ServiceError, match="is a copy"):
+            client.add_group("Store", "b", url(COPIES["b"]))
+        assert client.add_group("Store", "b", url(FILES["b"]))
+
+
+@pytest.mark.parametrize("way", ["rename", "copy and delete", "link", "other machine"])
+def test_a_folder_moves_without_a_step(way, doubts, monkeypatch):
+    create()
+    if way == "rename":
+        Path("one").rename("two")
+    elif way == "link":
+        Path("two").symlink_to("one")
+    else:
+        shutil.copytree("one", "two")
+        shutil.rmtree("one")
+    if way == "other machine":
+        monkeypatch.setattr(socket, "gethostname", lambda: "elsewhere")
+    opens(WITH_DIRECTORY, **COPIES)
+    assert not doubts
+    shutil.copytree("two", "three")
+    refused(WITH_DIRECTORY, **COPIES | {"directory": "three/directory"})
+
+
+def test_the_originals_vouch_against_a_copy_from_before_the_record(monkeypatch):
+    with monkeypatch.context() as earlier:
+        earlier.setattr(records.Record, "updated", lambda self, news: self)
+        create()
+    shutil.copytree("one", "two")
+    opens(WITH_DIRECTORY, **FILES)
+    refused(WITH_DIRECTORY, **FILES | {"directory": COPIES["directory"]})
+
+
+def test_copies_are_detached_after_an_interruption_and_originals_never(copies, monkeypatch):
+    create()
+    shutil.copytree("one", "two")
+    before = contents("one")
+    with monkeypatch.context() as dying:
+        carry_out = operating.carry_out
+        dying.setattr(command, "carry_out", lambda found, decision: carry_out(found[:2], decision))
+        assert copies("detach", **COPIES) == 0
+    refused(WITH_DIRECTORY, "detached|is a copy", **COPIES)
+    assert copies("detach", **COPIES) == copies("detach", **COPIES) == 0
+    assert contents("one") == before
+    shutil.copytree("two", "three")
+    for wrong in FILES, COPIES | {"b": FILES["b"]}, COPIES | {"b": "three/b"}:
+        assert copies("detach", "--accept-unclear", **wrong) == 2
+    opens(WITH_DIRECTORY, **COPIES)
+    opens(WITH_DIRECTORY, **FILES)
+    shutil.rmtree("two")  # the record has no place left to look at
+    refused(WITH_DIRECTORY, "detached", **FILES | {"b": "three/b"})
+
+
+# --- PostgreSQL ---
+
+
+@pytest.mark.parametrize("copy", [dumped, from_template])
+def test_a_copied_database_is_refused_beside_originals(copy):
+    server = postgresql.shared()
+    urls = {"directory": server.database(), "a": server.database()}
+    opens(WITH_DIRECTORY, **urls)
+    for name, original in urls.items():
+        query = f"SELECT 1 FROM pg_stat_activity WHERE datname = '{original.rpartition('/')[2]}'"
+        postgresql.wait_until(lambda query=query: not server.sql(query))
+        refused(WITH_DIRECTORY, **urls | {name: copy(original, server)})
+
+
+def test_a_look_sends_no_password_to_a_server_that_was_not_given(monkeypatch):
+    server = postgresql.shared()
+    monkeypatch.setenv("PGPASSWORD", PASSWORD)
+    declaration = Reading(module(ALONE), "Store.a").provisional
+    given = source_of(declaration, server.url(), None)
+    other = source_of(declaration, server.url(port=1), None)
+    address = Address("127.0.0.1", server.port, "postgres", "public", USER)
+    assert other.look_at(address, []) is Miss.LOCKED
+    assert other.look_at(address, [given]).is_writable
+
+
+@pytest.mark.slow
+def test_a_role_with_few_rights_notices_a_clone():
+    with PostgreSQL() as server:
+        urls = {"directory": server.database(), "a": server.database()}
+        server.sql("CREATE ROLE few LOGIN PASSWORD 'few'")
+        for one in urls.values():
+            with psycopg.connect(one, autocommit=True) as owner:
+                owner.execute("GRANT CREATE ON SCHEMA public TO few")
+                owner.execute("REVOKE EXECUTE ON FUNCTION pg_control_system FROM PUBLIC")
+        urls = {name: one.replace(f"{USER}:{PASSWORD}", "few:few") for name, one in urls.items()}
+        opens(WITH_DIRECTORY, **urls)
+        with Clone(server) as clone:
+            cloned = urls["a"].replace(f":{server.port}/", f":{clone.port}/")
+            refused(WITH_DIRECTORY, **urls | {"a": cloned})
+            refused(WITH_DIRECTORY, directory=cloned.replace("test_1", "test_0"), a=urls["a"])
+
+
+@pytest.mark.slow
+def test_a_clone_is_noticed_without_the_originals_password(doubts, copies):
+    with PostgreSQL() as server:
+        urls = {"directory": server.database(), "a": "a"}
+        opens(WITH_DIRECTORY, **urls)
+        with Clone(server) as clone:
+            mixed = urls | {"directory": on(clone, urls["directory"])}
+            refused(WITH_DIRECTORY, **mixed)
+            server.pause()
+            opens(WITH_DIRECTORY, **mixed)
+            server.resume()
+            assert len(doubts) == 1
+            refused(WITH_DIRECTORY, **mixed)  # it has not taken the original's place
+            opens(WITH_DIRECTORY, **urls)
+            server.stop()
+            assert copies("confirm", **mixed) == 0
+            opens(WITH_DIRECTORY, **mixed)
+            assert len(doubts) == 1
+
+
+@pytest.mark.slow
+def test_after_a_failover_the_old_primary_is_the_copy(doubts):
+    with PostgreSQL() as first:
+        urls = {"directory": first.database(), "a": "a"}
+        opens(WITH_DIRECTORY, **urls)
+        with promoted(first) as second:
+            first.stop()
+            opens(WITH_DIRECTORY, **urls | {"directory": on(second, urls["directory"])})
+            with promoted(second) as third:
+                become_standby(second)
+                ports = f"{second.port},127.0.0.1:{third.port}"
+                opens(WITH_DIRECTORY, **urls | {"directory": first.url("test_0", port=ports)})
+                assert not doubts
+                first.start()
+                refused(WITH_DIRECTORY, **urls)
+
+
+@pytest.mark.slow
+def test_a_name_that_comes_to_mean_a_clone_is_refused_under_a_running_node():
+    with PostgreSQL() as server, Proxy(server.port) as proxy:
+        original = server.database()
+        with node(WITH_DIRECTORY, a=server.url("test_0", port=proxy.port)) as client:
+            assert add(client, "a") == 1
+            with Clone(server) as clone:
+                proxy._target = clone.port
+                server.sql(DISCONNECT)
+                assert add(client, "a", "lost") is None
+                proxy._target = server.port
+                assert add(client, "a", "kept") == 2
+                assert not sql(on(clone, original), "SELECT FROM tally__store__seen WHERE key LIKE '%lost%'")
+
+
+# --- Raft and buckets ---
+
+
+@pytest.mark.slow
+def test_a_copied_raft_cluster_is_refused_and_another_name_for_it_is_not(doubts, tmp_path):
+    Path("tally.py").write_text(emit_module(compile_text(WITH_DIRECTORY).protocol))
+    with in_thread(RaftServers(tmp_path / "tally.py", "Store", tmp_path / "raft", 1)) as servers:
+        opens(WITH_DIRECTORY, a=servers.url)
+        text = servers.layout.config.read_text()
+        Path("named.toml").write_text(text.replace("127.0.0.1", "localhost"))
+        opens(WITH_DIRECTORY, a="raft:named.toml")
+        shutil.copy("directory.db", "copy.db")
+        refused(WITH_DIRECTORY, directory="copy", a=servers.url)
+        servers.run(servers.kill("s1"))
+        shutil.copytree("raft", "clone", ignore=shutil.ignore_patterns("*.sock"))
+        servers.run(servers.restart("s1"))
+        with in_thread(RaftServers(tmp_path / "tally.py", "Store", tmp_path / "clone", 1)) as clone:
+            refused(WITH_DIRECTORY, a=clone.url)
+    assert not doubts
+
+
+@pytest.mark.ci
+def test_a_copied_bucket_is_refused_beside_originals():
+    def open_(name, **changed):
+        services = {"Log": "file:log", "Archive": "file:archive", "Manifest": url("manifest")}
+        settings = {"services": services | changed, "log_level": "critical"}
+        with start("bucket_log", name, role="Writer", data=name, **settings):
+            pass
+
+    open_("w1")
+    shutil.copytree("log", "copy")
+    shutil.copy("manifest.db", "copy.db")
+    for changed in {"Log": "file:copy"}, {"Manifest": url("copy")}:
+        with pytest.raises(ServiceError, match="is a copy"):
+            open_("w1", **changed)
+    Path("archive").rename("moved")
+    open_("w1", Archive="file:moved")
