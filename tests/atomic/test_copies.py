@@ -107,13 +107,13 @@ def test_a_failover_needs_no_step_and_a_doubt_needs_one(own, bank, caplog):
     server, first = own
     bank = replace(bank, decisions=first.decisions.replace("test_2", "postgres"))
     transfer(bank)
-    with promoted(server) as second:
+    with promoted(server, **PREPARING) as second:
         after = replace(bank, decisions=on(second, bank.decisions))
         assert sweep(after) == 2  # the old primary still takes writes
         server.stop()
         assert sweep(after) == 0
         server.start()
-        with promoted(second) as third:
+        with promoted(second, **PREPARING) as third:
             become_standby(second)
             after = replace(bank, decisions=on(third, bank.decisions))
             transfer(after)  # it has no password for the standby

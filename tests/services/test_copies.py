@@ -6,7 +6,7 @@ from pathlib import Path
 
 import psycopg
 import pytest
-from accordant.emit.module import emit_module
+from accordant.emit import emit
 from accordant_runtime import ServiceError, start
 from accordant_runtime.products.main import main
 from accordant_runtime.services.copies import command, operating, records
@@ -69,8 +69,9 @@ def copies(monkeypatch):
     """Run `accordant copies` on the directory and some groups."""
     monkeypatch.setattr(command, "load", lambda _: module(WITH_DIRECTORY))
 
-    def run(verb, *flags, directory, **groups):
-        urls = {"Directory": directory} | {f"Store.{name}": one for name, one in groups.items()}
+    def run(verb, *flags, **groups):
+        urls = {"Directory": groups.pop("directory")}
+        urls |= {f"Store.{name}": one for name, one in groups.items()}
         services = [f"--service={label}={url(one)}" for label, one in urls.items()]
         return main(["copies", verb, "tally", *services, *flags])
 
@@ -238,7 +239,9 @@ def test_a_name_that_comes_to_mean_a_clone_is_refused_under_a_running_node():
                 assert add(client, "a", "lost") is None
                 proxy._target = server.port
                 assert add(client, "a", "kept") == 2
-                assert not sql(on(clone, original), "SELECT FROM tally__store__seen WHERE key LIKE '%lost%'")
+                assert not sql(
+                    on(clone, original), "SELECT FROM tally__store__seen WHERE key LIKE '%lost%'"
+                )
 
 
 # --- Raft and buckets ---
@@ -246,7 +249,8 @@ def test_a_name_that_comes_to_mean_a_clone_is_refused_under_a_running_node():
 
 @pytest.mark.slow
 def test_a_copied_raft_cluster_is_refused_and_another_name_for_it_is_not(doubts, tmp_path):
-    Path("tally.py").write_text(emit_module(compile_text(WITH_DIRECTORY).protocol))
+    protocol = compile_text(WITH_DIRECTORY).protocol
+    Path("tally.py").write_text(emit(protocol, spec_path="tally.accord", proved=False))
     with in_thread(RaftServers(tmp_path / "tally.py", "Store", tmp_path / "raft", 1)) as servers:
         opens(WITH_DIRECTORY, a=servers.url)
         text = servers.layout.config.read_text()
