@@ -116,6 +116,8 @@ class Store:
     check = _blocking(AsyncStore.check)
     repair = _blocking(AsyncStore.repair)
     abandon = _blocking(AsyncStore.abandon)
+    detach = _blocking(AsyncStore.detach)
+    confirm = _blocking(AsyncStore.confirm)
     backup = _blocking(AsyncStore.backup)
     restore = _blocking(AsyncStore.restore)
     abort_restore = _blocking(AsyncStore.abort_restore)

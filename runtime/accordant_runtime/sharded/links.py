@@ -8,6 +8,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
+from accordant_common.command_line.spelling import spelled
+
 from accordant_runtime.calls import Values
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import (
@@ -19,6 +21,8 @@ from accordant_runtime.services.connection import (
     Unknown,
     Unreachable,
 )
+from accordant_runtime.services.copies.connections import PartnerConnections
+from accordant_runtime.services.copies.operating import Service
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, OtherState, described
 from accordant_runtime.sharded.errors import (
@@ -46,24 +50,47 @@ class _Events:
         return lambda event, **fields: getattr(log, level)("%s %s", event, fields)
 
 
+def new_partners() -> PartnerConnections:
+    """Return what keeps a client from using copies together with originals."""
+
+    def warn(doubt: str) -> None:
+        log.warning("%s. If it is the original, run `%s`", doubt, spelled("store confirm"))
+
+    advice = (
+        f"If the whole store was copied, `{spelled('store detach')}` makes that copy independent. "
+        "If a database has moved, drop the old one"
+    )
+    return PartnerConnections(warn, _title, advice)
+
+
+def _title(declaration: Declaration) -> str:
+    return "the directory" if declaration.group is None else f"the group {declaration.group}"
+
+
 class Link:
     """The service with a `label` at a `url`, which must have the `instance` if that is given.
 
     `went_back` says how it was found to lack a write, such as the one that `seen` marks. A group
     then gets no more calls. `written` marks this link's own last write.
+
+    It connects through its `partners`. If it `is_trial`, that leaves no trace in their records.
     """
 
     def __init__(
         self,
         label: str,
         url: Callable[[], str],
+        partners: PartnerConnections,
         instance: str | None = None,
         seen: str | None = None,
         founding: Mapping[str, str] | None = None,
+        *,
+        is_trial: bool = False,
     ) -> None:
         self.declaration = Declaration(spec, label, CLUSTER, founding)
-        group = self.declaration.group
-        self.title = "the directory" if group is None else f"the group {group}"
+        self.title = _title(self.declaration)
+        self._partners = partners
+        self._is_trial = is_trial
         self._url = url  # a password may change between two attempts
         self.instance = instance
         self._seen = seen
@@ -119,10 +146,17 @@ class Link:
     async def _connect(self) -> None:
         caller = replace(self._caller, instance=self.instance, seen=self.seen)
         try:
-            self._connection = await places.connect(self.declaration, self._url(), caller)
+            connection = await self._partners.connect(self.declaration, self._url(), caller)
         except (ServiceError, Unknown) as error:
             raise self._refusal(error) from None
-        self.instance = self._connection.instance
+        self._connection = connection
+        self.instance = connection.instance
+        if not self._is_trial:
+            await self._partners.use(self.declaration.label, connection)
+
+    def as_service(self) -> Service:
+        """Return the place, for an operator's decision about copies."""
+        return Service(self.declaration, self._url(), self._caller, self.title)
 
     def _refusal(self, error: Exception) -> StoreError:
         if self.went_back is not None:

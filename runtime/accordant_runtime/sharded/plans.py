@@ -29,6 +29,8 @@ def plan_of(
     basis: Iterable[object] = (),
 ) -> Plan:
     """Return a plan. `basis` has, as JSON values, what its losses depend on but do not show."""
+    doubts = [Loss("origin", text) for text in session.doubts().values()] if steps else []
+    losses = [*doubts, *losses]
     whole = [session.directory.instance, command, steps, [*map(asdict, losses)], [*basis]]
     id = sha256(json.dumps(whole).encode()).hexdigest()[:12]
     return Plan(id, command, tuple(steps), tuple(losses))
@@ -36,7 +38,10 @@ def plan_of(
 
 @dataclass(frozen=True, slots=True)
 class Approval:
-    """What an operator allows: the `plan` that is named, or else any loss if `accept_loss`."""
+    """What an operator allows: the `plan` that is named, or else any loss if `accept_loss`.
+
+    That is not enough for an unclear origin, since a drill on a copy accepts losses as a rule.
+    """
 
     accept_loss: bool = False
     plan: Plan | str | None = None
@@ -51,6 +56,8 @@ class Approval:
         """Raise `DataLoss` unless a plan is allowed."""
         if self.plan is not None:
             require_same(self.plan, plan)
+        elif any(loss.kind == "origin" for loss in plan.losses):
+            raise DataLoss(f"nothing was done, since this may be a copy\n{plan}", plan)
         elif plan.losses and not self.accept_loss:
             raise DataLoss(f"nothing was done, since data would be lost\n{plan}", plan)
 

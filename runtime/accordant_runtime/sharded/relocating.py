@@ -16,7 +16,7 @@ from time import time
 from msgspec.structs import replace
 
 from accordant_runtime.services.identity import described
-from accordant_runtime.sharded import health, repairing
+from accordant_runtime.sharded import copies, health, repairing
 from accordant_runtime.sharded.errors import Damaged, StoreError, Unavailable, UsageError
 from accordant_runtime.sharded.layout import Layout, Member
 from accordant_runtime.sharded.locking import Lock
@@ -101,7 +101,7 @@ async def _planned(lock: Lock, name: str, url: str, *, was_interrupted: bool) ->
 async def _compare(lock: Lock, name: str, url: str) -> str | None:
     """Refuse a URL unless it leads to a group's only writable state; return what that lacks."""
     session = lock.session
-    takes_writes = (await health.probe(session, name))[0] == "ok"
+    await health.probe(session, name)
     member = session.layout.groups[name]  # with any marks that the probe has found
     async with aclosing(session.new_link(name, url, member.instance, member.seen)) as link:
         instance = await instance_at(session, link)
@@ -109,16 +109,9 @@ async def _compare(lock: Lock, name: str, url: str) -> str | None:
             raise UsageError(f"{link.shown} leads to {described(instance)}, not to {link.title}")
         try:
             await answered(link.open, session.timeout)
-        except Damaged:
+        except Damaged as error:
             if link.went_back is None:
-                raise
-        if takes_writes:
-            async with lock.paused([name]):
-                if link.went_back or await link.call("set_pause", (name, None, None)) != lock.token:
-                    raise UsageError(
-                        f"the URL leads to a copy of the group {name}, and the original still "
-                        "takes writes; stop that, or make it read-only, before you copy it"
-                    )
+                raise UsageError(str(error)) from None
         return link.went_back
 
 
@@ -139,4 +132,5 @@ async def _list(lock: Lock, name: str, url: str, member: Member) -> None:
 
     await lock.update(change)
     await each(tell, session.layout.groups.keys() - {name})
+    await copies.note_move(session, name, url)
     await session.wait_for_clients()

@@ -19,6 +19,7 @@ from time import monotonic
 from typing import Any, Final, cast
 
 from accordant_runtime.calls import Call, Values
+from accordant_runtime.services.copies.connections import CopyRefused, PartnerConnections
 from accordant_runtime.services.identity import INSTANCE_OF
 from accordant_runtime.sharded import links
 from accordant_runtime.sharded.errors import (
@@ -52,7 +53,8 @@ class NoLayout(UsageError):
 class Session:
     """The connections of one event loop. An operation gives up after `timeout` s without progress.
 
-    `calls` counts the calls to groups, by group and outcome.
+    `calls` counts the calls to groups, by group and outcome. `accepted_doubts` has the labels of
+    the databases whose origin the operator has accepted as unclear.
     """
 
     layout: Layout
@@ -60,7 +62,9 @@ class Session:
     def __init__(self, urls: Urls, timeout: float) -> None:
         self.urls = urls
         self.timeout = timeout
-        self.directory = Link("Directory", lambda: urls.directory)
+        self.partners = links.new_partners()
+        self.accepted_doubts: set[str] = set()
+        self.directory = Link("Directory", lambda: urls.directory, self.partners)
         self.router = Node("Router", self._make)
         self.mover = Node("Mover", self._make)
         self.calls = Counter[tuple[str, str]]()
@@ -167,8 +171,10 @@ class Session:
                 before = self.layout.groups[name]
                 member = layout.groups.get(name)
                 if member is None or member.generation != before.generation:
+                    self.partners.forget(f"Store.{name}")
                     self.in_background(self._retire(self._links.pop(name)))
                 elif member.url != before.url:
+                    self.partners.forget(f"Store.{name}")
                     self._relink(name, member)
             self.layout = layout
             self._text = text
@@ -180,13 +186,18 @@ class Session:
         layout = await self.read()
         self._called_at.clear()
         self._witness_failed_at = -inf
+        if self.doubts():
+            try:
+                await self.partners.reconsider()
+            except CopyRefused as error:
+                raise Damaged(str(error)) from None
         for name in self._links:
             self._relink(name, layout.groups[name])
 
     def _relink(self, name: str, member: Member, noted: str | None = None) -> None:
         old = self._links[name]
         seen = merged(merged(member.seen, old.seen), noted)
-        self._links[name] = self.new_link(name, member.url, member.instance, seen)
+        self._links[name] = self._own_link(name, member.url, member.instance, seen)
         self._links[name].written = old.written
         self.in_background(self._retire(old))
 
@@ -204,10 +215,42 @@ class Session:
     # --- calls ---
 
     def new_link(self, group: str, url: str, instance: str | None, seen: str | None = None) -> Link:
-        """Return a link to a group, which the caller has to close."""
+        """Return a link with which to try a URL of a group. The caller has to close it."""
+        trial = self.partners.for_trial()
+        listed = self.layout.groups.get(group)
+        if listed and listed.damage is not None and listed.url != self.urls.public(url):
+            trial.partners.confirmed.add(f"Store.{group}")  # no client uses the listed database
+        return self._link_through(trial, group, url, instance, seen)
+
+    def _own_link(self, group: str, url: str, instance: str | None, seen: str | None) -> Link:
+        return self._link_through(self.partners, group, url, instance, seen)
+
+    def _link_through(
+        self,
+        partners: PartnerConnections,
+        group: str,
+        url: str,
+        instance: str | None,
+        seen: str | None,
+    ) -> Link:
         founding = {f"{INSTANCE_OF}Directory": str(self.directory.instance)}
         private = partial(self.urls.private, group, url)
-        return Link(f"Store.{group}", private, instance, seen, founding)
+        is_trial = partners is not self.partners
+        return Link(f"Store.{group}", private, partners, instance, seen, founding, is_trial=is_trial)
+
+    async def connect_all(self) -> None:
+        """Connect to each group that can be used, so that the `doubts` are complete."""
+
+        async def connect(group: str) -> None:
+            with suppress(StoreError):
+                await self._link(group).open()
+
+        await each(connect, (await self.read()).groups)
+
+    def doubts(self) -> dict[str, str]:
+        """Say, by label, why a database in use may be a copy, unless that has been accepted."""
+        doubts = self.partners.partners.doubts.copy()
+        return {label: doubts[label].text for label in sorted(doubts.keys() - self.accepted_doubts)}
 
     def _link(self, group: str) -> Link:
         member = self.layout.groups.get(group)
@@ -216,7 +259,7 @@ class Session:
         if member.damage is not None:
             raise Damaged(went_back(f"the group {group}", member.damage))
         if group not in self._links:
-            self._links[group] = self.new_link(group, member.url, member.instance, member.seen)
+            self._links[group] = self._own_link(group, member.url, member.instance, member.seen)
         return self._links[group]
 
     async def _make(self, call: Call) -> object:
@@ -413,4 +456,5 @@ class Session:
                     await asyncio.wait(self._tasks)
         for task in self._tasks:
             task.cancel()
+        await self.partners.close()
         await each(Link.aclose, [*self._links.values(), self.directory])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, aclosing
 from pathlib import Path
 from typing import Any, Self
@@ -13,6 +13,7 @@ from accordant_runtime.sharded import (
     backup_file,
     backups,
     checking,
+    copies,
     health,
     membership,
     rebalancing,
@@ -290,6 +291,25 @@ class AsyncStore:
         """Give up groups that are lost for good, and then do as `repair` does."""
         async with self._locked("abandon") as lock:
             return await repairing.repair(lock, groups, Approval(accept_loss, plan, show), progress)
+
+    async def detach(
+        self, urls: Mapping[str, object] | None = None, *, accept_unclear: bool = False
+    ) -> bool:
+        """Make a copy of a store independent of its original; return False if it already is.
+
+        `urls` has the URL of each group's copy, except for files in the directory's folder. Raises
+        `UsageError` if a database is an original, or may be one and you do not accept that.
+        """
+
+        def accept(doubts: Sequence[str]) -> None:
+            if doubts and not accept_unclear:
+                raise UsageError("\n".join([*doubts, "To detach anyway, pass accept_unclear=True"]))
+
+        return await copies.detach(self._session, urls or {}, accept)
+
+    async def confirm(self) -> None:
+        """Record that the directory and its groups are the originals, which ends the warnings."""
+        await copies.confirm(self._session)
 
     async def backup(
         self, file: str | os.PathLike[str], *, progress: Callable[[int, int], object] | None = None

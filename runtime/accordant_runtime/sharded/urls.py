@@ -96,6 +96,10 @@ class Urls:
             return _server(url) == _server(self.directory)
         return url == self.public(self.directory)
 
+    def is_relative(self, url: str) -> bool:
+        """Whether a `public` URL names a file in the directory's folder."""
+        return self.resolved(url) != url
+
     def resolved(self, url: str) -> str:
         """Return a `public` URL in a form that holds in any working directory."""
         return absolute(url, self.folder or Path())

@@ -102,6 +102,12 @@ class PartnerConnections:
         self._empty: dict[str, Member] = {}  # the places that had no state
         self._storing: set[asyncio.Task[None]] = set()
 
+    def for_trial(self) -> PartnerConnections:
+        """Return what admits a connection as this does, and neither remembers nor records it."""
+        trial = PartnerConnections(lambda _: None, self._title, self._advice)
+        trial.partners = self.partners.for_trial()
+        return trial
+
     async def stored_identity(
         self, declaration: Declaration, place: object, caller: Caller
     ) -> Identity | None:

@@ -22,8 +22,9 @@ class Refused(AccordantError):
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """The `records` to store, by label, once an operator has accepted the `doubts`."""
+    """The `records` to store, by label, in `members`, unless the `doubts` are refused."""
 
+    members: Sequence[Member]
     records: Mapping[str, Record]
     doubts: Sequence[str] = ()
 
@@ -51,7 +52,7 @@ def detachment(members: Sequence[Member]) -> Decision:
         if assessment.findings[one.label].standing is not Standing.COPY and not one.is_created
     ]
     record = Record(_entries(members), system)
-    return Decision({one.label: record for one in rest if one.keeps_record}, doubts)
+    return Decision(members, {one.label: record for one in rest if one.keeps_record}, doubts)
 
 
 def confirmation(members: Sequence[Member]) -> Decision:
@@ -65,9 +66,14 @@ def confirmation(members: Sequence[Member]) -> Decision:
                 f"{member.title} at {member.sighting.address} is a copy of the one at "
                 f"{twin.address}, which takes writes. Drop that, or make it read-only"
             )
-    news = Record(_entries(members), max(one.view.record.system for one in members))
-    holders = [one for one in members if one.keeps_record]
-    return Decision({one.label: one.view.record.updated(news) for one in holders})
+    return _with_originals(members, members)
+
+
+def move(members: Sequence[Member], label: str) -> Decision:
+    """Return the records that make one member an original, if its partners are originals."""
+    if assess(members, Survey(members, (), {}), [label]).having(Standing.COPY, Standing.UNCLEAR):
+        return Decision(members, {})
+    return _with_originals(members, [one for one in members if one.label == label])
 
 
 def require_acceptance(doubts: Sequence[str], action: str, *, is_accepted: bool) -> None:
@@ -77,10 +83,16 @@ def require_acceptance(doubts: Sequence[str], action: str, *, is_accepted: bool)
     text = "\n".join(doubts)
     if sys.stdin is None or not sys.stdin.isatty():
         raise Refused(f"{text}\nTo {action} anyway, repeat the command with {FLAG}")
-    sys.stderr.write(f"{text}\n{action.capitalize()} anyway? [y/N] ")
+    sys.stderr.write(f"{text}\nDo you want to {action} anyway? [y/N] ")
     sys.stderr.flush()
     if sys.stdin.readline().strip().lower() not in ("y", "yes"):
         raise Refused("nothing has changed")
+
+
+def _with_originals(members: Sequence[Member], originals: Sequence[Member]) -> Decision:
+    news = Record(_entries(originals), max(one.view.record.system for one in members))
+    holders = [one for one in members if one.keeps_record]
+    return Decision(members, {one.label: one.view.record.updated(news) for one in holders})
 
 
 def _entries(members: Sequence[Member]) -> dict[str, Entry]:

@@ -34,12 +34,10 @@ async def decide(
 
 async def carry_out(services: Sequence[Service], decision: Decision) -> None:
     """Store the records, in the order of the services. Raises `ServiceError` and `Unknown`."""
-    for service in services:
-        label = service.declaration.label
-        if (record := decision.records.get(label)) is None:
+    for service, member in zip(services, decision.members, strict=True):
+        if (record := decision.records.get(member.label)) is None:
             continue
-        own = record.entries[label].original
-        assert own is not None
+        own = member.sighting
         caller = replace(service.caller, instance=own.instance)
         connection = await places.connect(service.declaration, service.place, caller)
         try:

@@ -81,9 +81,10 @@ class Assessment:
 
 
 def _is_copy(member: Member, finding: Finding) -> str:
+    sign = "takes writes" if finding.twin else "answers"
     return (
-        f"{member.title} at {member.sighting.address} is a copy of the one at {finding.address}, "
-        "which is still running"
+        f"{member.title} at {member.sighting.address} is a copy (its original still {sign}, at "
+        f"{finding.address})"
     )
 
 
@@ -136,6 +137,13 @@ class Partners:
         self._news: dict[str, Record] = {}
         self._silent: dict[Address, float] = {}
         self._locks: dict[int, threading.RLock] = {}  # by process, since a fork may find it held
+
+    def for_trial(self) -> Partners:
+        """Return the same members, to which others can be admitted without any consequence."""
+        trial = Partners(lambda _: None)
+        trial._members = self._members.copy()
+        trial._silent = self._silent
+        return trial
 
     def member(self, label: str) -> Member | None:
         """Return a member that was admitted."""

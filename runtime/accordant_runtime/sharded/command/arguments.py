@@ -12,6 +12,7 @@ from typing import Final, NoReturn
 
 from accordant_common.command_line.spelling import spelled
 
+from accordant_runtime.services.copies.options import CONFIRM, DETACH, add_flag
 from accordant_runtime.sharded.errors import UsageError
 from accordant_runtime.sharded.placement import SLOTS
 from accordant_runtime.sharded.results import MISSING
@@ -107,6 +108,7 @@ def _for_keys(command: Callable[[str, str], ArgumentParser]) -> None:
     outcome.add_argument("id")
     prune = command("prune", "forget the ids of the transfers that are so many days old")
     prune.add_argument("days", type=float)
+    add_flag(prune)
 
 
 def _for_groups(command: Callable[[str, str], ArgumentParser]) -> None:
@@ -115,8 +117,9 @@ def _for_groups(command: Callable[[str, str], ArgumentParser]) -> None:
     add.add_argument(
         "url", nargs="?", help="default: a SQLite file; a first group shares a PostgreSQL directory"
     )
-    command("remove", "move all slots out of a group").add_argument("group")
-    command("rebalance", "finish an `add` or `remove` that was interrupted")
+    remove = command("remove", "move all slots out of a group")
+    remove.add_argument("group")
+    rebalance = command("rebalance", "finish an `add` or `remove` that was interrupted")
     set_url = command("set-url", "have all clients reach a group at another URL")
     set_url.add_argument("group")
     set_url.add_argument("url")
@@ -135,6 +138,11 @@ def _for_groups(command: Callable[[str, str], ArgumentParser]) -> None:
     source.add_argument(
         "--abort", action="store_true", help="call off an unfinished restore, and undo its writes"
     )
+    detach = command("detach", DETACH)
+    detach.add_argument("groups", nargs="*", metavar="GROUP=URL", help="where each group's copy is")
+    command("confirm", CONFIRM)
+    for destructive in (add, remove, rebalance, set_url, repair, abandon, restore, detach):
+        add_flag(destructive)
     for lossy in (set_url, repair, abandon, restore):
         lossy.add_argument("--accept-loss", action="store_true", help="act even if data is lost")
         lossy.add_argument(

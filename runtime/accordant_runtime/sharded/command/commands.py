@@ -10,8 +10,9 @@ from typing import Any, Final, NamedTuple
 
 from accordant_common.command_line.progress import Progress, progress
 
+from accordant_runtime.sharded.command import copies
 from accordant_runtime.sharded.command.folder import FolderStore
-from accordant_runtime.sharded.errors import UsageError
+from accordant_runtime.sharded.errors import DataLoss, UsageError
 from accordant_runtime.sharded.membership import FIRST_GROUP
 from accordant_runtime.sharded.results import MISSING, Plan, Totals
 
@@ -22,6 +23,7 @@ DAMAGED: Final = 2
 _CREATING: Final = ("put", "add", "restore")
 _ON_GROUPS: Final = ("add", "remove", "rebalance", "set-url", "repair", "abandon")
 _ON_STORE: Final = ("status", "metrics", "check", "backup")
+_WITHOUT_PLAN: Final = ("add", "remove", "rebalance", "prune")
 _LOSSY: Final = ("set-url", "repair", "abandon", "restore")
 
 
@@ -35,9 +37,33 @@ class Reply(NamedTuple):
 
 async def answer(store: FolderStore, order: Namespace) -> tuple[int, str]:
     """Run a command; return its exit code, and what to print."""
-    with progress(order.command) as report:
-        reply = await _reply(store, order, report)
+    try:
+        reply = await _with_progress(store, order)
+    except _Unclear:
+        copies.accept_doubts(store, order)  # which may ask, so no progress is shown meanwhile
+        reply = await _with_progress(store, order)
+    finally:
+        store.session.accepted_doubts.clear()
     return reply.code, json.dumps(reply.fields) if getattr(order, "json", False) else reply.text
+
+
+class _Unclear(UsageError):
+    """A destructive command has changed nothing, since it may be working through a copy."""
+
+
+async def _with_progress(store: FolderStore, order: Namespace) -> Reply:
+    if order.command == "detach" and await store.exists():
+        has_changed = await copies.detach(store, order)
+        return Reply("detached" if has_changed else "already detached", {"detached": has_changed})
+    with progress(order.command) as report:
+        try:
+            return await _reply(store, order, report)
+        except DataLoss as error:
+            kinds = {loss.kind for loss in error.plan.losses} if error.plan else set()
+            is_accepted = kinds == {"origin"} or getattr(order, "accept_loss", False)
+            if "origin" in kinds and is_accepted and getattr(order, "plan", None) is None:
+                raise _Unclear(str(error)) from None
+            raise
 
 
 async def _reply(store: FolderStore, order: Namespace, report: Progress) -> Reply:
@@ -48,6 +74,13 @@ async def _reply(store: FolderStore, order: Namespace, report: Progress) -> Repl
         raise UsageError(
             f"there is no store in {store.folder} or at --directory; `put` or `add` creates one"
         )
+    if order.command in _WITHOUT_PLAN and store.session.layout.groups:
+        await store.session.connect_all()
+        if doubts := store.session.doubts():
+            raise _Unclear("\n".join(doubts.values()))
+    if order.command == "confirm":
+        await store.confirm()
+        return Reply("confirmed", {"confirmed": True})
     if order.command in _ON_GROUPS:
         try:
             return await (_lossy if order.command in _LOSSY else _moving)(store, order, report)

@@ -1,0 +1,117 @@
+"""Detaching a copy of a store, and confirming an original (services/copies/)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from time import time
+
+from accordant_runtime.services.connection import ServiceError, Unknown, Unreachable
+from accordant_runtime.services.copies import decisions
+from accordant_runtime.services.copies.operating import Service, carry_out, decide
+from accordant_runtime.services.identity import described
+from accordant_runtime.sharded.errors import Unavailable, UsageError
+from accordant_runtime.sharded.layout import Layout
+from accordant_runtime.sharded.membership import instance_at
+from accordant_runtime.sharded.session import Session
+from accordant_runtime.sharded.urls import absolute
+
+
+async def detach(
+    session: Session, urls: Mapping[str, object], accept: Callable[[Sequence[str]], None]
+) -> bool:
+    """Make a copy independent; return False if it was. `accept` may refuse some doubts.
+
+    The records come first. From then on the copy refuses the groups that its layout still lists.
+    """
+    layout = await session.read()
+    places = _places(session, urls)
+    listed = {name: session.urls.public(url) for name, url in places.items()}
+    services = await _services(session, places)
+    with _translating():
+        decision = await decide(services, decisions.detachment)
+        if decision.doubts:
+            _require_other_urls(session, listed)
+        accept(decision.doubts)
+        await carry_out(services, decision)
+    for name, url in places.items():
+        session.urls.remember(name, url)
+    changed = [name for name in listed if layout.groups[name].url != listed[name]]
+
+    def change(layout: Layout) -> None:
+        for name in changed:
+            member = layout.member(name)
+            member.url = listed[name]
+            member.url_since = max(time(), member.url_since + 0.001)
+
+    if changed:
+        await session.update(change)
+    return bool(changed or decision.records)
+
+
+async def confirm(session: Session) -> None:
+    """Record that the directory and the groups that it lists are the originals."""
+    groups = (await session.read()).groups
+    services = await _services(session, {name: member.url for name, member in groups.items()})
+    with _translating():
+        await carry_out(services, await decide(services, decisions.confirmation))
+        await session.partners.reconsider()
+
+
+async def note_move(session: Session, group: str, url: str) -> None:
+    """Record that an operator has named a group's new place."""
+    services = await _services(session, {group: url})
+    label = services[0].declaration.label
+    with _translating():
+        await carry_out(services, await decide(services, partial(decisions.move, label=label)))
+
+
+def _places(session: Session, urls: Mapping[str, object]) -> dict[str, str]:
+    """Return the URL of each group's copy. A file in the directory's folder has come with it."""
+    for name in urls:
+        session.layout.member(name)
+    places = {}
+    for name, member in session.layout.groups.items():
+        if name in urls:
+            places[name] = absolute(urls[name], Path())
+        elif session.urls.is_relative(member.url):
+            places[name] = session.urls.resolved(member.url)
+        else:
+            raise UsageError(
+                f"the directory has the group {name} at {member.url}; add {name}=URL for its copy"
+            )
+    return places
+
+
+def _require_other_urls(session: Session, listed: Mapping[str, str]) -> None:
+    for name, url in listed.items():
+        if url == session.layout.groups[name].url and not session.urls.is_relative(url):
+            raise UsageError(
+                f"the URL of the group {name} is that of its original. If it means a copy on this "
+                "machine, write it with another name for its host"
+            )
+
+
+async def _services(session: Session, urls: Mapping[str, str]) -> list[Service]:
+    """Return some groups, and then the directory."""
+    services = []
+    for name, url in urls.items():
+        wanted = session.layout.member(name).instance
+        link = session.new_link(name, url, wanted)
+        instance = await instance_at(session, link)
+        if instance is None or wanted not in (None, instance):
+            raise UsageError(f"{link.shown} leads to {described(instance)}, not to {link.title}")
+        services.append(link.as_service())
+    return [*services, session.directory.as_service()]
+
+
+@contextmanager
+def _translating() -> Iterator[None]:
+    try:
+        yield
+    except (Unknown, Unreachable) as error:
+        raise Unavailable(f"{error}; repeat the command") from None
+    except (decisions.Refused, ServiceError) as error:
+        raise UsageError(str(error)) from None
