@@ -53,9 +53,10 @@ def test_a_restore_on_a_copy_is_refused_until_that_is_detached(monkeypatch):
             copy.detach()
         with pytest.raises(UsageError, match="is an original"):
             copy.detach({"b": "sqlite:///b.db"}, accept_unclear=True)
-        with monkeypatch.context() as dying, pytest.raises(Died):
+        with monkeypatch.context() as dying:
             dying.setattr(Session, "update", die)
-            copy.detach(urls)
+            with pytest.raises(Died):
+                copy.detach(urls)
     with Store(COPY) as copy:
         assert [group.state for group in copy.status()] == ["ok", "damaged"]
         assert (copy.detach(urls), copy.detach(urls)) == (True, False)

@@ -55,6 +55,11 @@ PRODUCTS: Final = {
         "accordant_runtime.job_queue.options",
         "accordant_runtime.job_queue.command",
     ),
+    "copies": Product(
+        "make copies of a spec's services independent, or confirm the originals",
+        "accordant_runtime.services.copies.options",
+        "accordant_runtime.services.copies.command",
+    ),
     "members": Product(
         "list and change the members of a running cluster",
         "accordant_runtime.cluster.command.members_options",

@@ -236,7 +236,9 @@ class Session:
         founding = {f"{INSTANCE_OF}Directory": str(self.directory.instance)}
         private = partial(self.urls.private, group, url)
         is_trial = partners is not self.partners
-        return Link(f"Store.{group}", private, partners, instance, seen, founding, is_trial=is_trial)
+        return Link(
+            f"Store.{group}", private, partners, instance, seen, founding, is_trial=is_trial
+        )
 
     async def connect_all(self) -> None:
         """Connect to each group that can be used, so that the `doubts` are complete."""
