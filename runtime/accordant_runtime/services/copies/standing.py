@@ -167,6 +167,9 @@ class Survey:
         ):
             return Standing.SUCCESSOR
         is_down = bool(named) and all(answer is Miss.DOWN for answer in named)
+        if recorded.endpoint and answers.get(recorded.endpoint) is Miss.DOWN:
+            # A pooler stays silent while its server is down.
+            is_down |= bool(named) and all(answer in (Miss.DOWN, Miss.SILENT) for answer in named)
         if is_promoted and (is_down or any(map(member.source.names, recorded.addresses))):
             return Standing.SUCCESSOR
         return Standing.UNCLEAR
