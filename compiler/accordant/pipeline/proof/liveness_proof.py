@@ -17,7 +17,7 @@ from accordant.model.fairness import row_of
 from accordant.model.liveness.additions import Extended, extended
 from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Axiom, Eventuality, Model, Property, Update
-from accordant.model.term import FALSE, Term, conjunction, forall, negation
+from accordant.model.term import FALSE, Symbol, Term, conjunction, forall, negation, symbols_of
 from accordant.prove.hypotheses.used_assumptions import assumptions, work_of
 from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer
@@ -68,11 +68,29 @@ def prove(
     found = _with_additions(base, own, facts, tools, unproved, derive=abstract is None)
     if not found.obligations:
         return found
+    return _unless_vacuous(model, claim, replace(found, abstracted=abstract is not None), tools)
+
+
+def prove_as_it_is(
+    model: Model,
+    claim: Eventuality,
+    facts: Sequence[Axiom],
+    tools: Tools,
+    unproved: Collection[str],
+) -> LivenessProof:
+    """Check a proof that needs no additions, and whose failure needs no counterexample."""
+    found = _Check(model, claim, Additions(), facts, tools, unproved, explains=False).result
+    return _unless_vacuous(model, claim, found, tools) if found.obligations else found
+
+
+def _unless_vacuous(
+    model: Model, claim: Eventuality, proof: LivenessProof, tools: Tools
+) -> LivenessProof:
     deadline = tools.limit()
     if not is_ever_due(model, claim, deadline):
         late = " in time" if deadline.remaining <= 0 else ""
         return LivenessProof(reason=f"no execution was found{late} in which the goal is still due")
-    return replace(found, abstracted=abstract is not None)
+    return proof
 
 
 def _with_additions(
@@ -88,7 +106,10 @@ def _with_additions(
 
     A proof about calls mostly needs them, so they are tried before the solver's long attempts.
     """
-    written = _Check(model, claim, Additions(), facts, tools, unproved)
+    timers = Additions(lemmas=_unstated(model, claim))
+    written = _Check(model, claim, timers, facts, tools, unproved)
+    if written.has_unproved_additions:
+        written = _Check(model, claim, Additions(), facts, tools, unproved)
     if (not written.unproved or not model.calls) and written.result.obligations:
         return written.result
     from accordant.pipeline.proof.liveness_additions import AdditionSearch
@@ -106,6 +127,20 @@ def _with_additions(
     return longer.result_with(search.likely)
 
 
+def _unstated(model: Model, claim: Eventuality) -> tuple[Term, ...]:
+    """Return the facts about those timers that a proof only waits for. It will need them."""
+    awaited = set[Symbol]()
+    stated = set[Symbol]()
+    for step in claim.proof:
+        (awaited if step.kind == "never" else stated).update(symbols_of(step.formula))
+    timers = (awaited - stated).intersection(timer.armed for timer in model.timers)
+    if not (timers and model.tasks):
+        return ()
+    from accordant.inference.derived.timers import timer_facts
+
+    return tuple(fact for fact in timer_facts(model) if timers & symbols_of(fact))
+
+
 class _Check:
     """The obligations of a proof with some additions, after a first attempt at each."""
 
@@ -117,7 +152,10 @@ class _Check:
         facts: Sequence[Axiom],
         tools: Tools,
         unproved: Collection[str],
+        *,
+        explains: bool = True,
     ) -> None:
+        self._explains = explains
         self._added = added
         self._facts = facts
         self._tools = tools
@@ -140,6 +178,11 @@ class _Check:
         return [one.obligation for one in self._answers if not isinstance(one.outcome, Proved)]
 
     @property
+    def has_unproved_additions(self) -> bool:
+        """Whether some of these are not about a written step."""
+        return any(obligation.name in self._added_names for obligation in self.unproved)
+
+    @property
     def fails_at_an_addition(self) -> bool:
         """Whether the first obligation that fails is not one of a written step."""
         failed = self.result.failed
@@ -151,8 +194,10 @@ class _Check:
         results = []
         for answer in self._answers:
             if not isinstance(answer.outcome, Proved):
-                limit = self._tools.limit()
-                found = _counterexample(self._problem, self._facts, answer.obligation, limit)
+                found = None
+                if self._explains:
+                    limit = self._tools.limit()
+                    found = _counterexample(self._problem, self._facts, answer.obligation, limit)
                 if found is None and answer.obligation.name not in self._added_names:
                     alone = dataclasses.replace(self._work, goals=(answer.goal,))
                     (answer,) = self._tools.solve(alone, "highest")
