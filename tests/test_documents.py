@@ -85,6 +85,7 @@ CLAIMS = {
     "tests/emit/test_documentation.py": {"docs/generated-code.md": "python=1"},
     "tests/examples/test_documentation.py": {"docs/embedding.md#examples": "console"},
     "tests/examples/test_sharded_store.py": {"docs/sharding.md": "console"},
+    "tests/sharded/test_copies.py": {"docs/copies.md": "console"},
     "tests/sharded/test_keys.py": {"docs/sharding.md": "python=1"},
     "tests/examples/test_mapreduce.py": {"docs/mapreduce.md": "console=1 python=1"},
     "tests/mapreduce/test_dask.py": {"docs/mapreduce.md": "python=2 sh=1"},

@@ -43,6 +43,7 @@ def own():
         yield server, bank
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("is_recorded", [True, False], ids=["recorded", "earlier"])
 def test_a_dump_of_the_decisions_rolls_nothing_back(bank, servers, is_recorded, capsys):
     transfer(bank)

@@ -8,6 +8,7 @@ from accordant_runtime.sharded import Damaged, DataLoss, Store, UsageError
 from accordant_runtime.sharded.command.main import main
 from accordant_runtime.sharded.session import Session
 
+from tests.manual import blocks, session, shell_in
 from tests.servers.copying import Clone, on, promoted
 from tests.servers.postgresql import PASSWORD, PgBouncer, PostgreSQL
 from tests.sharded.stores import FULL, NAMES, Died, everything
@@ -112,3 +113,11 @@ def test_on_postgresql_a_clone_is_detached_and_a_failover_needs_no_step(monkeypa
                 store.set_url("a", on(standby, original))
                 assert everything(store) == LATER
     assert "unclear" not in caplog.text
+
+
+@pytest.mark.slow
+def test_the_manuals_drill(tmp_path):
+    [text] = blocks("docs/copies.md", "console")
+    with shell_in(tmp_path) as shell:
+        for command, shown in session(text):
+            assert shell.run(command).splitlines() == shown
