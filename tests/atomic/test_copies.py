@@ -119,7 +119,7 @@ def test_a_failover_needs_no_step_and_a_doubt_needs_one(own, bank, caplog):
             after = replace(bank, decisions=on(third, bank.decisions))
             transfer(after)  # it has no password for the standby
             assert "it is unclear whether the database of the decisions" in caplog.text
-            assert sweep(after) == 2
+            assert sweep(after) == sweep(after, "--every", "1") == 2
             assert sweep(after, "--accept-unclear") == 0
             assert main(["confirm", *after.arguments()]) == 0
             assert sweep(after) == 0

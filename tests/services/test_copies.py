@@ -2,6 +2,7 @@
 
 import shutil
 import socket
+from dataclasses import replace
 from pathlib import Path
 
 import psycopg
@@ -134,7 +135,11 @@ def test_copies_are_detached_after_an_interruption_and_originals_never(copies, m
     before = contents("one")
     with monkeypatch.context() as dying:
         carry_out = operating.carry_out
-        dying.setattr(command, "carry_out", lambda found, decision: carry_out(found[:2], decision))
+
+        def in_part(found, decision):
+            return carry_out(found[:2], replace(decision, members=decision.members[:2]))
+
+        dying.setattr(command, "carry_out", in_part)
         assert copies("detach", **COPIES) == 0
     refused(WITH_DIRECTORY, "detached|is a copy", **COPIES)
     assert copies("detach", **COPIES) == copies("detach", **COPIES) == 0

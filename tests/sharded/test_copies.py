@@ -1,7 +1,11 @@
 """A copy of a store's directory or group never changes the original."""
 
+import os
+import pty
 import shutil
 import socket
+import sys
+from pathlib import Path
 
 import pytest
 from accordant_runtime.sharded import Damaged, DataLoss, Store, UsageError
@@ -9,9 +13,10 @@ from accordant_runtime.sharded.command.main import main
 from accordant_runtime.sharded.session import Session
 
 from tests.manual import blocks, session, shell_in
-from tests.servers.copying import Clone, on, promoted
+from tests.servers.copying import Clone, dumped, on, promoted
 from tests.servers.postgresql import PASSWORD, PgBouncer, PostgreSQL
 from tests.sharded.stores import FULL, NAMES, Died, everything
+from tests.sharded.stores import copy as copy_database
 
 ORIGINAL = "sqlite:///one/directory.db"
 COPY = "sqlite:///two/directory.db"
@@ -71,9 +76,14 @@ def test_a_restore_on_a_copy_is_refused_until_that_is_detached(monkeypatch):
         assert everything(store) == LATER
 
 
-def test_an_unclear_origin_warns_clients_and_stops_destructive_commands(monkeypatch, caplog):
+@pytest.fixture
+def unclear(copied, monkeypatch):
+    """The copy is on a machine that reaches the group b, and not the original directory."""
     monkeypatch.setattr(socket, "gethostname", lambda: "elsewhere")
     shutil.rmtree("one")
+
+
+def test_an_unclear_origin_warns_clients_and_stops_destructive_commands(unclear, caplog):
     with Store(COPY) as store:
         assert everything(store) == LATER
         assert "it is unclear whether the directory" in caplog.text
@@ -87,6 +97,53 @@ def test_an_unclear_origin_warns_clients_and_stops_destructive_commands(monkeypa
     caplog.clear()
     assert held_by(COPY) == FULL
     assert "unclear" not in caplog.text
+
+
+def test_set_url_on_an_unclear_copy_tells_no_original_group(unclear):
+    with Store(COPY) as store, pytest.raises(DataLoss, match="may be a copy"):
+        store.set_url("a", f"sqlite:///{next(Path('two').glob('*a.db'))}")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "command",
+    [
+        "add c",
+        "remove a",
+        "rebalance",
+        "prune 0",
+        "set-url b sqlite:///moved.db --accept-loss",
+        "abandon a --accept-loss",
+        "repair --accept-loss",
+        "restore monday.jsonl --accept-loss",
+    ],
+)
+def test_each_destructive_command_asks_if_the_origin_is_unclear(unclear, command, capsys):
+    if command.startswith("set-url"):
+        os.rename("b.db", "moved.db")
+    elif command.startswith("abandon"):
+        os.remove(next(Path("two").glob("*a.db")))
+    elif command.startswith("repair"):
+        with Store(COPY) as store:
+            copy_database("two/directory.db", "before.db")
+            store.add("c", "sqlite:///c.db")
+        copy_database("before.db", "two/directory.db")
+    assert main(["--directory", COPY, *command.split()]) == 2
+    assert "repeat the command with --accept-unclear" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("typed", "code", "held"), [("y\n", 0, FULL), ("\n", 2, LATER), ("\x04", 2, LATER)]
+)
+def test_the_question_at_a_terminal(unclear, monkeypatch, capsys, typed, code, held):
+    ours, theirs = pty.openpty()
+    with open(ours, "wb", buffering=0) as keyboard, open(theirs) as terminal:
+        keyboard.write(typed.encode())
+        monkeypatch.setattr(sys, "stdin", terminal)
+        assert main(["--directory", COPY, "restore", "monday.jsonl", "--accept-loss"]) == code
+    assert capsys.readouterr().err.count("Do you want to run `restore` anyway? [y/N]") == 1
+    assert held_by(COPY) == held
 
 
 @pytest.mark.slow
@@ -118,6 +175,24 @@ def test_on_postgresql_a_clone_is_detached_and_a_failover_needs_no_step(monkeypa
 @pytest.mark.slow
 def test_the_manuals_drill(tmp_path):
     [text] = blocks("docs/copies.md", "console")
-    with shell_in(tmp_path) as shell:
+    folder = tmp_path / "drill"
+    folder.mkdir()
+    with shell_in(folder) as shell:
         for command, shown in session(text):
             assert shell.run(command).splitlines() == shown
+
+
+@pytest.mark.slow
+def test_a_directory_that_moved_from_a_server_with_a_password_can_be_confirmed(monkeypatch):
+    monkeypatch.setenv("PGPASSWORD", PASSWORD)
+    with PostgreSQL() as old, PostgreSQL() as new:
+        original = old.database()
+        with Store(original) as store:
+            store.create("a", "sqlite:///group.db", slots=4)
+            fill(store, LATER)
+        moved = dumped(original, new)
+        old.sql("DROP DATABASE test_0 WITH (FORCE)")
+        with pytest.raises(Damaged, match="store confirm"):
+            held_by(moved)
+        assert main(["--directory", moved, "confirm"]) == 0
+        assert held_by(moved) == LATER

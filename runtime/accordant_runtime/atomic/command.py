@@ -145,9 +145,7 @@ def _keep_sweeping(databases: Databases, options: argparse.Namespace) -> None:
 
 
 def _sweep(databases: Databases, options: argparse.Namespace) -> None:
-    # A sweeper that keeps running must start by itself after a failover.
-    doubts = databases.doubts(failovers=options.every is None)
-    require_acceptance(doubts, "sweep", is_accepted=options.accept_unclear)
+    require_acceptance(databases.doubts(), "sweep", is_accepted=options.accept_unclear)
     if options.every is None:
         _sweep_once(databases, options)
     else:

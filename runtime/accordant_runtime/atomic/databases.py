@@ -146,16 +146,12 @@ class Databases:
         """
         return in_background(self._sweepers(report), _seconds("interval", interval))
 
-    def doubts(self, *, failovers: bool = True) -> list[str]:
-        """Connect, and say of which databases it is unclear whether they are copies.
-
-        Without `failovers`, this leaves out those that have been promoted since they were recorded.
-        """
+    def doubts(self) -> list[str]:
+        """Connect, and say of which databases it is unclear whether they are copies."""
         for site in self._sites.values():
             with suppress(Unavailable, UsageError):  # whatever uses the site reports it
                 Signals().watch(site.examine)
-        doubts = self._log.partners.doubts.copy().values()
-        return [doubt.text for doubt in doubts if failovers or not doubt.is_promoted]
+        return list(self._log.partners.doubts.copy().values())
 
     def close(self) -> None:
         """Close the connections that this object has opened."""

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, Final, TypeAlias
 
+from accordant_common.command_line.spelling import spelled
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.atomic import names
@@ -74,7 +75,8 @@ class Sweeper:
             if names.is_of_recorded_log(tx) and not self._log.is_recorded(afresh=True):
                 raise UsageError(
                     f"the decisions are a copy from before {branch.id} began, so they cannot say "
-                    "how it ends; give the URL of the original"
+                    "how it ends; give the URL of the original. If they are the original, and a "
+                    f"failover has lost their record, run `{spelled('commit confirm')}`"
                 )
         self._found = {tx: branch for tx, branch in found if branch.database == site}
         self._misnamed = [branch for _, branch in found if branch.database != site]

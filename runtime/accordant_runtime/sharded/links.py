@@ -58,7 +58,7 @@ def new_partners() -> PartnerConnections:
 
     advice = (
         f"If the whole store was copied, `{spelled('store detach')}` makes that copy independent. "
-        "If a database has moved, drop the old one"
+        f"If a database has moved, drop the old one, or run `{spelled('store confirm')}`"
     )
     return PartnerConnections(warn, _title, advice)
 

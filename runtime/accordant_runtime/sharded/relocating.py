@@ -46,6 +46,7 @@ async def set_url(
     session = lock.session
     check_name(session.layout, name)
     place = absolute(url, Path())
+    await session.connect_all()  # every group gets the new URL, and any may be an original's
     if name not in session.layout.groups:
         step = f"list the group {name} at {session.urls.public(place)}"
         approval.approve(plan_of(session, "set-url", [step]))

@@ -252,7 +252,7 @@ class Session:
     def doubts(self) -> dict[str, str]:
         """Say, by label, why a database in use may be a copy, unless that has been accepted."""
         doubts = self.partners.partners.doubts.copy()
-        return {label: doubts[label].text for label in sorted(doubts.keys() - self.accepted_doubts)}
+        return {label: doubts[label] for label in sorted(doubts.keys() - self.accepted_doubts)}
 
     def _link(self, group: str) -> Link:
         member = self.layout.groups.get(group)

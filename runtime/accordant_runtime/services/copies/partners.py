@@ -12,7 +12,6 @@ import threading
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
-from typing import NamedTuple
 
 import msgspec
 from accordant_common.errors import AccordantError
@@ -25,13 +24,6 @@ from accordant_runtime.services.copies.standing import Finding, Standing, Survey
 
 class Mixed(AccordantError):
     """A copy was about to be used together with an original."""
-
-
-class Doubt(NamedTuple):
-    """Why a member may be a copy. If it `is_promoted`, a failover is the likely reason."""
-
-    text: str
-    is_promoted: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +88,28 @@ def _may_be_original(member: Member, copy: Member, finding: Finding) -> bool:
     )
 
 
+def _without_refuted_moves(
+    members: Sequence[Member], findings: Mapping[str, Finding]
+) -> dict[str, Finding]:
+    """Presume no move to this machine if a partner's server may still be the old machine's too.
+
+    A copy at the same path on a staging machine looks like such a move.
+    """
+    compared = [(one, findings[one.label]) for one in members if one.label in findings]
+    may_share = any(
+        one.sighting.kind == "postgresql"
+        and finding.standing.is_original
+        and (finding.standing is Standing.ORIGINAL or not one.sighting.is_on_machine)
+        for one, finding in compared
+    )
+    result = dict(findings)
+    for member, finding in compared:
+        has_moved = finding.standing is Standing.PRESUMED and _has_left_machine(finding)
+        if may_share and has_moved and member.sighting.is_on_machine:
+            result[member.label] = replace(finding, standing=Standing.UNCLEAR)
+    return result
+
+
 def assess(
     members: Sequence[Member], survey: Survey, confirmed: Collection[str] = ()
 ) -> Assessment:
@@ -107,7 +121,7 @@ def assess(
             entry = holder.view.record.entry(member.label, member.sighting.instance)
             if entry != Entry() and member.label not in confirmed:
                 compared[member.label] = survey.compare(member, entry)
-        by_record.append(compared)
+        by_record.append(_without_refuted_moves(members, compared))
     findings = {}
     for member in members:
         found = [compared[member.label] for compared in by_record if member.label in compared]
@@ -130,17 +144,22 @@ class Partners:
     """
 
     def __init__(self, warn: Callable[[str], None]) -> None:
-        self.doubts: dict[str, Doubt] = {}
+        self.doubts: dict[str, str] = {}
         self.confirmed: set[str] = set()
         self._warn = warn
+        self._tried_for: Partners | None = None
         self._members: dict[str, Member] = {}
         self._news: dict[str, Record] = {}
         self._silent: dict[Address, float] = {}
         self._locks: dict[int, threading.RLock] = {}  # by process, since a fork may find it held
 
     def for_trial(self) -> Partners:
-        """Return the same members, to which others can be admitted without any consequence."""
+        """Return the same members, to which others can be admitted without being remembered.
+
+        Only a doubt about a hub comes back, since that stays in use.
+        """
         trial = Partners(lambda _: None)
+        trial._tried_for = self
         trial._members = self._members.copy()
         trial._silent = self._silent
         return trial
@@ -214,14 +233,19 @@ class Partners:
             self._members[member.label] = member
             finding = assessment.findings[member.label]
             if finding.standing is Standing.UNCLEAR and not is_harmless:
-                doubt = Doubt(assessment.doubt(member), finding.is_promoted)
-                if member.label not in self.doubts:
-                    self._warn(doubt.text)
-                self.doubts[member.label] = doubt
+                doubt = assessment.doubt(member)
+                self._note_doubt(member.label, doubt)
+                if member.is_hub and self._tried_for is not None:
+                    self._tried_for._note_doubt(member.label, doubt)
             elif member is members[0] or not member.is_hub:
                 self.doubts.pop(member.label, None)
         if len(members) > 1:  # alone, it has not been compared with what its partners know
             self._plan_records(assessment, are_presumed=are_presumed)
+
+    def _note_doubt(self, label: str, doubt: str) -> None:
+        if label not in self.doubts:
+            self._warn(doubt)
+        self.doubts[label] = doubt
 
     def _plan_records(self, assessment: Assessment, *, are_presumed: bool) -> None:
         members = assessment.members

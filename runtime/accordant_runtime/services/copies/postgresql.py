@@ -79,7 +79,7 @@ class PostgreSQLSource:
     def look_through(self, server: Server) -> View:
         """Return what a connection to the URL leads to. Raises `Failure`."""
         server.run([])
-        view = self._view(server.run, server.info())
+        view = self._view(server.run, server.info(), is_pooled=server.is_pooled())
         if view.peer is not None:
             self._peers = {(view.peer.host.lower(), view.peer.port)}
         return view
@@ -149,7 +149,7 @@ class PostgreSQLSource:
             link.configure(address.schema, prepares=False)
             return self._view(link.run, connection.info)
 
-    def _view(self, run: Run, info: psycopg.ConnectionInfo) -> View:
+    def _view(self, run: Run, info: psycopg.ConnectionInfo, *, is_pooled: bool = False) -> View:
         [[row]] = run([(_BASICS, [self._table])])
         started, oid, database, schema, host, port, *flags = row
         is_read_only, exists, has_system, has_timeline = (flag == "t" for flag in flags)
@@ -183,6 +183,7 @@ class PostgreSQLSource:
             int(port),
             lineage,
             int(timeline or "0", 16),
+            is_pooled=is_pooled,
         )
         peer = replace(address, host=info.hostaddr or info.host)
         return View(sighting, record, not is_read_only, peer)

@@ -58,6 +58,7 @@ class Sighting(msgspec.Struct, frozen=True, omit_defaults=True):
     standbys share a `lineage`, and a promotion raises the `timeline`.
 
     A sighting `is_presumed` if it has replaced one from another machine that nobody could check.
+    It `is_pooled` if one of its addresses is a pooler's.
     """
 
     kind: Kind
@@ -70,11 +71,20 @@ class Sighting(msgspec.Struct, frozen=True, omit_defaults=True):
     lineage: str = ""
     timeline: int = 0
     is_presumed: bool = False
+    is_pooled: bool = False
 
     @property
     def address(self) -> Address:
         """The latest address."""
         return self.addresses[0]
+
+    @property
+    def is_on_machine(self) -> bool:
+        """Whether it was on its client's machine. A local name may also lead to another one."""
+        if self.kind != "postgresql":
+            return bool(self.address.machine)
+        hosts = (one.host for one in (self.address, self.endpoint) if one is not None)
+        return all(map(is_loopback, hosts))
 
     def after(self, earlier: Sighting | None) -> Sighting:
         """Return this sighting, with what remains true of an earlier one."""
@@ -92,6 +102,7 @@ class Sighting(msgspec.Struct, frozen=True, omit_defaults=True):
             addresses=tuple(one for one in addresses if one in local or one in others),
             endpoint=earlier.endpoint or self.endpoint,
             timeline=max(earlier.timeline, self.timeline),
+            is_pooled=earlier.is_pooled or self.is_pooled,
         )
 
 

@@ -53,14 +53,12 @@ class Standing(IntEnum):
 class Finding:
     """A `standing`. For a database that is elsewhere, `recorded` says where the original was.
 
-    It has a `twin` if that was seen, and not only inferred. It `is_promoted` if it has been a
-    standby, or has been recovered to a point in time.
+    It has a `twin` if that was seen, and not only inferred.
     """
 
     standing: Standing
     recorded: Sighting | None = None
     twin: Sighting | None = None
-    is_promoted: bool = False
 
     @property
     def address(self) -> Address | None:
@@ -142,7 +140,7 @@ class Survey:
         standing = self._without_twin(member, recorded, ours, answers)
         if standing is Standing.ORIGINAL and recorded.is_presumed:
             standing = Standing.PRESUMED
-        return Finding(standing, recorded, is_promoted=_is_promoted(own, recorded))
+        return Finding(standing, recorded)
 
     def _without_twin(
         self, member: Member, recorded: Sighting, ours: Sequence[Address], answers: Answers
@@ -167,10 +165,13 @@ class Survey:
         ):
             return Standing.SUCCESSOR
         is_down = bool(named) and all(answer is Miss.DOWN for answer in named)
-        if recorded.endpoint and answers.get(recorded.endpoint) is Miss.DOWN:
-            # A pooler stays silent while its server is down.
-            is_down |= bool(named) and all(answer in (Miss.DOWN, Miss.SILENT) for answer in named)
-        if is_promoted and (is_down or any(map(member.source.names, recorded.addresses))):
+        if recorded.is_pooled and recorded.endpoint and answers.get(recorded.endpoint) is Miss.DOWN:
+            # A pooler outlives its server. Without one, an endpoint that differs from the address
+            # may be a container's, and mean nothing here.
+            is_down |= bool(named) and all(isinstance(answer, Miss) for answer in named)
+        # On another machine, `localhost` is another server.
+        servers = [a for a in recorded.addresses if not (a.is_foreign and recorded.is_on_machine)]
+        if is_promoted and (is_down or any(map(member.source.names, servers))):
             return Standing.SUCCESSOR
         return Standing.UNCLEAR
 
@@ -212,6 +213,7 @@ def _leads_to(address: Address, view: View) -> bool:
 
 
 def _is_promoted(own: Sighting, recorded: Sighting) -> bool:
+    """Whether it has been a standby, or has been recovered to a point in time."""
     return own.lineage == recorded.lineage and own.timeline > recorded.timeline > 0
 
 

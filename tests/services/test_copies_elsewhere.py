@@ -1,0 +1,101 @@
+"""How databases are judged on a machine with another name. No address here is ever contacted."""
+
+import pytest
+from accordant_runtime.services.copies.partners import Partners
+from accordant_runtime.services.copies.records import (
+    Address,
+    Entry,
+    Record,
+    Sighting,
+    machine_of,
+    this_machine,
+)
+from accordant_runtime.services.copies.sources import Member, Miss, View
+from accordant_runtime.services.copies.standing import Standing, Survey
+from msgspec.structs import replace
+
+
+class Unreachable:
+    """A source that gets into no other database. It has the `misses` by host, or else silence."""
+
+    def __init__(self, address, misses=()):
+        self.address = address
+        self.misses = dict(misses)
+
+    def look(self):
+        return Miss.SILENT
+
+    def look_at(self, address, others):
+        return self.misses.get(address.host, Miss.SILENT)
+
+    def names(self, address):
+        return bool(address.port) and address.reads_like(self.address)
+
+
+def file():
+    return Sighting("sqlite", "f", "1", "/srv", (Address("/srv/one.db", machine=this_machine()),))
+
+
+def server(host, listens, port=5432):
+    address = Address(host, port, machine=machine_of(host))
+    endpoint = Address(listens, port, machine=machine_of(listens))
+    return Sighting("postgresql", "p", "1", f"{host}:{port}", (address,), endpoint, port, "l", 1)
+
+
+def local(port=5432):
+    return server("localhost", "127.0.0.1", port)
+
+
+def changed(sighting, **fields):
+    return replace(sighting, incarnation="2", **fields)
+
+
+def on_old_machine(sighting):
+    def old(address):
+        return replace(address, machine="old") if address and address.machine else address
+
+    return replace(sighting, addresses=(old(sighting.address),), endpoint=old(sighting.endpoint))
+
+
+REMOTE = server("db.example", "192.0.2.1")
+SHORT = server("db", "192.0.2.1")
+SHORT_MOVED = changed(server("db", "192.0.2.2"))
+SIDECAR = server("localhost", "192.0.2.3")
+SIDECAR_FAILED_OVER = changed(server("localhost", "192.0.2.4"), timeline=2)
+
+CASES = {
+    "a file beside a server with a short name": ([file(), SHORT], [changed(file()), SHORT], True),
+    "and that has restarted": ([file(), SHORT], [changed(file()), SHORT_MOVED], True),
+    "a file beside a tunnel": ([file(), local()], [changed(file()), local()], True),
+    "a recovered clone": ([local(), REMOTE], [changed(local(), timeline=2), REMOTE], True),
+    "all have moved": ([file(), local()], [changed(file()), changed(local())], False),
+    "a renamed host": ([local(), file()], [changed(local()), file()], False),
+    "new containers": ([SHORT, local()], [SHORT_MOVED, local()], False),
+    "a failover behind a local pooler": ([SIDECAR, REMOTE], [SIDECAR_FAILED_OVER, REMOTE], False),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_a_local_address_vouches_for_no_copy_beside_a_shared_server(case):
+    before, now, is_doubted = CASES[case]
+    labels = ["hub", "group"]
+    entries = zip(labels, map(on_old_machine, before), strict=True)
+    record = Record({label: Entry(one) for label, one in entries})
+    partners = Partners(lambda _: None)
+    for label, one in zip(labels, now, strict=True):
+        source = Unreachable(one.address)
+        partners.admit(Member(label, label, source, View(one, record), is_hub=label == "hub"))
+    assert list(partners.doubts) == (["hub"] if is_doubted else [])
+    if is_doubted:
+        news = partners.take_news("group") or Record()
+        assert record.updated(news).entries["hub"] == record.entries["hub"]
+
+
+@pytest.mark.parametrize("miss", [Miss.SILENT, Miss.LOCKED])
+@pytest.mark.parametrize("is_pooled", [True, False])
+def test_a_closed_endpoint_shows_a_failover_only_behind_a_pooler(miss, is_pooled):
+    own = changed(server("other.example", "192.0.2.2"), timeline=2)
+    source = Unreachable(own.address, {"db.example": miss, "192.0.2.1": Miss.DOWN})
+    member = Member("hub", "hub", source, View(own, Record()), is_hub=True)
+    finding = Survey([member], (), {}).compare(member, Entry(replace(REMOTE, is_pooled=is_pooled)))
+    assert finding.standing is (Standing.SUCCESSOR if is_pooled else Standing.UNCLEAR)
