@@ -161,7 +161,7 @@ class Calls:
 
 def fields(event: Any) -> Values:
     """Return the fields of a request or output, in their order."""
-    return tuple(getattr(event, name) for name in event.__match_args__)
+    return tuple([getattr(event, name) for name in event.__match_args__])
 
 
 def client_requests(module: Module) -> dict[str, Any]:

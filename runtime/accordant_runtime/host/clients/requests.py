@@ -31,6 +31,7 @@ class Requests:
             class_: Checker(types.of_class(class_), members)
             for class_ in client_requests(module).values()
         }
+        self._takers: dict[type, list[str]] = {}
         self._answers = {
             site.answered: Checker(types.of_class(site.answered), members)
             for site in types.calls.sites.values()
@@ -94,11 +95,7 @@ class Requests:
         One that it takes in another state only is none of these. Returns it normalized.
         """
         request, _ = self.normalize(request, limit, packed=packed)
-        takes = [
-            name
-            for name, class_ in self._module.ROLES.items()
-            if self._types.handlers(class_, type(request))
-        ]
+        takes = self._roles_taking(type(request))
         if role not in takes:
             name = type(request).__name__
             raise RequestError(
@@ -106,6 +103,13 @@ class Requests:
                 f"{' and '.join(takes) or 'no role'}"
             )
         return request
+
+    def _roles_taking(self, request: type) -> list[str]:
+        if request not in self._takers:
+            roles = self._module.ROLES.items()
+            takers = [name for name, class_ in roles if self._types.handlers(class_, request)]
+            self._takers[request] = takers
+        return self._takers[request]
 
 
 class Answers:
