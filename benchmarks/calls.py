@@ -1,6 +1,6 @@
 """The client's CPU time for a write of one row to PostgreSQL, compared with psycopg's.
 
-    python -m benchmarks.calls [--rounds 7] [--rows 500]
+    python -m benchmarks.calls [--rounds 7] [--rows 500] [--delay MILLISECONDS]
 
 Each write waits for the one before it, so no two share a transaction. The time is that of all
 threads. It starts a server of its own, so PostgreSQL's programs must be on PATH.
@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
 from pathlib import Path
 from statistics import median
-from typing import Any
+from typing import Any, NamedTuple
 from uuid import uuid4
 
 import psycopg
@@ -31,6 +31,7 @@ from accordant_runtime.services.connection import Caller
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.places import connect
 
+from benchmarks.distance import add_delay, databases
 from tests.servers.postgresql import PostgreSQL
 
 SPEC = """\
@@ -51,16 +52,25 @@ role Client:
 _PUT = "INSERT INTO keys VALUES (%s, 1) ON CONFLICT (key) DO UPDATE SET value = 1"
 
 
-async def microseconds(write: Callable[[str], Awaitable[object]], rows: int) -> float:
-    """Return the CPU time of this process for one write."""
+class Cost(NamedTuple):
+    """The microseconds of one write: the `cpu` time of this process, and the `elapsed` time."""
+
+    cpu: float
+    elapsed: float
+
+
+async def cost(write: Callable[[str], Awaitable[object]], rows: int) -> Cost:
+    """Return the mean of so many writes."""
     keys = [str(uuid4()) for _ in range(rows)]
-    began = time.process_time()
+    used = time.process_time()
+    began = time.perf_counter()
     for key in keys:
         await write(key)
-    return (time.process_time() - began) / rows * 1e6
+    elapsed = time.perf_counter() - began
+    return Cost((time.process_time() - used) / rows * 1e6, elapsed / rows * 1e6)
 
 
-async def measure(server: PostgreSQL, directory: Path, rounds: int, rows: int) -> None:
+async def measure(database: Callable[[], str], directory: Path, rounds: int, rows: int) -> None:
     """Print the table. The sides take turns."""
     (directory / "keys.accord").write_text(SPEC)
     compiled = compile_file(directory / "keys.accord")
@@ -68,7 +78,7 @@ async def measure(server: PostgreSQL, directory: Path, rounds: int, rows: int) -
         emit(compiled.protocol, spec_path="keys.accord", proved=False)
     )
     module: Any = load(directory / "keys.py")
-    url = server.database()
+    url = database()
     async with AsyncExitStack() as stack:
         blocking = stack.enter_context(psycopg.connect(url))
         blocking.execute("CREATE TABLE keys (key text PRIMARY KEY, value int)")
@@ -94,12 +104,13 @@ async def measure(server: PostgreSQL, directory: Path, rounds: int, rows: int) -
             "an operation of a service": lambda key: service.call("put", (key,)),
             "a whole `call` of a node": lambda key: client.call(module.Put(key), module.Done),
         }
-        turns = [[await microseconds(one, rows) for one in sides.values()] for _ in range(rounds)]
-    print("| write | CPU, µs | times `Connection` | times `AsyncConnection` |")
-    print("| --- | --- | --- | --- |")
+        turns = [[await cost(one, rows) for one in sides.values()] for _ in range(rounds)]
+    print("| write | CPU, µs | times `Connection` | times `AsyncConnection` | elapsed, µs |")
+    print("| --- | --- | --- | --- | --- |")
     for at, label in enumerate(sides):
-        ratios = [f"{median(turn[at] / turn[base] for turn in turns):.1f}" for base in (0, 1)]
-        print(f"| {label} | {median(turn[at] for turn in turns):.0f} | {' | '.join(ratios)} |")
+        ratios = [f"{median(one[at].cpu / one[base].cpu for one in turns):.1f}" for base in (0, 1)]
+        cpu, elapsed = map(median, zip(*(one[at] for one in turns), strict=True))
+        print(f"| {label} | {cpu:.0f} | {' | '.join(ratios)} | {elapsed:.0f} |")
 
 
 def main() -> None:
@@ -107,13 +118,15 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rounds", type=int, default=7)
     parser.add_argument("--rows", type=int, default=500)
+    add_delay(parser)
     options = parser.parse_args()
     with (
         PostgreSQL() as server,
+        databases(server, options.delay) as database,
         tempfile.TemporaryDirectory() as directory,
         asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner,
     ):
-        runner.run(measure(server, Path(directory), options.rounds, options.rows))
+        runner.run(measure(database, Path(directory), options.rounds, options.rows))
 
 
 if __name__ == "__main__":

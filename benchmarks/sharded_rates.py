@@ -1,6 +1,7 @@
 """The sharded store's puts and transfers beside plain SQL, with one and with four groups.
 
     python -m benchmarks.sharded_rates [--rounds 5] [--seconds 2] [--callers 16] [--keys 2000]
+                                       [--delay MILLISECONDS]
 
 It starts one PostgreSQL server, whose programs must be on PATH, with `fsync` on. Two client
 processes have so many callers each. In plain SQL a caller has its own connection; a put is one
@@ -27,6 +28,7 @@ import psycopg
 from accordant_runtime.sharded import AsyncStore
 from accordant_runtime.sharded.waiting import each
 
+from benchmarks.distance import add_delay, databases
 from tests.servers.postgresql import PostgreSQL
 
 PLAIN: Final = "plain SQL"
@@ -101,9 +103,9 @@ def client(name: str, url: str, options: argparse.Namespace, start: Any) -> dict
     return asyncio.run(_client(name, url, options, start))
 
 
-async def filled(server: Any, keys: int) -> dict[str, str]:
+async def filled(database: Callable[[], str], keys: int) -> dict[str, str]:
     """Return the URL of each contestant, with its accounts."""
-    urls = {PLAIN: server.database()}
+    urls = {PLAIN: database()}
     with psycopg.connect(urls[PLAIN]) as connection:
         connection.execute(
             "CREATE TABLE accounts (name text PRIMARY KEY, balance bigint CHECK (balance >= 0))"
@@ -112,11 +114,11 @@ async def filled(server: Any, keys: int) -> dict[str, str]:
             "INSERT INTO accounts SELECT 'k' || n, %s FROM generate_series(0, %s) n", [RICH, keys]
         )
     for name, groups in {"1 group": "a", "4 groups": "abcd"}.items():
-        urls[name] = server.database()
+        urls[name] = database()
         async with AsyncStore(urls[name]) as store:
-            await store.create(groups[0], server.database(), slots=min(keys, 256))
+            await store.create(groups[0], database(), slots=min(keys, 256))
             for group in groups[1:]:
-                await store.add(group, server.database())
+                await store.add(group, database())
             await each(partial(store.put, value=RICH), (f"k{number}" for number in range(keys)))
     return urls
 
@@ -128,14 +130,16 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=2)
     parser.add_argument("--callers", type=int, default=16)
     parser.add_argument("--keys", type=int, default=2000)
+    add_delay(parser)
     options = parser.parse_args()
     context = get_context("spawn")
     with (
         PostgreSQL(fsync="on", max_connections=PROCESSES * options.callers + 30) as server,
+        databases(server, options.delay) as database,
         context.Manager() as manager,
         ProcessPoolExecutor(PROCESSES, context) as pool,
     ):
-        urls = asyncio.run(filled(server, options.keys))
+        urls = asyncio.run(filled(database, options.keys))
         start = manager.Barrier(PROCESSES, timeout=300)
         rounds: dict[tuple[str, str], list[Work]] = {(o, n): [] for o in OPERATIONS for n in urls}
         for _ in range(options.rounds):

@@ -1,6 +1,7 @@
 """The bundled job queue on PostgreSQL, beside SQL written by hand and released Python queues.
 
     python -m benchmarks.job_queue [--seconds 3] [--rounds 3] [--backlog N] [--processes N]
+                                   [--delay MILLISECONDS]
 
 Each job enqueues another, so the backlog keeps its size. The sides take turns, and the table has
 their medians: jobs per second; milliseconds of CPU time per job, of the workers and the server
@@ -22,6 +23,7 @@ import sys
 import tempfile
 import time
 from collections import defaultdict
+from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from importlib.util import find_spec
 from typing import NamedTuple
@@ -29,6 +31,7 @@ from typing import NamedTuple
 import psutil
 import psycopg
 
+from benchmarks.distance import add_delay, databases
 from benchmarks.job_queue.sides import SIDES
 from tests.servers.postgresql import PostgreSQL
 
@@ -94,10 +97,10 @@ def turn(side: str, url: str, processes: int, options: argparse.Namespace) -> Tu
     return Turn(jobs / seconds, 1000 * cpu / max(jobs, 1), memory / 1e6)
 
 
-def measure(server: PostgreSQL, sides: list[str], options: argparse.Namespace) -> None:
+def measure(database: Callable[[], str], sides: list[str], options: argparse.Namespace) -> None:
     """Print the table."""
     backlogs = options.backlog or [1000, 100_000]
-    urls = {pair: server.database() for pair in itertools.product(backlogs, sides)}
+    urls = {pair: database() for pair in itertools.product(backlogs, sides)}
     for (backlog, side), url in urls.items():
         asyncio.run(SIDES[side].fill(url, backlog))
     print("processes   backlog  side            jobs/s  CPU ms/job    MB")
@@ -120,6 +123,7 @@ def main() -> None:
     parser.add_argument("--concurrency", type=int, default=50, help="jobs at once in a process")
     parser.add_argument("--side", choices=SIDES, action="append", help="default: all")
     parser.add_argument("--fsync", choices=("on", "off"), default="on", help="of the server")
+    add_delay(parser)
     options = parser.parse_args()
     sides = []
     for side in options.side or SIDES:
@@ -127,8 +131,8 @@ def main() -> None:
             sides.append(side)
         else:
             print(f"{side} is left out: pip install {' '.join(SIDES[side].packages)}")
-    with PostgreSQL(fsync=options.fsync) as server:
-        measure(server, sides, options)
+    with PostgreSQL(fsync=options.fsync) as server, databases(server, options.delay) as database:
+        measure(database, sides, options)
 
 
 if __name__ == "__main__":
