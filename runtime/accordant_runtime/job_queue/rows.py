@@ -89,7 +89,8 @@ async def find(module: Module, url: str, caller: Caller) -> Queue:
         declaration, identity = reading.declared(other.text if other else None)
         instance = identity.instance
     tables = _tables(declaration, None)
-    return Queue(url, declaration, instance, tables, partial(nullcontext, _Whole(code, tables)))
+    whole = _Whole(code, tables)
+    return Queue(url, declaration, instance, tables, lambda: nullcontext(whole))
 
 
 def _reading(module: Module) -> Reading:

@@ -110,7 +110,11 @@ def _of_django(settings: Mapping[str, Any]) -> str:
 
 
 def _of_sqlalchemy(url: Any) -> str:
-    query = [(name, one) for name, values in url.normalized_query.items() for one in values]
+    query = [
+        (name, one)
+        for name, values in url.query.items()
+        for one in ([values] if isinstance(values, str) else values)
+    ]
     if url.get_backend_name() == "sqlite":
         path = _escaped(str(url.database or ":memory:"))
         return f"sqlite:///{path}?{_query(query)}".removesuffix("?")
