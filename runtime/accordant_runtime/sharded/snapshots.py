@@ -32,7 +32,11 @@ from accordant_runtime.sharded.waiting import each
 
 T = TypeVar("T")
 
-_LONG_LIVED: Final = {"idle_in_transaction_session_timeout": "0", "transaction_timeout": "0"}
+_WITHOUT_TIME_LIMITS: Final = (
+    "SELECT set_config(name, '0', true) FROM pg_catalog.pg_settings "
+    "WHERE name IN ('idle_in_transaction_session_timeout', 'transaction_timeout')"
+)
+"""A snapshot waits while other groups are read. Older servers lack the second setting."""
 _MOST_ROWS: Final = 1000
 _BYTES_AT_ONCE: Final = 1 << 22
 
@@ -214,5 +218,6 @@ def _snapshot(reading: Reading, url: str) -> Iterator[tuple[Snapshot, str]]:
     else:
         from accordant_runtime.services.engines import postgresql  # which needs an extra
 
-        with postgresql.snapshot(reading, url, _LONG_LIVED) as (found, server):
+        with postgresql.snapshot(reading, url) as (found, server):
+            found.run([(_WITHOUT_TIME_LIMITS, ())])
             yield found, server.sql["some"]
