@@ -189,6 +189,9 @@ class Lasso(Record, frozen=True):
       such as a higher term or a new job.
     - `stable` says whether the network is stable from the state `again` on. If so, `reason` says
       why there is still no progress.
+    - `rows` has the entries of services whose key is one of the `values`, in the state `again`.
+    - `excerpt` says that the steps after `again` are only typical of what follows: in between,
+      timers fire whenever they are due.
     """
 
     since: int
@@ -199,6 +202,8 @@ class Lasso(Record, frozen=True):
     stable: bool
     reason: str | None
     lost: list[Loss] = []
+    rows: dict[str, str] = {}
+    excerpt: bool = False
 
 
 class LossWarning(Record, frozen=True):
@@ -210,7 +215,7 @@ class LossWarning(Record, frozen=True):
 
 
 class LivenessProof(Record, frozen=True):
-    """The result of checking the written proof of an `eventually` claim.
+    """The result of checking the written or found proof of an `eventually` claim.
 
     - `obligations` counts the proved obligations.
     - `failure` says why the proof is not accepted. `place` is the line of the proof that fails, and
@@ -241,6 +246,8 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     - `deep` describes the search that starts from states deep in a random run.
     - `cautions` lists reasons not to rely on the verdict `holds`.
     - `cause` says to a program why model checking gave no verdict, and `reason` to a person.
+    - `outline` is an unfinished `proof:` for an undecided claim that has none. Comments mark the
+      steps that fail.
     """
 
     name: str
@@ -266,6 +273,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     deep: DeepSearch | None = None
     cautions: list[str] = []
     cause: Cause | None = None
+    outline: str | None = None
 
     @property
     def within(self) -> str:
