@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from graphlib import CycleError, TopologicalSorter
 from typing import TypeAlias
 
+from accordant.model.claims import assertions_of_code
 from accordant.model.system import Model
 from accordant.verdict import FactProved, Induction, ObligationResult, Proved, Report
 
@@ -34,6 +35,8 @@ def of_report(report: Report, model: Model) -> Draft:
     proved |= {
         r.name for r in report.facts if r.kind == "fact" and isinstance(r.verdict, FactProved)
     }
+    if any(r.proof and r.proof.found and r.status == "proved" for r in report.eventualities):
+        proved |= assertions_of_code(model)
     # A report does not list all that its proofs depend on, such as the lemma of an object's marks.
     while more := {n for key, core in cores.items() if key[0] in proved for n in core} - proved:
         proved |= more

@@ -58,6 +58,12 @@ def assertions_of(model: Model) -> Iterator[Property]:
             yield Property("assertion", assertion.name, assertion.formula, assertion.span)
 
 
+def assertions_of_code(model: Model) -> set[str]:
+    """Return the names of the assertions that are not outlines. Where one fails, code raises."""
+    outlines = {outline.span for outline in model.outlines}
+    return {one.name for one in assertions_of(model) if one.span not in outlines}
+
+
 def supporting_claims(model: Model) -> set[str]:
     """Return the names of the written invariants, and of the assertions that outlines make."""
     outlines = {outline.span for outline in model.outlines}

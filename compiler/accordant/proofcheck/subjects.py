@@ -162,7 +162,7 @@ def of_liveness(
         lemmas = (*lemmas, *map(found_steps.reader_with_timers(model).formula, timers))
         if not claim.proof:
             claim = found_steps.with_found_steps(model, claim, found)
-            model = found_steps.without_assertions(model, omitted)
+            model = found_steps.without_outlines(model, omitted)
     except ValueError as error:
         raise Refused(f"a step of its proof of `{name}` does not fit the spec: {error}") from None
     for missing in (other for other in claim.uses if other not in covered):

@@ -10,10 +10,15 @@ import pytest
 from accordant.describe.proofs.liveness_proof import proof_text
 from accordant.inference.liveness.usual.oracle import Oracle
 from accordant.model.added_steps import FoundStep
+from accordant.model.claims import assertions_of
 from accordant.model.liveness.found_steps import with_found_steps
+from accordant.model.term import TRUE
+from accordant.model.term_json import to_json
 from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
 from accordant.pipeline.proof.liveness_claims import Liveness
 from accordant.pipeline.proof.usual_proof import UsualProof
+from accordant.proofcheck.certificate import Refused
+from accordant.proofcheck.subjects import of_liveness
 from accordant.verdict import EventualityResult, Unknown
 
 from tests.compiling import model_of
@@ -129,6 +134,32 @@ def test_one_claim_is_proved_without_the_others(tmp_path):
     result = verified(tmp_path, text, only=["ends"], check=True)
     assert statuses(result) == {"proved"}
     assert result.exit_code == 0
+
+
+RAISING = {
+    "pick": "pick other in jobs where jobs[other].attempts < 0",
+    "divisor": "share := 100 // (2 - jobs[job].attempts)",
+    "assert": "assert jobs[job].attempts < 2",
+}
+
+
+def raising(name):
+    counted = "jobs[job].attempts += 1\n"
+    text = edited(ROWS, counted, f"{counted}            {RAISING[name]}\n")
+    return edited(text, "    jobs: map", "    share: int\n    jobs: map")
+
+
+@pytest.mark.ci_cases("divisor")
+@pytest.mark.parametrize("name", RAISING)
+def test_one_claim_is_not_proved_if_an_operation_raises(name, tmp_path, without_model_checking):
+    assert statuses(verified(tmp_path, raising(name), only=["ends"])) == {"unknown"}
+
+
+def test_a_certificate_with_found_steps_may_not_omit_an_assertion():
+    model = model_of(raising("divisor"))
+    omitted = [one.name for one in assertions_of(model) if "divisor" in one.name]
+    with pytest.raises(Refused, match="assumes `non-zero divisor"):
+        of_liveness(model, "ends", omitted, ["ends"], found=[FoundStep("always", to_json(TRUE))])
 
 
 @pytest.mark.ci

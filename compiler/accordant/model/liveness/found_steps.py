@@ -12,6 +12,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from accordant.model.added_steps import FoundStep
+from accordant.model.claims import assertions_of_code
 from accordant.model.formulas.forms import numbered, rename
 from accordant.model.system import Eventuality, Model, ProofStep
 from accordant.model.term import Quantified, Sort, Term, Var
@@ -58,10 +59,15 @@ def _formula(reader: FormulaReader, data: Any, variables: Collection[Var]) -> Te
     return closed.body
 
 
-def without_assertions(model: Model, names: Collection[str]) -> Model:
-    """Return the model for a proof that may not assume some assertions."""
+def without_outlines(model: Model, names: Collection[str]) -> Model:
+    """Return the model for a proof that may not assume some outlines.
+
+    All other assertions stay, and must be proved. The rule takes it that no step raises, and a
+    call whose operation always raises is never answered.
+    """
+    dropped = {*names} - assertions_of_code(model)
     actions = tuple(
-        replace(action, assertions=tuple(a for a in action.assertions if a.name not in names))
+        replace(action, assertions=tuple(a for a in action.assertions if a.name not in dropped))
         for action in model.actions
     )
     return replace(model, actions=actions)

@@ -287,17 +287,18 @@ class Liveness:
     def _usual_proof(self, claim: Eventuality, safe: bool) -> UsualProof | None:
         """Return the attempt at a claim without a written proof, unless the report fails anyway.
 
-        If only some claims are verified, it does without the others.
+        If only some claims are verified, it does without the others, and proves by itself that no
+        step raises.
         """
         if claim.proof or not self._model.calls or self._failures or self._unproved_quorums():
             return None
-        from accordant.model.liveness.found_steps import without_assertions
+        from accordant.model.liveness.found_steps import without_outlines
         from accordant.pipeline.proof.usual_proof import UsualProof
 
         model = self._model
         if not safe:
             names = {assertion.name for assertion in assertions_of(model)}
-            model = structs.replace(without_assertions(model, names), properties=())
+            model = structs.replace(without_outlines(model, names), properties=())
         return UsualProof(model, claim, self._induction.axioms, self._options.search_seconds)
 
     def _found_proof(
@@ -305,7 +306,7 @@ class Liveness:
     ) -> LivenessProof | None:
         has_helpers = safe and self._induction.abstraction is None
         tools = self._tools(f"looking for a proof of {claim.name}")
-        return usual.proof(tools, () if has_helpers else self._induction.helpers)
+        return usual.proof(tools, () if has_helpers else self._induction.helpers, is_safe=safe)
 
     def _unproved_quorums(self) -> list[str]:
         # The solver takes it that there is a quorum of each kind, and does not say where it did.

@@ -19,12 +19,14 @@ from accordant.diagnostics import SpecError
 from accordant.inference.liveness.usual.queue import Queue, keyed_variables
 from accordant.inference.liveness.usual.tables import Tables
 from accordant.model.added_steps import FoundStep
+from accordant.model.claims import assertions_of_code
 from accordant.model.liveness.found_steps import with_found_steps
 from accordant.model.liveness_rule import step_name
 from accordant.model.system import Axiom, Eventuality, Model
 from accordant.model.term import conjunction
 from accordant.pipeline.proof.liveness_proof import Tools, prove_as_it_is
-from accordant.verdict import LivenessProof, OutlineStep
+from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.verdict import LivenessProof, OutlineStep, Proved
 
 if TYPE_CHECKING:
     from accordant.inference.liveness.usual.search import Argument
@@ -34,7 +36,7 @@ _SEARCH_SHARE = 0.5
 
 
 class UsualProof:
-    """The attempt at one claim. All properties and assertions of the model must be proved."""
+    """The attempt at one claim. All properties of the model must be proved."""
 
     def __init__(
         self, model: Model, claim: Eventuality, facts: Sequence[Axiom], work: float
@@ -83,11 +85,18 @@ class UsualProof:
                 self._argument = search.outline()
         return self._argument
 
-    def proof(self, tools: Tools, unproved: Collection[str]) -> LivenessProof | None:
-        """Return a proof, if this first attempt finds one. For `unproved`, see `prove`."""
+    def proof(
+        self, tools: Tools, unproved: Collection[str], *, is_safe: bool
+    ) -> LivenessProof | None:
+        """Return a proof, if this first attempt finds one. For `unproved`, see `prove`.
+
+        Unless the model `is_safe`, its assertions have yet to be proved.
+        """
         if self._is_tried or self._queue is None:
             return None
         self._is_tried = True
+        if not (is_safe or self._never_raises(tools, unproved)):
+            return None
         key = key_of("usual argument", self._model.without_instances, self._claim)
         stored = tools.cache.get(key, tuple[FoundStep, ...]) if tools.cache else None
         if stored and (proof := self._checked(stored, tools, unproved)).obligations:
@@ -109,6 +118,11 @@ class UsualProof:
         if tools.cache:
             tools.cache.put(key, steps)
         return proof
+
+    def _never_raises(self, tools: Tools, unproved: Collection[str]) -> bool:
+        model = replace(self._model.without_instances, linearizabilities=())
+        work = work_of(model, self._facts, only={*assertions_of_code(model), *unproved})
+        return all(isinstance(one.outcome, Proved) for one in tools.solve(work, "normal"))
 
     def _checked(
         self, steps: tuple[FoundStep, ...], tools: Tools, unproved: Collection[str]
