@@ -18,21 +18,23 @@ from typing import Final, NamedTuple
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, allowance, working_on
+from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.domains.collections import size_of
 from accordant.finite.evaluate import carrier
 from accordant.finite.steps.successors import initial_structure
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.clocks import is_clock, rounded
 from accordant.model.system import Eventuality, Model, Received, Ticked, TimedOut
-from accordant.model.term import Number, Term, children, subterms
+from accordant.model.term import BOOL, Number, Term, children, subterms
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scope import Scope, Sizes, with_parameters, with_range
+from accordant.modelcheck.liveness.concrete.deadlines import with_deadlines, without_ticks
 from accordant.modelcheck.liveness.concrete.events import Event, Events, Unsuited
 from accordant.modelcheck.liveness.concrete.runs import Environment, Happen, Lose, Move, Run, Wait
 from accordant.modelcheck.liveness.concrete.tails import Instant, Tail
 from accordant.modelcheck.liveness.instances import with_sets
 from accordant.modelcheck.liveness.lasso import violation
-from accordant.modelcheck.replay import ReplayError, replay
+from accordant.modelcheck.replay import replay
 from accordant.modelcheck.shrinking import shrunk
 from accordant.modelcheck.task_order import TaskOrder
 from accordant.verdict import Endless, Reachable
@@ -50,11 +52,14 @@ _FAULTS: Final = ("crash", "crash", "unknown", "delayed")
 _INSTANTS: Final = 60
 """A tail that has not reached the goal after so many instants is a candidate."""
 
+_GLANCE: Final = 16
+"""The same while moves are removed, if the state never comes to rest."""
+
 _HASTY: Final = 4
 """The patience of most tails. The others never let a heartbeat be late."""
 
 _STALE: Final = 150
-"""The search ends after so many walks in a row that have ended in known kinds of states."""
+"""A turn ends after so many walks in a row that have ended in known kinds of states."""
 
 _CONFIRMATION, _SHORTENING = 3.0, 1.0
 """The most work for one recurrent set, and for removing moves."""
@@ -92,7 +97,8 @@ class ConcreteSearch:
     def __init__(
         self, model: Model, claim: Eventuality, seed: int = 0, sizes: Mapping[str, int] = {}
     ) -> None:
-        self._model = model
+        self._original = model
+        self._model = model if has_ticks(model) else with_deadlines(model)
         self._claim = claim
         self._rng = Random(seed)
         self._sizes = sizes
@@ -105,6 +111,7 @@ class ConcreteSearch:
     def refutation(self, work: float) -> Reachable | None:
         """Go on for so much work; return a confirmed counterexample if one is found."""
         deadline = allowance(work)
+        self._stale = 0
         working_on("fair rounds with concrete times")
         with suppress(OutOfTime):
             self._prepare(deadline)
@@ -263,11 +270,11 @@ class ConcreteSearch:
 
         return Environment(walk.excused, walk.choices, answer)
 
-    def _tail(self, walk: _Walk, run: Run) -> list[_Checkpoint]:
+    def _tail(self, walk: _Walk, run: Run, most: int = _INSTANTS) -> list[_Checkpoint]:
         """Return the instants of a tail, if one goal is owed in all of its second half."""
         tail = Tail(run, self._environment(walk), self._longest(walk), walk.patience)
         found = []
-        for instant in tail.instants(_INSTANTS):
+        for instant in tail.instants(most):
             shape = tail.shape()
             if shape not in self._seen:
                 self._seen.add(shape)
@@ -304,22 +311,23 @@ class ConcreteSearch:
             try:
                 run = self._replayed(other)
                 moves = list(run.moves)
-                tail = self._tail(other, run)
+                tail = self._tail(other, run, _GLANCE if is_moving else _INSTANTS)
             except Unsuited:
                 return None
             # A state that keeps changing may still be on its way to the goal.
             return moves if tail and (is_moving or not tail[-1].instant.has_changed) else None
 
+        def with_fewer_moves(one: _Walk) -> _Walk:
+            return replace(one, moves=shrunk(one.moves, lambda m: possible(replace(one, moves=m))))
+
         is_moving = self._tail(walk, self._replayed(walk))[-1].instant.has_changed
-        walk = replace(walk, moves=shrunk(walk.moves, lambda m: possible(replace(walk, moves=m))))
-        smaller = (
-            replace(walk, start=one) for one in self._starts[: self._starts.index(walk.start)]
-        )
-        for other in smaller:
-            if (moves := possible(other)) is not None:
-                walk = replace(other, moves=moves)
-                break
-        return replace(walk, moves=shrunk(walk.moves, lambda m: possible(replace(walk, moves=m))))
+        for _ in range(2):  # fewer moves may need fewer nodes
+            for start in self._starts[: self._starts.index(walk.start)]:
+                if (moves := possible(replace(walk, start=start))) is not None:
+                    walk = replace(walk, start=start, moves=moves)
+                    break
+            walk = with_fewer_moves(walk)
+        return walk
 
     # --- the report -------------------------------------------------------------------------------
 
@@ -327,11 +335,18 @@ class ConcreteSearch:
         model = self._model
         run = self._loop(walk, entry, row)
         start = initial_structure(model, run.state)
-        if (trace := replay(model, start, run.steps)) is None:
-            raise ReplayError("an execution with concrete times does not replay")
         again = len(entry.steps)
+        trace = replay(model, start, run.steps)
+        if trace is None or not self._is_same(entry.state, trace.states[again]):
+            return None  # a step depends on the values that were added later
         is_timed = any(map(is_clock, subterms(self._claim.after)))
         since = again if is_timed else entry.since[row]
+        if model is not self._original:
+            is_shown = [not isinstance(step.action.trigger, Ticked) for step in trace.steps]
+            since = sum(is_shown[:since])
+            again = sum(is_shown[:again])
+            if (trace := without_ticks(self._original, trace)) is None:
+                return None
         endless = Endless(since, again, stable=self._claim.stable, is_excerpt=True)
         sizes = dict(walk.start.scope.sizes)
         for sort in (*model.orders, *self._events.used):
@@ -341,7 +356,16 @@ class ConcreteSearch:
         scope = Scope(tuple(sizes.items()), walk.start.scope.parameters)
         trace = structs.replace(trace, parameters=scope.parameters)
         bound = f"with concrete times and {scope.describe(model)}"
-        return violation(model, self._claim, trace, row, endless, bound)
+        return violation(self._original, self._claim, trace, row, endless, bound)
+
+    def _is_same(self, state: Structure, larger: Structure) -> bool:
+        """Whether a state with further values has the variables of another."""
+        return all(
+            state.relations[symbol] == larger.relations[symbol]
+            if symbol.result == BOOL
+            else state.functions[symbol].items() <= larger.functions[symbol].items()
+            for symbol in self._events.kept
+        )
 
     def _loop(self, walk: _Walk, entry: Run, row: Row) -> Run:
         """Return a run that goes on until each timer has fired, and the state is as it was.
