@@ -54,6 +54,11 @@ class Cache:
         self._store = Store(directory)
         self._version = program_key() if version is None else version
 
+    @property
+    def confirmed(self) -> Path | None:
+        """The file in which the proof checker remembers its answers."""
+        return self._store.confirmed
+
     def find(self, digest: str, hypotheses: Set[str], seal: Seal = _same) -> frozenset[str] | None:
         """Return a stored core of `digest` that lies within `hypotheses` and has its seal, or None.
 
@@ -118,6 +123,11 @@ class RunCache(Cache):
         self._lasting = lasting
         self._proofs: dict[str, list[tuple[frozenset[str], str]]] = {}
         self._failures = {} if failures is None else failures
+
+    @property
+    def confirmed(self) -> Path | None:
+        """See `Cache`."""
+        return self._lasting.confirmed if self._lasting else None
 
     def find(self, digest: str, hypotheses: Set[str], seal: Seal = _same) -> frozenset[str] | None:
         """See `Cache`."""

@@ -76,7 +76,7 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
                     if unproved:
                         modules[target] = _without_proof(one, target, plans[target])
                         continue
-                    own = sized_for(one.model, settings, models)
+                    own = replace(sized_for(one.model, settings, models), check=True)
                     proof = proofs[target] = _proof(one, plans[target], own, pool, call)
                     if proof.refusal is not None:
                         refused[target] = proof.refusal

@@ -31,7 +31,7 @@ class Observer:
     """Gets a counterexample to induction while the search for a proof continues, and later ones
     that satisfy more lemmas."""
     announce: Callable[[str], None] = _ignore
-    """Is told when inference has ended, and the long search continues."""
+    """Gets a note on the work that follows, such as the long search after inference."""
 
     def without_verdicts(self) -> Observer:
         """Return the observer for a verification whose verdicts are not those of the report."""

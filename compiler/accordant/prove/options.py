@@ -34,6 +34,8 @@ class VerifyOptions:
     """The names of the stages that do not run."""
     needs_texts: bool = False
     """Whether each lemma must be expressible in the language, as the proof of an upgrade needs."""
+    is_rechecked: bool = False
+    """Whether the proof checker follows. A proof that nobody wrote must then pass it too."""
     advisor: Advisor | None = None
     """Who suggests hypotheses for the obligations that the first attempts leave open."""
 

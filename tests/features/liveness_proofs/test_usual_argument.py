@@ -8,6 +8,7 @@ from pathlib import Path
 import accordant
 import pytest
 from accordant.describe.proofs.liveness_proof import proof_text
+from accordant.errors import InternalError
 from accordant.inference.liveness.usual.oracle import Oracle
 from accordant.model.added_steps import FoundStep
 from accordant.model.claims import assertions_of
@@ -18,8 +19,9 @@ from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
 from accordant.pipeline.proof.liveness_claims import Liveness
 from accordant.pipeline.proof.usual_proof import UsualProof
 from accordant.proofcheck.certificate import Refused
+from accordant.proofcheck.check import Verdict, _Checker
 from accordant.proofcheck.subjects import of_liveness
-from accordant.verdict import EventualityResult, Unknown
+from accordant.verdict import EventualityResult, Possible, Unknown
 
 from tests.compiling import model_of
 
@@ -136,6 +138,45 @@ def test_one_claim_is_proved_without_the_others(tmp_path):
     assert result.exit_code == 0
 
 
+def checker_answers(monkeypatch, status):
+    """Make the checker give this verdict on the obligations of `ends`."""
+    usual = _Checker._verdict
+
+    def verdict(self, number):
+        name = self.names[number]
+        return Verdict(name, status, "a test") if "ends" in name else usual(self, number)
+
+    monkeypatch.setattr(_Checker, "_verdict", verdict)
+
+
+@pytest.mark.ci_cases("recheck")
+@pytest.mark.parametrize("command", ["recheck", "build"])
+def test_an_unconfirmed_found_proof_leaves_the_claim_to_model_checking(
+    command, tmp_path, monkeypatch, without_model_checking
+):
+    def passed(self, claim, *checks):
+        return EventualityResult(claim, Possible(()))
+
+    monkeypatch.setattr(Liveness, "_checked", passed)
+    checker_answers(monkeypatch, "undecided")
+    if command == "recheck":
+        result = verified(tmp_path, COLUMNS, check=True)
+        assert statuses(result) == {"holds"}
+    else:
+        spec = tmp_path / "queue.accord"
+        spec.write_text(COLUMNS, "utf-8")
+        result = accordant.build(spec, output=tmp_path, cache=False, jobs=1)
+    assert result.exit_code == 0
+    assert result.data["check"]["checker"]["undecided"] == []
+
+
+@pytest.mark.slow
+def test_a_rejected_found_proof_is_an_error(tmp_path, monkeypatch, without_model_checking):
+    checker_answers(monkeypatch, "rejected")
+    with pytest.raises(InternalError, match="rejects"):
+        verified(tmp_path, COLUMNS, check=True)
+
+
 RAISING = {
     "pick": "pick other in jobs where jobs[other].attempts < 0",
     "divisor": "share := 100 // (2 - jobs[job].attempts)",
@@ -177,6 +218,7 @@ def test_a_certificate_has_the_steps_and_needs_them(tmp_path):
     spec = tmp_path / "queue.accord"
     assert accordant.check_proof(certificate, spec=spec).exit_code == 0
     data = json.loads(certificate.read_text())
+    assert data["version"] == 6
     steps = data["additions"]["ends"]["proof"]
     del steps[[step["kind"] for step in steps].index("shrinks")]
     certificate.write_text(json.dumps(data))

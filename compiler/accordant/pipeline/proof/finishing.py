@@ -100,6 +100,7 @@ def options_of(
         pool=pool,
         liveness_states=settings.liveness_states,
         policy=policy,
+        is_rechecked=settings.rechecks,
         advisor=advice,
         skipped=frozenset(settings.skip),
     )

@@ -306,7 +306,19 @@ class Liveness:
     ) -> LivenessProof | None:
         has_helpers = safe and self._induction.abstraction is None
         tools = self._tools(f"looking for a proof of {claim.name}")
-        return usual.proof(tools, () if has_helpers else self._induction.helpers, is_safe=safe)
+        proof = usual.proof(tools, () if has_helpers else self._induction.helpers, is_safe=safe)
+        if proof is None or not self._options.is_rechecked:
+            return proof
+        from accordant.pipeline.checks.found_proofs import checker_decides
+
+        self._progress(0, 1, f"trying the proof checker on the proof of {claim.name}")
+        if checker_decides(usual.model, claim.name, proof, self._options):
+            return proof
+        self._observer.announce(
+            f"note: the proof checker has not confirmed the proof that was found for {claim.name}. "
+            "Only model checking decides that claim."
+        )
+        return None
 
     def _unproved_quorums(self) -> list[str]:
         # The solver takes it that there is a quorum of each kind, and does not say where it did.

@@ -48,6 +48,11 @@ class UsualProof:
         self._argument: Argument | None = None
         self._is_tried = False
 
+    @property
+    def model(self) -> Model:
+        """The model that the proof is about."""
+        return self._model
+
     @cached_property
     def _tables(self) -> Tables:
         return Tables(self._model)
