@@ -195,3 +195,13 @@ def test_an_endless_wait_is_confirmed(name):
 @pytest.mark.parametrize("name", ENDING)
 def test_a_wait_that_ends_is_not_confirmed(name):
     assert not is_confirmed(*ENDING[name])
+
+
+def test_a_state_with_very_many_numbers_is_not_given_to_the_solver():
+    def code(count):
+        names = [f"number{n}" for n in range(count)]
+        tests = "".join(f"\n    if {name} > 0: done := true" for name in names)
+        return "".join(f"{name}: int\n" for name in names) + f"every 100:{tests}"
+
+    assert is_confirmed(code(3))
+    assert not is_confirmed(code(50))

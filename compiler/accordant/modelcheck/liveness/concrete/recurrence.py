@@ -75,6 +75,9 @@ _ORDERED: Final = 256
 _ROOM: Final = 4
 """A counterexample should need no more further values of an ordered type."""
 
+_NUMBERS: Final = 48
+"""The most numbers of a region. It has a bound for each pair, and these take the solver minutes."""
+
 _WIDENINGS: Final = 5
 """A bound is dropped when it has been moved so often."""
 
@@ -264,7 +267,7 @@ class _Proof:
         return _Outcome(region, numbers)
 
     def _new_region(self, shape: _Shape, sorts: list[Sort], numbers: list[Quantity]) -> _Region:
-        if len(self._regions) >= _REGIONS:
+        if len(self._regions) >= _REGIONS or len(numbers) > _NUMBERS:
             raise Unsuited("the state keeps growing")
         circuit = self._circuit
         places = range(len(numbers))
