@@ -34,7 +34,7 @@ def find_inputs(
 
     `admit_hidden` is asked about each hidden file or directory that is found in a directory.
     """
-    found = []
+    found: list[Path] = []
     for path in paths:
         if path.is_dir():
             found += _below(path, output, admit_hidden)

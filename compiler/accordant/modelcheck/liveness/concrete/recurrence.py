@@ -385,8 +385,8 @@ class _Proof:
         self._rigid = run.state
         path.rigid = run.state
         self._require_no_goal(path)
-        for number, taken in enumerate(run.taken):
-            follow(self._events, path, taken, row if number == 0 else None)
+        for position, taken in enumerate(run.taken):
+            follow(self._events, path, taken, row if position == 0 else None)
             self._require_no_goal(path)
         for one in self._deadlines(path):  # a `Quantity` is equal only to itself
             if one not in unfired and path.at_most(one[-1], path.now):

@@ -390,7 +390,8 @@ class Run:
             crash = self.events.crashes.get(Sort(site.role))
             if fault == "crash" and crash is not None and self.play(Happen(crash, row[:1])):
                 return True
-            if fault in outcomes and self.play(self.happening(outcomes[fault], row, environment)):
+            instead = None if fault is None else outcomes.get(fault)
+            if instead is not None and self.play(self.happening(instead, row, environment)):
                 return True
             if not self.play(self.happening(event, row, environment)):
                 raise Unsuited("a call cannot go on")
