@@ -19,6 +19,7 @@ from accordant_runtime.sharded import (
     rebalancing,
 )
 from accordant_runtime.sharded.placement import moves, slot_and_page
+from accordant_runtime.sharded.protocol import spec
 from accordant_runtime.sharded.session import Session
 
 from tests.servers.raft import RaftServers, in_thread
@@ -129,6 +130,22 @@ def test_calling_off_outlasts_its_death(store, calls, monkeypatch, installs):
     with calls.dying("install", installs):
         store.repair()
     store.repair()
+    assert (store.check(), everything(store)) == ([], expected)
+
+
+def test_a_late_install_has_no_effect_after_a_repair_in_two_runs(store, calls, monkeypatch):
+    async def install_late():
+        async with AsyncStore(URL) as client:
+            await client._session.read()
+            await client._session.ask("b", "install", SLOT, 2, spec.Page(31), {})
+
+    expected = fill(store, 31)
+    with as_an_earlier_version(monkeypatch):
+        store.add("b")
+    with calls.dying("install", 1):
+        store.repair()
+    store.repair()
+    asyncio.run(install_late())
     assert (store.check(), everything(store)) == ([], expected)
 
 

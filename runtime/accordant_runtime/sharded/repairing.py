@@ -48,14 +48,13 @@ class Repair:
     """All that a repair does, with the `steps`, `losses` and `basis` of its plan.
 
     It gives up the `abandoned` groups, and accepts the state of the `damaged` ones. The `broken`
-    slots, of which some are `stuck`, go to their `heirs`. An interrupted repair has already had the
-    loss in the `assessed` slots approved.
+    slots, with those whose move is stuck, go to their `heirs`. An interrupted repair has already
+    had the loss in the `assessed` slots approved.
     """
 
     abandoned: set[str]
     damaged: list[str]
     broken: list[SlotState]
-    stuck: Collection[int]
     heirs: Mapping[int, str]
     assessed: set[int]
     resolves_locks: bool
@@ -138,7 +137,7 @@ async def carry_out(lock: Lock, repair: Repair, progress: Progress | None = None
         layout.placement += 1
 
     async def settle_one(state: SlotState) -> None:
-        await settle(lock, state, repair.heirs[state.slot], is_stuck=state.slot in repair.stuck)
+        await settle(lock, state, repair.heirs[state.slot])
 
     await lock.update(accept)
     async with lock.paused():
@@ -245,9 +244,7 @@ async def assess(
     if layout.is_restoring:
         steps.append("leave the interrupted restore to `restore FILE` or `restore --abort`")
     resolves_locks = bool(losses or damaged or was_interrupted)
-    return Repair(
-        abandoned, damaged, broken, stuck, heirs, assessed, resolves_locks, steps, losses, basis
-    )
+    return Repair(abandoned, damaged, broken, heirs, assessed, resolves_locks, steps, losses, basis)
 
 
 async def _survey(session: Session, links: Mapping[str, Link]) -> list[SlotState]:

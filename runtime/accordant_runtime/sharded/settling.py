@@ -5,7 +5,7 @@ away, and the groups are paused. It reaches the state after a finished move:
 
 1. Each group with pages of the slot installs an empty page above all others, under a new epoch. It
    then serves no key of the slot, and ignores the calls of all earlier moves. So does the target of
-   a stuck move, since a late call could still install a page there.
+   an unfinished move, since a late call could still install a page there.
 2. The heir keeps its pages, and installs those that it lacks from the other copies. Then those are
    deleted.
 3. The directory goes through empty moves until it has the heir's epoch.
@@ -27,7 +27,7 @@ from accordant_runtime.sharded.layout import NOWHERE
 from accordant_runtime.sharded.links import Link
 from accordant_runtime.sharded.locking import Lock
 from accordant_runtime.sharded.placement import PAGES
-from accordant_runtime.sharded.protocol import spec
+from accordant_runtime.sharded.protocol import has_ended, spec
 from accordant_runtime.sharded.session import Session
 from accordant_runtime.sharded.waiting import answered
 
@@ -78,12 +78,13 @@ def _to_install(
     return origins
 
 
-async def settle(lock: Lock, state: SlotState, heir: str, *, is_stuck: bool) -> None:
+async def settle(lock: Lock, state: SlotState, heir: str) -> None:
     """Give a slot to its heir."""
     session = lock.session
     slot = state.slot
     others = [group for group in state.keepers if group != heir]
-    if is_stuck and state.route.target not in (heir, *others):
+    is_moving = state.route is not None and not has_ended(state.route)
+    if is_moving and state.route.target in state.holdings.keys() - {heir, *others}:
         others.append(state.route.target)
     # A group may have begun the move after the newest one, and the directory needs an empty move.
     epoch = state.newest + len(others) + 2
