@@ -133,6 +133,49 @@ def test_a_running_restore_is_stopped_and_called_off(store, calls):
     assert (called_off, store.check(), everything(store)) == ([True], [], NEWER)
 
 
+def restore_and_abort(monkeypatch, owner, step, **options):
+    """Try to call a restore off before one of its steps. Return how each of the two ends."""
+    real = getattr(owner, step)
+    ends = []
+
+    async def overtaken(*arguments):
+        monkeypatch.setattr(owner, step, real)
+        async with AsyncStore(URL) as operator:
+            try:
+                ends.append(await operator.abort_restore(**options))
+            except DataLoss:
+                ends.append("refused")
+        return await real(*arguments)
+
+    async def restore():
+        async with AsyncStore(URL) as client:
+            try:
+                await client.restore("file", accept_loss=True)
+            except Unavailable:
+                return "stopped"
+        return "restored"
+
+    monkeypatch.setattr(owner, step, overtaken)
+    ends.append(asyncio.run(restore()))
+    return ends
+
+
+def test_an_abort_that_is_refused_lets_the_restore_go_on(store, monkeypatch):
+    ends = restore_and_abort(monkeypatch, restoring._Run, "write", plan="another")
+    assert (ends, everything(store)) == (["refused", "restored"], FULL)
+
+
+def test_a_restore_that_is_still_reading_is_reported_as_called_off(store, monkeypatch):
+    ends = restore_and_abort(monkeypatch, restoring._Run, "read")
+    assert (ends, store.check(), everything(store)) == ([True, "stopped"], [], NEWER)
+
+
+@pytest.mark.slow
+def test_a_restore_that_is_cleaning_up_is_not_reported_as_called_off(store, monkeypatch):
+    ends = restore_and_abort(monkeypatch, restoring, "_delete")
+    assert (ends, store.check(), everything(store)) == ([False, "restored"], [], FULL)
+
+
 def test_what_a_finished_restore_has_left_is_hidden_and_never_comes_back(store, monkeypatch):
     async def die(*_):
         raise Died

@@ -48,11 +48,13 @@ class Lease(msgspec.Struct):
     """The lock on changing the store, which a command holds for a `purpose`.
 
     It `expires` at so many seconds since 1970. A wrong clock can only delay or stop a command.
+    `restores` is that of the layout when the lock was taken. An earlier version drops it.
     """
 
     token: str
     purpose: str
     expires: float
+    restores: int | None = None
 
 
 class Undo(msgspec.Struct):

@@ -26,13 +26,18 @@ LOST: Final = "has lost its lock, since it has stalled or was called off; run it
 
 
 class Lock:
-    """The lock, for a command with some `purpose`. It takes it from a command that it `stops`."""
+    """The lock, for a command with some `purpose`.
+
+    It takes it from a command that it `stops`, whose lease is then the `stopped` one.
+    """
 
     def __init__(self, session: Session, purpose: str, stops: str | None = None) -> None:
         self.session = session
         self.token = uuid4().hex
         self._purpose = purpose
         self._stops = stops
+        self._restores: int | None = None
+        self.stopped: Lease | None = None
 
     def _is_held(self, layout: Layout) -> bool:
         return layout.lease is not None and layout.lease.token == self.token
@@ -45,7 +50,10 @@ class Lock:
         is_taken = layout.is_locked and not self._is_held(layout)
         if lease is not None and is_taken and lease.purpose != self._stops:
             raise Unavailable(f"the command `{lease.purpose}` is running; try again later")
-        layout.lease = Lease(self.token, self._purpose, time() + LEASE)
+        if not self._is_held(layout):
+            self.stopped = lease if is_taken else None
+            self._restores = layout.restores
+        layout.lease = Lease(self.token, self._purpose, time() + LEASE, self._restores)
 
     async def _take(self) -> None:
         await self.session.read()

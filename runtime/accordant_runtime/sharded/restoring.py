@@ -21,7 +21,7 @@ from uuid import uuid4
 from accordant_runtime.sharded import replaced, values
 from accordant_runtime.sharded.checking import require_agreement
 from accordant_runtime.sharded.errors import StoreError, Unavailable
-from accordant_runtime.sharded.layout import Layout, Undo
+from accordant_runtime.sharded.layout import Layout, Lease, Undo
 from accordant_runtime.sharded.links import log
 from accordant_runtime.sharded.locking import Lock
 from accordant_runtime.sharded.notes import Notes, notes_in
@@ -75,31 +75,45 @@ async def restore(
     await _delete(lock, [*found.rows, *rows])
 
 
-async def abort(lock: Lock, approval: Approval, progress: Progress | None = None) -> bool:
+async def abort(session: Session, approval: Approval, progress: Progress | None = None) -> bool:
     """Serve what the store held before its unfinished restore; return False if it has none."""
-    session = lock.session
-    run = await _Run.prepared(lock, progress)
-    if not run.is_unfinished:
-        approval.approve(plan_of(session, "restore --abort", []))
-        if session.layout.undo is not None:
+    lock = Lock(session, "restore --abort", stops="restore")
+    layout = await session.read()
+    if layout.is_locked and layout.lease is not None and layout.lease.purpose == "restore":
+        # Taking the lock already stops that restore, so any refusal has to come first.
+        await session.reconnect()
+        approval.check(_abort_plan(session, await _Run.prepared(lock, None), layout.lease))
+    async with lock.held():
+        run = await _Run.prepared(lock, progress)
+        plan = _abort_plan(session, run, lock.stopped)
+        approval.approve(plan)
+        if run.is_unfinished:
+            async with lock.paused():
+                await run.begin()
+                found = await run.read({})
+                await run.write(_changes(found.present, found.original))
+                await run.end()
+            await _delete(lock, found.rows)
+        elif session.layout.undo is not None:
             await _delete(lock, (await run.read({})).rows)
-        return False
+    return bool(plan.steps)
+
+
+def _abort_plan(session: Session, run: _Run, running: Lease | None) -> Plan:
+    layout = session.layout
+    steps = []
     losses = []
+    if run.is_unfinished:
+        steps.append("call off the restore, and serve what the store held before it")
+    elif running is not None and running.restores == layout.restores:
+        steps.append("stop the restore, which has changed nothing yet")
     if not run.is_undoable:
         text = (
             "an earlier version has run this restore, and has kept nothing. The keys that it has "
             "already written stay as in the backup, so the total may be wrong"
         )
-        losses.append(Loss("contents", text, tuple(sorted(session.layout.groups))))
-    steps = ["call off the restore, and serve what the store held before it"]
-    approval.approve(plan_of(session, "restore --abort", steps, losses, [session.layout.restores]))
-    async with lock.paused():
-        await run.begin()
-        found = await run.read({})
-        await run.write(_changes(found.present, found.original))
-        await run.end()
-    await _delete(lock, found.rows)
-    return True
+        losses.append(Loss("contents", text, tuple(sorted(layout.groups))))
+    return plan_of(session, "restore --abort", steps, losses, [layout.restores])
 
 
 def _changes(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]:

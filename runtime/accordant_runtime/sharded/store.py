@@ -353,5 +353,4 @@ class AsyncStore:
 
         The store then holds what it did before. It is a loss if the restore has kept nothing.
         """
-        async with Lock(self._session, "restore --abort", stops="restore").held() as lock:
-            return await restoring.abort(lock, Approval(accept_loss, plan, show), progress)
+        return await restoring.abort(self._session, Approval(accept_loss, plan, show), progress)
