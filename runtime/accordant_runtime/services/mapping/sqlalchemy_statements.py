@@ -109,7 +109,8 @@ class SQLAlchemyBuilder:
         if not field.uses_sql:
             return column
         typed = _sql.type_coerce(column, field.source.type)
-        return _untyped(selected(typed, self._dialect))
+        # SQLAlchemy takes `op` to bind least, so it would write `NOT a IS NULL` as it stands.
+        return _untyped(_sql.sql.expression.Grouping(selected(typed, self._dialect)))
 
     def _saved(self, values: Iterable[tuple[Field, Term]]) -> dict[Any, Any]:
         return {
