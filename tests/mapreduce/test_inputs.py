@@ -13,6 +13,7 @@ from random import Random
 
 import pytest
 from accordant_common.compression import BLOCK
+from accordant_common.files import drafting
 from accordant_runtime.mapreduce import BadInput, content, lines
 from accordant_runtime.mapreduce.inputs import Input, divide, find_inputs
 from accordant_runtime.mapreduce.texts import check_encoding, is_binary, read, read_parts, surveyed
@@ -225,3 +226,38 @@ def test_only_names_that_are_found_in_a_directory_count_as_hidden():
     found = find_inputs([Path("in"), Path("_given"), Path(".d")], Path("out"), asked.append)
     assert [one.name for one in found] == ["in/sub/b_", "_given/c", ".d"]
     assert list(map(str, asked)) == ["in/_SUCCESS", "in/.git", "in/sub/.a"]
+
+
+# --- the output among the inputs ---
+
+
+def names_beside_output(data):
+    Path("logs").mkdir()
+    Path("logs/a").touch()
+    Path("logs/out").write_bytes(data)
+    return [one.name for one in find_inputs([Path("logs")], Path("logs/out"))]
+
+
+@pytest.mark.parametrize(
+    "data", [b"", b'["a", 1]\n', b'["a", "%s"]\n' % (b"a" * 2**20)], ids=["empty", "short", "long"]
+)
+def test_an_earlier_output_is_no_input(data):
+    assert names_beside_output(data) == ["logs/a"]
+
+
+@pytest.mark.parametrize(
+    "data",
+    [b"tea\n", b"[12:00] tea\n", b'{"a": 1, "b": 2}\n', b"[1]\n"],
+    ids=["text", "log", "object", "array"],
+)
+def test_an_input_in_a_directory_is_not_replaced_by_the_output(data):
+    with pytest.raises(BadInput, match="logs/out is also an input"):
+        names_beside_output(data)
+
+
+def test_the_unfinished_output_of_a_killed_run_is_no_input():
+    with drafting(Path("out")) as draft:
+        name = draft.name.name
+    assert names_beside_output(b"") == ["logs/a"]
+    Path("logs", name).write_text('["a", 1]\n')
+    assert [one.name for one in find_inputs([Path("logs")], Path("logs/out"))] == ["logs/a"]

@@ -10,6 +10,7 @@ from typing import Final, NoReturn
 from accordant_common.text_files import printable
 
 from accordant_runtime.mapreduce.errors import BadInput
+from accordant_runtime.mapreduce.output import is_draft, may_be_output
 from accordant_runtime.mapreduce.plan import Input as Input
 from accordant_runtime.mapreduce.texts import check_encoding as check_encoding
 from accordant_runtime.mapreduce.texts import read as read
@@ -30,7 +31,7 @@ def is_hidden(name: str) -> bool:
 def find_inputs(
     paths: Sequence[Path], output: Path, admit_hidden: Callable[[Path], bool] = lambda _: True
 ) -> list[Input]:
-    """Return the files among some paths, and those below the others but the `output`.
+    """Return the files among some paths, and those below the others but an earlier `output`.
 
     `admit_hidden` is asked about each hidden file or directory that is found in a directory.
     """
@@ -102,9 +103,17 @@ def _below(directory: Path, output: Path, admit_hidden: Callable[[Path], bool]) 
         raise BadInput(f"cannot read {error.filename}: {error.strerror}")
 
     def admitted(path: Path) -> bool:
-        if is_same_file(path, output):
+        is_replaced = is_same_file(path, output)
+        if is_draft(path) or (is_replaced and may_be_output(path)):
             return False
-        return not is_hidden(path.name) or admit_hidden(path)
+        if is_hidden(path.name) and not admit_hidden(path):
+            return False
+        if is_replaced:
+            raise BadInput(
+                f"--output: {output} is also an input, in {directory}, and is not the output of an "
+                "earlier run; choose another file, or delete it"
+            )
+        return True
 
     for folder, folders, files in os.walk(directory, onerror=refuse):
         yield from filter(admitted, (Path(folder, name) for name in sorted(files)))

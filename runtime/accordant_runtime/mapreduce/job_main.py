@@ -49,8 +49,18 @@ def main() -> None:
         while True:
             answer = server.answer(*tasks.recv())
             if os.getpid() != pid:  # the job has forked, and its child has left the function
-                os._exit(0 if answer is None else 1)
+                os._exit(_exit_code(answer))
             tasks.send(answer)
+
+
+def _exit_code(answer: Exception | None) -> int:
+    """Return the code with which a forked child would have ended in a script."""
+    if answer is None:
+        return 0
+    cause = answer.__context__
+    if isinstance(cause, SystemExit) and isinstance(cause.code, int | None):
+        return cause.code or 0
+    return 1
 
 
 def _guard(child: int, lifeline: Connection) -> NoReturn:

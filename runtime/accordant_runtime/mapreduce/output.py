@@ -2,15 +2,39 @@
 
 from __future__ import annotations
 
+import json
 import os
+import re
 import stat
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from accordant_common.files import drafting, sync, sync_directory
 
 from accordant_runtime.mapreduce.errors import BadInput
+
+_DRAFT: Final = re.compile(r"\.accordant-[0-9a-f]{16}")
+_SAMPLE: Final = 1 << 20
+"""So many bytes of its first line tell an output from other files."""
+
+
+def is_draft(path: Path) -> bool:
+    """Whether a file is an unfinished output, such as a killed run leaves behind."""
+    return _DRAFT.fullmatch(path.name) is not None
+
+
+def may_be_output(path: Path) -> bool:
+    """Whether a file is empty or begins as an output does."""
+    try:
+        with path.open("rb") as file:
+            line = file.readline(_SAMPLE)
+        if len(line) == _SAMPLE:
+            return line.startswith(b"[")
+        return not line or (line.startswith(b"[") and len(json.loads(line)) == 2)
+    except (OSError, ValueError, RecursionError):
+        return False
 
 
 def check_output(path: Path) -> None:

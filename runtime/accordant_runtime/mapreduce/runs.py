@@ -37,6 +37,7 @@ def write_run(path: Path, groups: Iterable[Group]) -> None:
             size += sum(map(len, group[2])) + OVERHEAD * len(group[2])
             if size > _BATCH_BYTES:
                 pickle.dump(batch, file)
+                file.flush()  # or a process that `reduce` forks would write it again at its exit
                 batch = []
                 size = 0
         pickle.dump(batch, file)
