@@ -5,9 +5,12 @@ import re
 import shutil
 import subprocess
 import sys
+import tomllib
 from types import SimpleNamespace
 
 import pytest
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
 
 from tests import stages
 from tests.compiling import ROOT
@@ -230,21 +233,53 @@ def test_guards_and_shards_share_one_run_of_pytest(tmp_path):
 
 def test_consecutive_runs_on_a_machine_take_turns(tmp_path):
     checkout(tmp_path, pytest='echo turn "$ACCORDANT_TURN" with "$@"', ruff="")
-    script(tmp_path / "bin/git", "", prints="000001f123")
+    script(tmp_path / "bin/git", "", prints="0000021123")
     path = f"{tmp_path / 'bin'}{os.pathsep}{os.environ['PATH']}"
 
     def runs(*names, **variables):
         done = ci(*names, root=tmp_path, PATH=path, **variables)
         return re.findall(r"turn (\w+) with .*--stage (\S+)", done.stdout)
 
-    assert runs("build", "shard") == [("32", "build"), ("32", "shard-1")]
+    assert runs("build", "shard") == [("34", "build"), ("34", "shard-1")]
     assert runs("lint") == []
     assert runs("shard", ACCORDANT_TURN="7") == [("7", "shard-8")]
     assert runs("build", "shard", ACCORDANT_TURN="all") == [("all", "build")]
-    assert runs("shard") == [("33", "shard-2")]
+    assert runs("shard") == [("35", "shard-2")]
     (tmp_path / "kept/turn").write_text("damaged")
-    assert runs("shard") == [("32", "shard-1")]
+    assert runs("shard") == [("34", "shard-1")]
     assert ci("shard", root=tmp_path, ACCORDANT_TURN="next").returncode == 2
+
+
+def requirements():
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    extras = project["optional-dependencies"]
+    return [Requirement(one) for one in (*project["dependencies"], *extras["test"], *extras["ci"])]
+
+
+def test_every_requirement_is_pinned_to_a_version_that_it_allows():
+    lines = (ROOT / ".ci/constraints.txt").read_text().splitlines()
+    pins = [re.fullmatch(r"([\w.-]+)==([\w.]+)", line) for line in lines if line[0] != "#"]
+    assert all(pins), "a line may have only a name and a version"
+    versions = {canonicalize_name(pin[1]): pin[2] for pin in pins}
+    for one in requirements():
+        assert one.specifier.contains(versions[canonicalize_name(one.name)], prereleases=True)
+
+
+def test_the_lowest_libraries_have_a_turn(tmp_path):
+    other = tmp_path / ".venv/other/bin"
+    checkout(tmp_path, python="")
+    script(other / "pip", "")
+    script(other / "pytest", "exit 3")
+    done = ci("shard", root=tmp_path, ACCORDANT_TURN=str(stages.SHARD_COUNT))
+    assert (done.returncode, summary(done)) == (3, ["lowest FAILED"])
+    bounds = {
+        f"{one.name}=={bound.version}"
+        for one in requirements()
+        for bound in one.specifier
+        if bound.operator == ">="
+    }
+    assert "lark==1.1.9" in bounds
+    assert bounds <= set((other.parent / "constraints.txt").read_text().split())
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason=".ci/programs needs Linux")

@@ -1,4 +1,4 @@
-# The stages of .ci/run as parallel jobs. Each night, all slow tests and all long proofs run too.
+# The stages of .ci/run as parallel jobs. Each night, all that takes turns runs too.
 name: CI
 
 on:
@@ -51,3 +51,18 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: .ci/run shard-${{ matrix.shard }}
+
+  libraries:
+    name: ${{ matrix.stages }}
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - stages: lowest
+          - stages: newest
+    steps:
+      - uses: actions/checkout@v4
+      - run: .ci/run ${{ matrix.stages }}
