@@ -1,7 +1,7 @@
 """Run the functions `map` and `reduce` of a Python file over text files, on the proved MapReduce.
 
-It is the earlier spelling of `accordant mapreduce`, which docs/mapreduce.md describes. Unlike that,
-it reads hidden names, with a warning, and does not use `combine`.
+It is the earlier spelling of `accordant mapreduce`, which docs/products/mapreduce.md describes.
+Unlike that, it reads hidden names, with a warning, and does not use `combine`.
 
     python examples/mapreduce.py examples/batch/words.py docs --output words.jsonl
 """

@@ -1,6 +1,6 @@
 """A store of JSON values and balances on groups, which you can add and remove while it is in use.
 
-It is the earlier spelling of `accordant store`; see docs/sharding.md. Any number of these
+It is the earlier spelling of `accordant store`; see docs/products/sharding.md. Any number of these
 processes can use one store at the same time.
 
     python examples/sharded_store.py put ada 100

@@ -21,7 +21,8 @@ DIAGNOSTICS = "compiler/accordant/library/diagnostics.md"
 PAGES = [
     path.relative_to(ROOT).as_posix()
     for pattern in (
-        *("*.md", "docs/*.md", "docs/guide/*.md"),
+        *("*.md", "docs/*.md", "docs/backend/*.md", "docs/protocols/*.md"),
+        *("docs/operators/*.md", "docs/products/*.md", "docs/reference/*/*.md"),
         *("editors/*/*.md", "benchmarks/*.md", DIAGNOSTICS),
     )
     for path in sorted(ROOT.glob(pattern))

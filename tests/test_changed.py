@@ -25,7 +25,7 @@ COMMANDS = "tests/test_readme.py"
         ("tests/conftest.py", {PARSER, WIRE, COMMANDS}),
         ("tests/manual.py", {COMMANDS}),
         (WIRE, {WIRE}),
-        ("docs/guide/protocol.md", {COMMANDS}),
+        ("docs/protocols/protocol.md", {COMMANDS}),
         ("LICENSE", set()),
     ],
 )
@@ -41,7 +41,7 @@ def test_a_change_selects_the_files_that_depend_on_it(changed, expected):
         ("runtime/accordant_runtime/wire/frames.py", {WIRE}),
         ("runtime/accordant_runtime/host/config.py", {COMMANDS}),
         ("compiler/accordant/inference/new_file.py", set()),
-        ("docs/guide/protocol.md", {COMMANDS}),
+        ("docs/protocols/protocol.md", {COMMANDS}),
         (WIRE, {WIRE}),
     ],
 )

@@ -32,77 +32,87 @@ RUNNABLE = {
 }
 CLAIMS = {
     "tests/test_documents.py": {
-        "docs/commands.md": "python",
-        "docs/existing-code.md#client-histories": "python",
-        "docs/testing.md#the-simulator": "sh=1",
+        "docs/reference/tools/commands.md": "python",
+        "docs/protocols/existing-code.md#client-histories": "python",
+        "docs/reference/tools/testing.md#the-simulator": "sh=1",
     },
     "tests/test_readme.py": {
         "README.md": "console",
-        "docs/billing.md": "console python=2",
-        "docs/generated-code.md": "console",
-        "docs/guide/claims.md": "console",
-        "docs/guide/failed-proof.md": "console",
-        "docs/guide/progress.md": "console",
-        "docs/guide/protocol.md": "console",
-        "docs/guide/protocol-progress.md": "console",
-        "docs/guide/protocol-running.md": "python=1 sh=2 toml=1",
-        "docs/guide/protocol-testing.md": "console python=2 sh=3",
-        "docs/guide/quick-start.md": "console python=2 sh=1",
-        "docs/guide/running.md": "console python=4 sh=1",
-        "docs/guide/service-proofs.md": "console",
-        "docs/guide/services.md": "console",
-        "docs/guide/testing.md": "console python=1 sh=1",
-        "docs/isolation.md": "console",
-        "docs/operating.md#moving-a-node-to-a-new-disk": "sh=2",
-        "docs/running-services.md": "sh=1 toml=1",
-        "docs/upgrades.md": "console",
+        "docs/backend/billing.md": "console python=2",
+        "docs/reference/runtime/generated-code.md": "console",
+        "docs/backend/claims.md": "console",
+        "docs/protocols/failed-proof.md": "console",
+        "docs/backend/progress.md": "console",
+        "docs/protocols/protocol.md": "console",
+        "docs/protocols/protocol-progress.md": "console",
+        "docs/protocols/protocol-running.md": "python=1 sh=2 toml=1",
+        "docs/protocols/protocol-testing.md": "console python=2 sh=3",
+        "docs/quick-start.md": "console python=2 sh=1",
+        "docs/backend/running.md": "console python=4 sh=1",
+        "docs/backend/service-proofs.md": "console",
+        "docs/backend/services.md": "console",
+        "docs/backend/testing.md": "console python=1 sh=1",
+        "docs/backend/isolation.md": "console",
+        "docs/operators/operating.md#moving-a-node-to-a-new-disk": "sh=2",
+        "docs/reference/runtime/running-services.md": "sh=1 toml=1",
+        "docs/reference/specs/upgrades.md": "console",
     },
     "tests/test_shown_commands.py": {
         "README.md": "sh=3",
         "benchmarks/mutations.md": "sh",
-        "docs/kv.md": "console=1",
+        "docs/products/kv.md": "console=1",
     },
-    "tests/job_queue/test_running.py": {"docs/job-queue.md": "python=1"},
-    "tests/job_queue/test_command.py": {"docs/job-queue.md": "console"},
-    "tests/cluster/test_membership_page.py": {"docs/operating.md#changing-the-members": "toml=2"},
+    "tests/job_queue/test_running.py": {"docs/products/job-queue.md": "python=1"},
+    "tests/job_queue/test_command.py": {"docs/products/job-queue.md": "console"},
+    "tests/cluster/test_membership_page.py": {
+        "docs/operators/operating.md#changing-the-members": "toml=2"
+    },
     "tests/cluster/test_documentation.py": {
-        "docs/embedding.md#applications": "python=1 sh=1",
-        "docs/kv.md": "sh=1",
-        "docs/operating.md": "sh=11 toml=2",
-        "docs/testing.md": "sh=5 toml=1",
+        "docs/protocols/embedding.md#applications": "python=1 sh=1",
+        "docs/products/kv.md": "sh=1",
+        "docs/operators/operating.md": "sh=11 toml=2",
+        "docs/reference/tools/testing.md": "sh=5 toml=1",
     },
     "tests/command/test_documentation.py": {
-        "docs/model-checking.md": "console sh",
-        "docs/tools.md#continuous-integration": "sh=2 toml=1 yaml=1",
-        "docs/tools.md#html-reports": "sh",
-        "docs/tools.md#several-machines": "sh=1",
-        "docs/verifying.md": "sh",
+        "docs/reference/specs/model-checking.md": "console sh",
+        "docs/reference/tools/tools.md#continuous-integration": "sh=2 toml=1 yaml=1",
+        "docs/reference/tools/tools.md#html-reports": "sh",
+        "docs/reference/tools/tools.md#several-machines": "sh=1",
+        "docs/reference/specs/verifying.md": "sh",
     },
-    "tests/embedding/test_documentation.py": {"docs/embedding.md": "python=2 sh=2 toml=1"},
-    "tests/embedding/test_submit.py": {"docs/web-applications.md": "python=3"},
-    "tests/embedding/test_servers.py": {"docs/web-applications.md": "python=1"},
-    "tests/embedding/test_database_urls.py": {"docs/web-applications.md": "python=1"},
-    "tests/emit/test_documentation.py": {"docs/generated-code.md": "python=1"},
-    "tests/examples/test_documentation.py": {"docs/embedding.md#examples": "console"},
-    "tests/examples/test_sharded_store.py": {"docs/sharding.md": "console"},
-    "tests/sharded/test_copies.py": {"docs/copies.md": "console"},
-    "tests/sharded/test_keys.py": {"docs/sharding.md": "python=1"},
-    "tests/examples/test_mapreduce.py": {"docs/mapreduce.md": "console=1 python=1"},
-    "tests/mapreduce/test_dask.py": {"docs/mapreduce.md": "python=2 sh=1"},
-    "tests/atomic/test_documentation.py": {"docs/atomic-commit.md": "python=1 sh=1"},
-    "tests/atomic/django_program.py": {"docs/atomic-commit.md": "python=1"},
-    "tests/conformance/test_command.py": {"docs/existing-code.md#logs": "console"},
-    "tests/history/test_command.py": {"docs/existing-code.md#client-histories": "console"},
-    "tests/conformance/test_etcd.py": {"docs/etcd.md": "console sh=1"},
-    "tests/testing/test_javascript.py": {"docs/existing-code.md#model-based-testing": "sh=1"},
+    "tests/embedding/test_documentation.py": {
+        "docs/protocols/embedding.md": "python=2 sh=2 toml=1"
+    },
+    "tests/embedding/test_submit.py": {"docs/backend/web-applications.md": "python=3"},
+    "tests/embedding/test_servers.py": {"docs/backend/web-applications.md": "python=1"},
+    "tests/embedding/test_database_urls.py": {"docs/backend/web-applications.md": "python=1"},
+    "tests/emit/test_documentation.py": {"docs/reference/runtime/generated-code.md": "python=1"},
+    "tests/examples/test_documentation.py": {"docs/protocols/embedding.md#examples": "console"},
+    "tests/examples/test_sharded_store.py": {"docs/products/sharding.md": "console"},
+    "tests/sharded/test_copies.py": {"docs/operators/copies.md": "console"},
+    "tests/sharded/test_keys.py": {"docs/products/sharding.md": "python=1"},
+    "tests/examples/test_mapreduce.py": {"docs/products/mapreduce.md": "console=1 python=1"},
+    "tests/mapreduce/test_dask.py": {"docs/products/mapreduce.md": "python=2 sh=1"},
+    "tests/atomic/test_documentation.py": {"docs/products/atomic-commit.md": "python=1 sh=1"},
+    "tests/atomic/django_program.py": {"docs/products/atomic-commit.md": "python=1"},
+    "tests/conformance/test_command.py": {"docs/protocols/existing-code.md#logs": "console"},
+    "tests/history/test_command.py": {
+        "docs/protocols/existing-code.md#client-histories": "console"
+    },
+    "tests/conformance/test_etcd.py": {"docs/protocols/etcd.md": "console sh=1"},
+    "tests/testing/test_javascript.py": {
+        "docs/protocols/existing-code.md#model-based-testing": "sh=1"
+    },
     "tests/services/test_mapping_pages.py": {
         "README.md": "python=1",
-        "docs/guide/own-tables.md": "console python=6",
-        "docs/mapped-tables.md": "python=1",
+        "docs/backend/own-tables.md": "console python=6",
+        "docs/reference/runtime/mapped-tables.md": "python=1",
     },
-    "tests/services/test_raft.py": {"docs/raft-services.md": "python=1 sh=2"},
-    "tests/replicated/test_documentation.py": {"docs/embedding.md#replicated-classes": "python=2"},
-    "tests/services/test_check_adapter.py": {"docs/adapters.md": "python=2"},
+    "tests/services/test_raft.py": {"docs/reference/runtime/raft-services.md": "python=1 sh=2"},
+    "tests/replicated/test_documentation.py": {
+        "docs/protocols/embedding.md#replicated-classes": "python=2"
+    },
+    "tests/services/test_check_adapter.py": {"docs/backend/adapters.md": "python=2"},
 }
 """For each test file: the pages or sections that it reads, and the kinds of block that it tests.
 
@@ -130,7 +140,7 @@ def test_a_test_names_the_pages_that_it_claims(test: str) -> None:
         assert Path(page).name in source
 
 
-@pytest.mark.slow_cases("docs/commands.md")
+@pytest.mark.slow_cases("docs/reference/tools/commands.md")
 @pytest.mark.parametrize(
     "page", [page for page, kinds in CLAIMS["tests/test_documents.py"].items() if "python" in kinds]
 )
@@ -144,7 +154,7 @@ def test_the_programs_of_a_page_run(page: str, tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_the_simulator_example_runs(tmp_path: Path) -> None:
-    (command,) = blocks("docs/testing.md#the-simulator", "sh")
+    (command,) = blocks("docs/reference/tools/testing.md#the-simulator", "sh")
     with shell_in(tmp_path) as shell:
         assert shell.run(f"{command.strip()} --seeds 3 --jobs 1")
 
@@ -163,9 +173,11 @@ def test_a_recorded_history_is_checked_and_drawn(tmp_path: Path) -> None:
 
 def test_the_examples_of_formats_can_be_read(tmp_path: Path) -> None:
     history = tmp_path / "history.jsonl"
-    history.write_text(block("docs/file-formats.md", "json", "accordant history"), "utf-8")
+    history.write_text(
+        block("docs/reference/tools/file-formats.md", "json", "accordant history"), "utf-8"
+    )
     assert [operation.name for operation in read_history(history)] == ["set", "get"]
-    schedule = block("docs/file-formats.md", "json", '"steps"')
+    schedule = block("docs/reference/tools/file-formats.md", "json", '"steps"')
     assert len(load_schedule(load_module(ROOT / "generated/paxos.py"), schedule).steps) == 5
 
 

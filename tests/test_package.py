@@ -153,9 +153,9 @@ def test_all_is_there_in_an_empty_folder(from_wheel: Path, tmp_path: Path) -> No
         (tmp_path / "payout.accord").write_text(read("tests/specs/payout.accord"), "utf-8")
         assert "no errors" in run(tmp_path, accordant, "check", "payout.accord")
         for topic, section in (
-            ("clocks", "language.md#clocks"),
-            ("run-it", "guide/running.md"),
-            ("stable", "model-checking.md#the-stable-network"),
+            ("clocks", "reference/specs/language.md#clocks"),
+            ("run-it", "backend/running.md"),
+            ("stable", "reference/specs/model-checking.md#the-stable-network"),
         ):
             assert (
                 run(tmp_path, accordant, "guide", topic).strip() == read(f"docs/{section}").strip()

@@ -72,7 +72,7 @@ def run_block(text: str, capsys: pytest.CaptureFixture[str]) -> str:
 
 def try_the_lock(shell: Shell) -> None:
     """Run the other commands and the program of the page on testing a protocol."""
-    page = "docs/guide/protocol-testing.md"
+    page = "docs/protocols/protocol-testing.md"
     up, control, test = blocks(page, "sh")
     program = block(page, "python", "server.step")
     effects = shell.run(shlex.join(["python", "-c", f"{program}print(effects)"]))
@@ -88,7 +88,7 @@ def try_the_lock(shell: Shell) -> None:
 
 
 def try_the_shop(shell: Shell) -> None:
-    assert "2 passed" in shell.run(block("docs/guide/testing.md", "sh", "pytest"))
+    assert "2 passed" in shell.run(block("docs/backend/testing.md", "sh", "pytest"))
 
 
 def run_the_worker(shell: Shell) -> None:
@@ -135,7 +135,7 @@ asyncio.run(main())
 
 
 def run_the_lock(shell: Shell) -> None:
-    page = "docs/guide/protocol-running.md"
+    page = "docs/protocols/protocol-running.md"
     server, client = blocks(page, "sh")
     shell.write("cluster.toml", with_free_ports(block(page, "toml", "[nodes")))
     node = shell.start(server, '"started"')
@@ -144,7 +144,7 @@ def run_the_lock(shell: Shell) -> None:
 
 
 def run_the_shop(shell: Shell) -> None:
-    (sweeper,) = blocks("docs/guide/running.md", "sh")
+    (sweeper,) = blocks("docs/backend/running.md", "sh")
     shell.start(sweeper, '"started"').stop()
     shell.run(shlex.join(["python", "-c", PUT_AN_ORDER]))
 
@@ -152,58 +152,58 @@ def run_the_shop(shell: Shell) -> None:
 def use_the_adapter(shell: Shell) -> None:
     """The adapter in running.md fits the job queue, which is proved on this one."""
     shell.run("accordant build jobs.accord --unproved")
-    program = block("docs/guide/running.md", "python", "class Payments") + USE_THE_ADAPTER
+    program = block("docs/backend/running.md", "python", "class Payments") + USE_THE_ADAPTER
     assert "charged order 17" in shell.run(shlex.join(["python", "-c", program]))
 
 
 def run_on_real_services(shell: Shell) -> None:
-    page = "docs/running-services.md"
+    page = "docs/reference/runtime/running-services.md"
     shell.start(block(page, "sh", "--service"), '"started"').stop()
     node = '[nodes.w1]\nrole = "Worker"\naddress = "127.0.0.1:0"\n'
     shell.write("cluster.toml", f'protocol = "JobQueue"\n{node}{block(page, "toml", "[services]")}')
     assert [*read_config(Path("cluster.toml")).services] == ["Database", "Payments"]
 
 
-QUICK_START = "docs/guide/quick-start.md"
+QUICK_START = "docs/quick-start.md"
 BACK_ENDS = [
-    "docs/guide/services.md",
-    "docs/guide/claims.md",
-    "docs/guide/testing.md",
-    "docs/guide/running.md",
-    "docs/guide/service-proofs.md",
-    "docs/guide/progress.md",
+    "docs/backend/services.md",
+    "docs/backend/claims.md",
+    "docs/backend/testing.md",
+    "docs/backend/running.md",
+    "docs/backend/service-proofs.md",
+    "docs/backend/progress.md",
 ]
 PROTOCOLS = [
-    "docs/guide/protocol.md",
-    "docs/guide/failed-proof.md",
-    "docs/guide/protocol-testing.md",
-    "docs/guide/protocol-running.md",
-    "docs/guide/protocol-progress.md",
+    "docs/protocols/protocol.md",
+    "docs/protocols/failed-proof.md",
+    "docs/protocols/protocol-testing.md",
+    "docs/protocols/protocol-running.md",
+    "docs/protocols/protocol-progress.md",
 ]
 TRACKS = [[QUICK_START], BACK_ENDS, PROTOCOLS]
 """In the order of reading. A page starts with only the files that its own track has written."""
 
 GUIDE = [page for track in TRACKS for page in track]
 BUILT_EARLIER = {
-    "docs/guide/running.md": ["shop.accord"],
-    "docs/guide/protocol-running.md": ["lock.accord"],
+    "docs/backend/running.md": ["shop.accord"],
+    "docs/protocols/protocol-running.md": ["lock.accord"],
 }
 AFTERWARDS: dict[str, Callable[[Shell], None]] = {
     QUICK_START: run_the_worker,
-    "docs/guide/progress.md": use_the_adapter,
-    "docs/guide/testing.md": try_the_shop,
-    "docs/guide/running.md": run_the_shop,
-    "docs/guide/protocol-testing.md": try_the_lock,
-    "docs/guide/protocol-running.md": run_the_lock,
-    "docs/running-services.md": run_on_real_services,
+    "docs/backend/progress.md": use_the_adapter,
+    "docs/backend/testing.md": try_the_shop,
+    "docs/backend/running.md": run_the_shop,
+    "docs/protocols/protocol-testing.md": try_the_lock,
+    "docs/protocols/protocol-running.md": run_the_lock,
+    "docs/reference/runtime/running-services.md": run_on_real_services,
 }
 OTHER_PAGES = [
     "README.md",
-    "docs/running-services.md",
-    "docs/isolation.md",
-    "docs/billing.md",
-    "docs/upgrades.md",
-    "docs/generated-code.md",
+    "docs/reference/runtime/running-services.md",
+    "docs/backend/isolation.md",
+    "docs/backend/billing.md",
+    "docs/reference/specs/upgrades.md",
+    "docs/reference/runtime/generated-code.md",
 ]
 
 
@@ -229,9 +229,8 @@ def follow_the_earlier_pages(document: str) -> None:
 
 
 def test_the_contents_list_the_guide_in_the_order_that_is_tested() -> None:
-    listed = re.findall(r"\]\((guide/.*?)\)", read("docs/index.md"))
-    listed.remove("guide/own-tables.md")  # it needs no other page, and Django in its own process
-    assert [f"docs/{page}" for page in listed] == GUIDE
+    listed = [f"docs/{page}" for page in re.findall(r"\]\((.*?)\)", read("docs/index.md"))]
+    assert [page for page in listed if page in GUIDE] == GUIDE
 
 
 def test_the_quick_start_shows_all_code_of_its_starter() -> None:
@@ -283,7 +282,7 @@ def test_the_billing_service_is_proved_and_passes_its_tests(
 ) -> None:
     """The page's own commands also refute its first version, and recheck the proof."""
     monkeypatch.chdir(tmp_path)
-    for item in ITEM.finditer(read("docs/billing.md")):
+    for item in ITEM.finditer(read("docs/backend/billing.md")):
         change_a_file(item)
     result = accordant.verify("billing.accord", quick=True, jobs=1, timeout=600)
     assert result.claim("ledger_adds_up").status == "proved"
@@ -297,14 +296,14 @@ def test_the_billing_service_is_proved_and_passes_its_tests(
 FINISHED = {
     **dict.fromkeys(("lock", "leader", "commit", "log", "ring", "handshake"), PROTOCOLS),
     **dict.fromkeys(("jobs", "shop", "archiver", "cleaner"), BACK_ENDS),
-    "billing": ["docs/billing.md"],
+    "billing": ["docs/backend/billing.md"],
 }
 """The specs that end up correct, and the pages that write them."""
 
 
 def test_every_spec_of_the_guide_is_finished_but_the_one_that_keeps_its_bug() -> None:
     """`leases` only shows a proof of progress. It has no safety claim for `coverage` to measure."""
-    pages = [*GUIDE, "docs/billing.md"]
+    pages = [*GUIDE, "docs/backend/billing.md"]
     names = {Path(item["name"] or "") for page in pages for item in ITEM.finditer(read(page))}
     assert {name.stem for name in names if name.suffix == ".accord"} == {
         *FINISHED,
@@ -334,7 +333,7 @@ def test_a_finished_spec_claims_enough(
 @pytest.mark.slow
 def test_a_node_moves_to_a_new_disk(tmp_path: Path) -> None:
     """The shell's blocks: one terminal runs the cluster, the other moves a node's disk."""
-    up, move = blocks("docs/operating.md#moving-a-node-to-a-new-disk", "sh")
+    up, move = blocks("docs/operators/operating.md#moving-a-node-to-a-new-disk", "sh")
     (tmp_path / "new").mkdir()
     programs = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     place: dict[str, Any] = {"cwd": tmp_path, "env": {**os.environ, "PATH": programs}, "text": True}

@@ -259,12 +259,14 @@ def test_a_new_user_on_the_newest_python(shell: Shell, tmp_path: Path) -> None:
     assert "no violation" in printed
     assert shell.run("python --version") == shell.run(f"{shlex.quote(str(python))} --version")
 
-    cluster = shell.start(block("docs/kv.md", "sh", "cluster up"), "up: ")
+    cluster = shell.start(block("docs/products/kv.md", "sh", "cluster up"), "up: ")
     assert shell.run(store_example(shell)).splitlines().count("hello") == 1
     assert shell.run("accordant cluster status --json").count('"process": "up"') == 3
     cluster.stop()
 
-    (workflow,) = re.findall(r"run: (pip .*)", block("docs/tools.md", "yaml", "run: pip"))
+    (workflow,) = re.findall(
+        r"run: (pip .*)", block("docs/reference/tools/tools.md", "yaml", "run: pip")
+    )
     shell.run(f"mkdir ../project\ncd ../project\naccordant init\n{workflow}\n{PROJECT}")
     shell.run("pip install -q hypothesis")
     shell.run("pytest -q tests/prove/test_triggers.py")  # lifetimes of Z3's objects
@@ -288,9 +290,9 @@ def test_the_first_command_and_the_builds_of_a_release_with_uv(shell: Shell) -> 
 @pytest.mark.slow
 @needs("redis-cli")
 def test_redis_cli_prints_what_is_shown(shell: Shell) -> None:
-    cluster = shell.start(block("docs/kv.md", "sh", "cluster up"), "up: ")
+    cluster = shell.start(block("docs/products/kv.md", "sh", "cluster up"), "up: ")
     ports = client_ports(shell)
-    for command, shown in session(block("docs/kv.md", "console", "redis-cli")):
+    for command, shown in session(block("docs/products/kv.md", "console", "redis-cli")):
         # --no-raw selects the format that a terminal gets.
         printed = shell.run(re.sub(r"-p \d+", f"--no-raw -p {next(ports)}", command))
         assert printed.splitlines() == shown

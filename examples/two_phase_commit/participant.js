@@ -2,7 +2,7 @@
 //
 //     accordant simulate two_phase_commit --play Participant='node participant.js'
 //
-// It shares no code with Accordant and needs no package. docs/file-formats.md describes the
+// It shares no code with Accordant and needs no package. docs/reference/tools/file-formats.md describes the
 // messages on its standard input and output.
 
 "use strict";

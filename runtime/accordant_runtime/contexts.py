@@ -1,7 +1,9 @@
-"""Runs the user's code with the right context variables (docs/adapters.md#context-variables).
+"""Runs the user's code with the right context variables.
 
 asyncio gives a callback the context of whoever has scheduled it. A node batches the work of many
 callers, so it names the context wherever their work meets, and wherever it calls the user's code.
+
+See docs/backend/adapters.md#context-variables.
 """
 
 from __future__ import annotations

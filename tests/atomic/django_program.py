@@ -130,7 +130,7 @@ def serve():
         BaseHandler().make_view_atomic(view)(None)
     connections.close_all()
     manual = {"Account": Account}
-    exec(block("docs/atomic-commit.md", "python", "non_atomic_requests"), manual)
+    exec(block("docs/products/atomic-commit.md", "python", "non_atomic_requests"), manual)
     with manual["databases"]:
         assert BaseHandler().make_view_atomic(manual["pay"])(None).status_code == 200
     assert bank.moved() == (32, 32)

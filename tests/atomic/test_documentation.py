@@ -4,7 +4,7 @@ import pytest
 
 from tests.manual import block, shell_in
 
-PAGE = "docs/atomic-commit.md"
+PAGE = "docs/products/atomic-commit.md"
 
 
 @pytest.mark.slow

@@ -19,10 +19,10 @@ import pytest
 from tests.kv.clients import connect
 from tests.manual import Background, Shell, block, blocks, session, shell_in, with_free_ports
 
-NODES = "docs/operating.md"
-APPLICATION = "docs/embedding.md#applications"
-LOCAL = "docs/testing.md"
-KV = "docs/kv.md"
+NODES = "docs/operators/operating.md"
+APPLICATION = "docs/protocols/embedding.md#applications"
+LOCAL = "docs/reference/tools/testing.md"
+KV = "docs/products/kv.md"
 STARTED = '"event": "started"'
 UP = "up: "
 DECIDED = "l1 Decided(value='tea')"

@@ -21,7 +21,7 @@ from accordant.errors import UsageError
 
 from docs.tooling.reference.options import options, subcommands
 from tests.command.running import ONCE, ROOT, run
-from tests.manual import fenced
+from tests.manual import PAGES, fenced
 
 
 @pytest.mark.parametrize("command", ["infer", "explore"])
@@ -65,11 +65,7 @@ def test_every_command_that_gives_a_verdict_has_a_time_limit() -> None:
 
 # --- every command in the manual parses ------------------------------------------------------
 
-MANUAL = [
-    ROOT / "README.md",
-    *sorted(ROOT.glob("docs/*.md")),
-    *sorted(ROOT.glob("docs/guide/*.md")),
-]
+MANUAL = [ROOT / page for page in PAGES if page == "README.md" or page.startswith("docs/")]
 FENCED = re.compile(r"^```(\w*)\n(.*?)^```$", re.M | re.S)
 INVOCATION = re.compile(r"(?:\S*/|python -m )?accordant (?=[a-z]|-\S)(.*)")
 PLACEHOLDER = re.compile(r"\b[A-Z][A-Z_]*\b")
@@ -177,8 +173,15 @@ def arguments_of(line: str) -> list[str]:
 
 
 @pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("model-checking.md")
-@pytest.mark.parametrize("page", ["verifying.md", "model-checking.md", "tools.md#html-reports"])
+@pytest.mark.default_cases("reference/specs/model-checking.md")
+@pytest.mark.parametrize(
+    "page",
+    [
+        "reference/specs/verifying.md",
+        "reference/specs/model-checking.md",
+        "reference/tools/tools.md#html-reports",
+    ],
+)
 def test_the_shell_examples_run(page: str) -> None:
     for name in ("specs", "tests"):
         Path(name).symlink_to(ROOT / name)
@@ -190,7 +193,7 @@ def test_the_shell_examples_run(page: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "session", blocks_of("model-checking.md", "console"), ids=lambda s: s.split()[2]
+    "session", blocks_of("reference/specs/model-checking.md", "console"), ids=lambda s: s.split()[2]
 )
 def test_the_console_sessions_are_current(session: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """In a session, `> ` marks a line of input and `…` stands for omitted output."""
@@ -205,7 +208,7 @@ def test_the_console_sessions_are_current(session: str, monkeypatch: pytest.Monk
 
 
 def test_the_inferred_invariant_that_is_shown_holds() -> None:
-    invariant, _ = blocks_of("verifying.md", "accord")
+    invariant, _ = blocks_of("reference/specs/verifying.md", "accord")
     spec = (ROOT / "specs/two_phase_commit.accord").read_text("utf-8")
     Path("extended.accord").write_text(f"{spec}\n{invariant}", "utf-8")
     name = invariant.split()[1].rstrip(":")
@@ -214,7 +217,7 @@ def test_the_inferred_invariant_that_is_shown_holds() -> None:
 
 @pytest.mark.parametrize(("name", "shown"), [("bank", slice(2)), ("quota", slice(2, 3))])
 def test_the_numeric_invariants_that_are_shown_hold(name, shown):
-    _, block = blocks_of("verifying.md", "accord")
+    _, block = blocks_of("reference/specs/verifying.md", "accord")
     invariants = block.split("\n\n")[shown]
     spec = (ROOT / f"tests/inference/integers/{name}.accord").read_text("utf-8")
     Path("extended.accord").write_text("\n".join([spec, *invariants, ""]), "utf-8")
@@ -227,7 +230,7 @@ def test_the_ci_examples_run() -> None:
     Path("project/specs").mkdir(parents=True)
     os.chdir("project")  # the fixture `work` restores the directory
     Path("specs/once.accord").write_text(ONCE, "utf-8")
-    script = "".join(blocks_of("tools.md#continuous-integration", "sh", "yaml"))
+    script = "".join(blocks_of("reference/tools/tools.md#continuous-integration", "sh", "yaml"))
     for line in re.findall(r"^(?: *- run: )?(accordant .*)", script, re.M):
         assert run(*arguments_of(line)).code == 0, line
     assert json.loads(Path("accordant.sarif").read_text("utf-8"))["version"] == "2.1.0"
@@ -239,7 +242,7 @@ def test_the_ci_examples_run() -> None:
 
     (line,) = re.findall(r"^pytest .*", script, re.M)
     assert passes(*arguments_of(line))
-    (settings,) = blocks_of("tools.md#continuous-integration", "toml")
+    (settings,) = blocks_of("reference/tools/tools.md#continuous-integration", "toml")
     Path("pyproject.toml").write_text(settings, "utf-8")
     assert passes()
 
@@ -248,7 +251,7 @@ def test_the_ci_examples_run() -> None:
 def test_the_dask_example_runs() -> None:
     from distributed import LocalCluster  # slow to import
 
-    (line,) = blocks_of("tools.md#several-machines", "sh")
+    (line,) = blocks_of("reference/tools/tools.md#several-machines", "sh")
     with LocalCluster(
         n_workers=1,
         threads_per_worker=1,

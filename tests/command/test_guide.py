@@ -34,7 +34,7 @@ def test_the_command_prints_it_and_it_fits_into_a_prompt() -> None:
 def test_it_lists_exactly_the_topics_and_they_cover_the_reference() -> None:
     listed = TEXT.partition("those after it:\n\n")[2].partition("\n\n")[0]
     assert sorted(re.findall(r"\w[\w-]*", listed)) == sorted(topics())
-    rest = read("docs/language.md").partition("\n## ")[2]
+    rest = read("docs/reference/specs/language.md").partition("\n## ")[2]
     for _, text in topics().values():
         rest = rest.replace(text.removeprefix("## "), "")
     assert not rest.strip("# \n")
@@ -43,14 +43,20 @@ def test_it_lists_exactly_the_topics_and_they_cover_the_reference() -> None:
 @pytest.mark.parametrize(
     ("topic", "sections"),
     [
-        ("clocks", ["language.md#clocks"]),
-        ("Stable networks", ["model-checking.md#the-stable-network"]),
-        ("parameters", ["language.md#parameters-and-thresholds"]),
-        ("write-a-service", ["guide/services.md"]),
-        ("service", ["language.md#services"]),
-        ("timer", ["language.md#timers"]),
-        ("quorum", ["language.md#quorums"]),
-        ("liveness", ["language.md#liveness-and-fairness-eventually", "liveness.md"]),
+        ("clocks", ["reference/specs/language.md#clocks"]),
+        ("Stable networks", ["reference/specs/model-checking.md#the-stable-network"]),
+        ("parameters", ["reference/specs/language.md#parameters-and-thresholds"]),
+        ("write-a-service", ["backend/services.md"]),
+        ("service", ["reference/specs/language.md#services"]),
+        ("timer", ["reference/specs/language.md#timers"]),
+        ("quorum", ["reference/specs/language.md#quorums"]),
+        (
+            "liveness",
+            [
+                "reference/specs/language.md#liveness-and-fairness-eventually",
+                "reference/specs/liveness.md",
+            ],
+        ),
     ],
 )
 def test_a_topic_is_the_text_of_the_manual(topic: str, sections: list[str]) -> None:

@@ -55,7 +55,7 @@ def test_the_schema_rejects_a_document_without_its_keys() -> None:
 
 
 def test_the_manual_lists_every_kind_of_document_and_only_keys_that_exist() -> None:
-    page = (ROOT / "docs/formats.md").read_text("utf-8")
+    page = (ROOT / "docs/reference/tools/formats.md").read_text("utf-8")
     named = set(re.findall(r"`([\w-]+)`", page))
     assert {kind.__struct_config__.tag for kind in get_args(Printed)} <= named
     keys = {key for one in json_schema()["$defs"].values() for key in one.get("properties", ())}

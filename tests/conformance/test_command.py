@@ -152,7 +152,7 @@ def test_a_mapped_last_line_that_may_be_cut_is_not_rejected() -> None:
 
 
 def test_the_page() -> None:
-    page = "docs/existing-code.md#logs"
+    page = "docs/protocols/existing-code.md#logs"
     Path("orders.log").write_text(block(page, "jsonl", "Shipped"))
     for text in blocks(page, "console"):
         for command, shown in session(text):

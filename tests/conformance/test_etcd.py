@@ -1,4 +1,4 @@
-"""docs/etcd.md on recorded logs of etcd 3.4.16, with planted bugs, and on a real cluster."""
+"""docs/protocols/etcd.md on logs of etcd 3.4.16, with planted bugs, and on a real cluster."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.command.running import run
 from tests.conformance.planted import BUGS, RECORDED, Logs
 from tests.manual import ROOT, blocks, session, shell_in
 
-PAGE = "docs/etcd.md"
+PAGE = "docs/protocols/etcd.md"
 SECONDS = r" \([\d.]+ s\)"
 EXAMPLE = ROOT / "examples/etcd"
 OPTIONS = {

@@ -253,7 +253,7 @@ def test_alembic_changes_only_the_applications_tables(kind, tmp_path):
             connection.exec_driver_sql(f"CREATE TABLE {name} (id integer)")
         names = {"context": SimpleNamespace(configure=options.update)}
         names |= {"connection": connection, "target_metadata": models}
-        exec(block("docs/web-applications.md", "python", "alembic_filter"), names)
+        exec(block("docs/backend/web-applications.md", "python", "alembic_filter"), names)
         changes = compare_metadata(MigrationContext.configure(connection, opts=options), models)
     found = {(change, table.name) for change, table in changes}
     assert found == {("add_table", "job_queue__new"), ("remove_table", "job_queues")}

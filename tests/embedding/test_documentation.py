@@ -7,7 +7,7 @@ from accordant_runtime import AccessDenied, connect_blocking, load_module
 
 from tests.manual import ROOT, block, blocks, shell_in, with_free_ports
 
-PAGE = "docs/embedding.md"
+PAGE = "docs/protocols/embedding.md"
 
 
 @pytest.mark.slow

@@ -197,7 +197,7 @@ def send(**_):
 
 @pytest.mark.ci
 def test_celery_with_a_new_child_for_each_task(deployed):
-    hooks = block("docs/web-applications.md", "python", "celery")
+    hooks = block("docs/backend/web-applications.md", "python", "celery")
     (deployed / "app.py").write_text(CELERY + hooks)
     command = [sys.executable, "-m", "celery", "--app", "app", "worker", "--pool", "prefork"]
     command += ["--concurrency", "2", "--max-tasks-per-child", "1", "--prefetch-multiplier", "0"]

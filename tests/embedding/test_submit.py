@@ -475,7 +475,7 @@ def test_a_user_who_cannot_create_the_table_still_starts(tmp_path):
 
 
 def test_the_manual(tmp_path, monkeypatch, capsys):
-    page = "docs/web-applications.md"
+    page = "docs/backend/web-applications.md"
     monkeypatch.chdir(tmp_path)
     names = {}
     exec(block(page, "python", "front.submit"), names)
@@ -790,8 +790,8 @@ raise SystemExit(DiscoverRunner().run_tests(["__main__"]))
 @pytest.mark.ci
 def test_the_manual_on_tests_in_django(tmp_path):
     program = f"import sys\nsys.path.append({str(ROOT)!r})\n"
-    program += block("docs/web-applications.md", "python", "@cache")
-    program += block("docs/web-applications.md", "python", "sync_to_async") + DJANGO_TESTS
+    program += block("docs/backend/web-applications.md", "python", "@cache")
+    program += block("docs/backend/web-applications.md", "python", "sync_to_async") + DJANGO_TESTS
     command = [sys.executable, "-c", program]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stderr

@@ -1,4 +1,4 @@
-"""The examples in docs/generated-code.md run, and do what the page says."""
+"""The examples in docs/reference/runtime/generated-code.md run, and do what the page says."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import sys
 from tests.compiling import ROOT
 from tests.manual import block, blocks
 
-PAGE = "docs/generated-code.md"
+PAGE = "docs/reference/runtime/generated-code.md"
 (DRIVER,) = blocks(PAGE, "python")
 
 

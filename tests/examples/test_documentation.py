@@ -17,7 +17,9 @@ SMALLER = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "text", blocks("docs/embedding.md#examples", "console"), ids=lambda text: text.split()[3]
+    "text",
+    blocks("docs/protocols/embedding.md#examples", "console"),
+    ids=lambda text: text.split()[3],
 )
 def test_the_commands_succeed(text: str, tmp_path: Path) -> None:
     with shell_in(tmp_path) as shell:

@@ -132,8 +132,8 @@ def test_a_long_task_runs_once_while_other_workers_are_idle():
 @pytest.mark.slow
 def test_the_manual(tmp_path):
     with shell_in(tmp_path) as shell:
-        shell.write("lengths.py", block("docs/mapreduce.md", "python", "def map"))
-        for command, shown in session(block("docs/mapreduce.md", "console", "lengths.py")):
+        shell.write("lengths.py", block("docs/products/mapreduce.md", "python", "def map"))
+        for command, shown in session(block("docs/products/mapreduce.md", "console", "lengths.py")):
             printed = shell.run(command)
             assert [line for line in shown if line != "…" and line not in printed] == []
 

@@ -58,7 +58,7 @@ def test_only_the_share_of_a_new_or_removed_group_moves():
 
 @pytest.mark.slow
 def test_the_manuals_session(store):
-    for text in blocks("docs/sharding.md", "console"):
+    for text in blocks("docs/products/sharding.md", "console"):
         for command, shown in session(text):
             line = command.removeprefix("accordant store ")
             assert store(line).splitlines() == shown

@@ -80,7 +80,7 @@ def test_the_adapter_behaves_as_declared(accordant_adapter, tmp_path):
 @pytest.mark.ci
 def test_the_documented_command(tmp_path):
     command = "flask --app examples.shop.app run --port 8001"
-    assert command in read("docs/web-applications.md")
+    assert command in read("docs/backend/web-applications.md")
     port = _free_port()
     with serving(shlex.split(command.replace("8001", str(port))), port, tmp_path) as server:
         assert ask(port, "PUT", "/orders/17?item=tea&cents=450")[0] == 201

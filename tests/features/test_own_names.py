@@ -148,6 +148,6 @@ def test_a_variable_called_phase_is_not_the_nodes_phase(tmp_path):
 
 
 def test_the_reference_lists_the_reserved_names():
-    text = (ROOT / "docs/language.md").read_text("utf-8")
+    text = (ROOT / "docs/reference/specs/language.md").read_text("utf-8")
     section = text.partition("### Identifiers and keywords")[2].partition("\n#")[0]
     assert {*re.findall(r"`(\w+)`", section)} >= RESERVED

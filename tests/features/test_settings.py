@@ -22,7 +22,7 @@ from tests.manual import read
 from tests.upgrade.verified import edited
 
 SEEDS = (3, 4, 5)
-SECTION = read("docs/language.md#settings")
+SECTION = read("docs/reference/specs/language.md#settings")
 LEASES = SECTION.partition("```accord\n")[2].partition("```")[0]
 
 EVERYWHERE = """\

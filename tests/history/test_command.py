@@ -272,7 +272,7 @@ object Queue:
 
 
 def test_the_manual():
-    page = "docs/existing-code.md#client-histories"
+    page = "docs/protocols/existing-code.md#client-histories"
     Path("stale.jsonl").write_text(block(page, "jsonl", "invoke"))
     Path("queue.accord").write_text(QUEUEING)
     ((command, expected),) = session(block(page, "console", "check-history"))

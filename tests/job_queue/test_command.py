@@ -250,10 +250,10 @@ def test_running_workers_take_the_retried_jobs(url, tmp_path):
 @pytest.mark.slow
 def test_the_manuals_session(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    program = block("docs/job-queue.md", "python", "ListDead")
+    program = block("docs/products/job-queue.md", "python", "ListDead")
     subprocess.run(
         [sys.executable, "-c", program], check=True, capture_output=True, timeout=PATIENCE
     )
-    for text in blocks("docs/job-queue.md", "console"):
+    for text in blocks("docs/products/job-queue.md", "console"):
         for command, shown in session(text):
             assert run(*shlex.split(command)[1:]).out.splitlines() == shown

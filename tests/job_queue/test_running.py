@@ -291,7 +291,7 @@ def test_the_data_of_a_released_version_goes_on(url, tmp_path, released):
 
 @pytest.mark.ci
 def test_the_manuals_program(tmp_path):
-    command = [sys.executable, "-c", block("docs/job-queue.md", "python", "ListDead")]
+    command = [sys.executable, "-c", block("docs/products/job-queue.md", "python", "ListDead")]
     printed = subprocess.check_output(command, cwd=tmp_path, text=True, timeout=PATIENCE)
     assert "jobs=frozenset({'order-2'})" in printed
     assert "Outcome.PAID" in printed

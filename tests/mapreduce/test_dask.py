@@ -198,7 +198,7 @@ def test_the_manual(address, tmp_path):
     Path("texts").mkdir()
     Path("texts/a.txt").write_text("tea for two")
     with shell_in(tmp_path) as shell:
-        page = "docs/mapreduce.md"
+        page = "docs/products/mapreduce.md"
         shell.write(
             "lengths.py", block(page, "python", "def map") + block(page, "python", "def combine")
         )

@@ -69,7 +69,7 @@ def stuck() -> str:
 
 
 def test_the_manual_lists_the_tools_and_their_arguments() -> None:
-    page = read("docs/tools.md#the-mcp-server")
+    page = read("docs/reference/tools/tools.md#the-mcp-server")
     tools = session(lambda client: client.list_tools()).tools
     assert len(tools) == 9
     for tool in tools:

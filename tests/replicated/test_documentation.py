@@ -16,7 +16,7 @@ from accordant_runtime import replicated
 from tests.manual import blocks
 from tests.replicated.clusters import Replicas, addresses, run, until
 
-PROGRAM, VERSIONS = blocks("docs/embedding.md#replicated-classes", "python")
+PROGRAM, VERSIONS = blocks("docs/protocols/embedding.md#replicated-classes", "python")
 
 
 async def work(proxy, storage):

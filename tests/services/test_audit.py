@@ -137,7 +137,7 @@ def test_a_row_that_breaks_only_a_derived_lemma_is_not_covered(tmp_path):
     assert (bad.code, data["status"], lemma["kind"]) == (1, "not covered", "lemma")
     assert lemma["examples"] == [[{"variable": "Store.holds", "keys": ["return-1"]}]]
     assert "Store.holds[o] = some Hold(" in lemma["formula"]
-    shown = block("docs/audit.md", "text", "Stock").rpartition(" (")[0]
+    shown = block("docs/operators/audit.md", "text", "Stock").rpartition(" (")[0]
     assert audit(STOCK, Store=url).text.startswith(shown)
 
     plant(store, url, "shipments", ("order-2",), 1)

@@ -379,7 +379,7 @@ def connect_to_provider(retries):
 
 @pytest.mark.ci
 def test_the_manuals_adapter(accordant_adapter, monkeypatch, tmp_path) -> None:
-    adapter, test = blocks("docs/adapters.md", "python")
+    adapter, test = blocks("docs/backend/adapters.md", "python")
     (tmp_path / "shop").mkdir()
     (tmp_path / "shop/payments.py").write_text(adapter + PROVIDER)
     names, results = {}, []

@@ -9,7 +9,7 @@ import pytest
 
 from tests.manual import block, read, session, shell_in
 
-GUIDE = "docs/guide/own-tables.md"
+GUIDE = "docs/backend/own-tables.md"
 ITEM = re.compile(r"<!-- file (\S+) -->\n```\w*\n(.*?)```\n|```console\n(.*?)```\n", re.DOTALL)
 
 
@@ -34,7 +34,7 @@ def test_the_guide_and_the_reference_run_as_shown(tmp_path):
                 pattern = "".join(".*" if one == "…" else re.escape(f"{one}\n") for one in shown)
                 printed = re.sub(r"\([\d.]+ s\)", "(1.0 s)", shell.run(command))
                 assert re.fullmatch(pattern, printed, re.DOTALL), printed
-        program = block("docs/mapped-tables.md", "python", "Tables(")
+        program = block("docs/reference/runtime/mapped-tables.md", "python", "Tables(")
         assert shell.run(shlex.join(["python", "-c", program])) == "True\n"
 
         # The guide says that the proof needs the test in `correct`.

@@ -43,7 +43,7 @@ from tests.servers.proxy import Proxy, Rule
 from tests.servers.raft import RaftServers
 from tests.upgrade.verified import edited
 
-PAGE = "docs/raft-services.md"
+PAGE = "docs/reference/runtime/raft-services.md"
 STORE = """\
 protocol Store
 clocks drift 1 percent

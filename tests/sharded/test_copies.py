@@ -174,7 +174,7 @@ def test_on_postgresql_a_clone_is_detached_and_a_failover_needs_no_step(monkeypa
 
 @pytest.mark.slow
 def test_the_manuals_drill(tmp_path):
-    [text] = blocks("docs/copies.md", "console")
+    [text] = blocks("docs/operators/copies.md", "console")
     folder = tmp_path / "drill"
     folder.mkdir()
     with shell_in(folder) as shell:

@@ -180,7 +180,7 @@ def test_the_manuals_web_application_needs_no_compiler():
     program = f"""
 import sys
 sys.modules["accordant"] = None
-{block("docs/sharding.md", "python", "Flask")}
+{block("docs/products/sharding.md", "python", "Flask")}
 client = app.test_client()
 client.put("/carts/ada", json=["tea"])
 print(client.get("/carts/ada").json, client.get("/carts/bob").json)

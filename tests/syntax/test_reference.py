@@ -1,4 +1,4 @@
-"""docs/language.md is true: its examples parse, and it lists all words.
+"""docs/reference/specs/language.md is true: its examples parse, and it lists all words.
 
 A block marked `accord` holds declarations (with or without the protocol line); `accord role`
 what stands in a role, `accord handler` what stands in a handler, `accord formula` one
@@ -16,7 +16,11 @@ from accordant.syntax.words import DECLARATION_WORDS, RESERVED, ROLE_WORDS, STAT
 from tests.manual import ROOT, read
 from tests.syntax.sketch import expression, parsed
 
-TEXT = read("docs/language.md") + read("docs/upgrades.md") + read("docs/liveness.md")
+TEXT = (
+    read("docs/reference/specs/language.md")
+    + read("docs/reference/specs/upgrades.md")
+    + read("docs/reference/specs/liveness.md")
+)
 BLOCKS = re.findall(r"^```accord *(\w*)\n(.*?)^```", TEXT, re.MULTILINE | re.DOTALL)
 
 

@@ -86,7 +86,7 @@ def test_a_seeded_bug_is_found_and_shrunk(bug, tmp_path, capsys):
 
 @pytest.mark.slow
 def test_the_command_of_the_manual_runs(tmp_path):
-    (command,) = blocks("docs/existing-code.md#model-based-testing", "sh")
+    (command,) = blocks("docs/protocols/existing-code.md#model-based-testing", "sh")
     (tmp_path / "examples").symlink_to(SOURCE.parents[1])
     with shell_in(tmp_path) as shell:
         assert "no violation" in shell.run(f"{command.strip()} --seeds 2 --steps 60")

@@ -3,7 +3,7 @@
 Exit codes are the same for every command: 0 what was asked for is so, 1 it is not (a property
 is refuted, a simulation met a violation), 2 an error in the input (a spec, a file, an option),
 3 unknown (out of time). Results go to standard output, diagnostics and progress to standard
-error. docs/commands.md describes it all.
+error. docs/reference/tools/commands.md describes it all.
 
 This module is small, so that `main` is there before the rest of the program is loaded: a
 command loads what it needs.

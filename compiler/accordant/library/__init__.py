@@ -21,7 +21,7 @@ STARTERS: Final = ("lock", "log", "outbox", "lease", "jobs")
 SKILL: Final = _HERE.parent / ".agents" / "skills" / "accordant" / "SKILL.md"
 """Instructions for coding agents. Their tools search installed packages for this path."""
 
-GUIDE: Final = ROOT / "docs" / "in-brief.md"
+GUIDE: Final = ROOT / "docs/reference/specs/in-brief.md"
 """The manual's summary of the language, short enough for a prompt."""
 
 _NAME: Final = re.compile(r"[a-z_]{1,60}(/[a-z_]{1,60})?")

@@ -8,22 +8,22 @@ from typing import Final
 from accordant import library
 
 _PAGES: Final = {
-    "language.md": r"#{2,3} .*",
-    "liveness.md": r"# .*",
-    "model-checking.md": r"### The stable network",
-    "guide/quick-start.md": r"# .*",
-    "guide/protocol.md": r"# .*",
-    "guide/failed-proof.md": r"# .*",
-    "guide/protocol-testing.md": r"# .*",
-    "guide/protocol-running.md": r"# .*",
-    "guide/protocol-progress.md": r"# .*",
-    "guide/services.md": r"# .*",
-    "guide/service-proofs.md": r"# .*",
-    "guide/claims.md": r"# .*",
-    "guide/progress.md": r"# .*",
-    "guide/testing.md": r"# .*",
-    "guide/running.md": r"# .*",
-    "guide/own-tables.md": r"# .*",
+    "reference/specs/language.md": r"#{2,3} .*",
+    "reference/specs/liveness.md": r"# .*",
+    "reference/specs/model-checking.md": r"### The stable network",
+    "quick-start.md": r"# .*",
+    "protocols/protocol.md": r"# .*",
+    "protocols/failed-proof.md": r"# .*",
+    "protocols/protocol-testing.md": r"# .*",
+    "protocols/protocol-running.md": r"# .*",
+    "protocols/protocol-progress.md": r"# .*",
+    "backend/services.md": r"# .*",
+    "backend/service-proofs.md": r"# .*",
+    "backend/claims.md": r"# .*",
+    "backend/progress.md": r"# .*",
+    "backend/testing.md": r"# .*",
+    "backend/running.md": r"# .*",
+    "backend/own-tables.md": r"# .*",
 }
 """The pages that pyproject.toml installs, and their headings that are topics."""
 

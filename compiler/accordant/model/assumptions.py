@@ -1,8 +1,9 @@
 """What a verdict assumes: one entry for everything in a model that removes executions.
 
 Reports, module headers, certificates and the proof checker all take their list from here. The
-list is relative to the execution model of docs/language.md, in which any node can crash and restart
-with its durable variables, and the network can lose, duplicate and reorder messages.
+list is relative to the execution model of docs/reference/specs/language.md, in which any node can
+crash and restart with its durable variables, and the network can lose, duplicate and reorder
+messages.
 
 `tests/model/test_assumptions.py` fails for a field of the model or a keyword of the language that
 has neither an entry nor a reason why it needs none.

@@ -467,10 +467,10 @@ class Eventuality(Placed, frozen=True):
     variables, each with how many of them there are for it. Its `proof` may be empty.
 
     With `always`, `after` has to hold in all states from some later one on. With `stable`, only
-    executions count whose network becomes stable, as docs/model-checking.md defines it. `fair` has
-    names of requests and questions. Such a request is eventually taken by a node that would accept
-    it from some point on, for each value of its fields. Such a question, if a node asks it
-    infinitely often with the same arguments, gets each answer infinitely often.
+    executions count whose network becomes stable, as docs/reference/specs/model-checking.md defines
+    it. `fair` has names of requests and questions. Such a request is eventually taken by a node
+    that would accept it from some point on, for each value of its fields. Such a question, if a
+    node asks it infinitely often with the same arguments, gets each answer infinitely often.
     """
 
     name: str

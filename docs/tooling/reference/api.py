@@ -45,7 +45,7 @@ def page(package: str) -> Iterator[str]:
     yield f"# Python API: {package}"
     yield (
         f"These are all the names that `{package}` exports. The other packages are {others}. "
-        "[Commands](../commands.md#python-api) shows how to call a command from Python."
+        "[Commands](tools/commands.md#python-api) shows how to call a command from Python."
     )
     exports = _exports(package)
     yield ", ".join(f"[`{name}`](#{anchor(f'{package}.{name}')})" for name in exports)

@@ -11,7 +11,7 @@ def page() -> Iterator[str]:
     """Yield the blocks of the page."""
     yield "# Built-in functions"
     yield (
-        "These functions are part of [the language](../language.md). Their names are not "
+        "These functions are part of [the language](specs/language.md). Their names are not "
         "reserved, so a declaration of the same name takes precedence. Each example is a true "
         "formula."
     )

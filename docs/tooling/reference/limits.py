@@ -104,8 +104,8 @@ _SECTIONS = (
     ),
     _Section(
         "Finite instances",
-        "[Model checking](../model-checking.md) works on an *instance* of a spec, which has fixed "
-        "numbers of nodes and values. If you do not give a size with `--size`, `explore` "
+        "[Model checking](specs/model-checking.md) works on an *instance* of a spec, which has "
+        "fixed numbers of nodes and values. If you do not give a size with `--size`, `explore` "
         "increases it up to the limit below. The rows after `Call` are other limits of model "
         "checking.",
         (
@@ -178,7 +178,7 @@ _SECTIONS = (
     ),
     _Section(
         "Nodes",
-        "[The node](../node.md) says what happens to a request or message beyond its limit.",
+        "[The node](runtime/node.md) says what happens to a request or message beyond its limit.",
         (
             _Limit(
                 "a message, unless `message_limit` in `HostOptions` is set",
@@ -223,7 +223,7 @@ _SECTIONS = (
     ),
     _Section(
         "Clients",
-        "These apply to [clients of a deployed node](../embedding.md).",
+        "These apply to [clients of a deployed node](../protocols/embedding.md).",
         (
             _Limit(
                 "a frame of the client protocol",
@@ -256,7 +256,7 @@ _SECTIONS = (
     ),
     _Section(
         "The key-value store",
-        "[The key-value store](../kv.md) explains the work budget, which limits expensive "
+        "[The key-value store](../products/kv.md) explains the work budget, which limits expensive "
         "commands.",
         (
             _Limit("a value", "accordant_runtime.kv.keyspace.LONGEST_VALUE", in_bytes=True),
@@ -288,7 +288,7 @@ _SECTIONS = (
     ),
     _Section(
         "The sharded store",
-        "[The sharded store](../sharding.md#limits) has the limits of scale.",
+        "[The sharded store](../products/sharding.md#limits) has the limits of scale.",
         (
             _Limit(
                 "a value as JSON", "accordant_runtime.sharded.values.LARGEST_VALUE", in_bytes=True
@@ -300,7 +300,8 @@ _SECTIONS = (
     ),
     _Section(
         "MapReduce",
-        "[MapReduce](../mapreduce.md#inputs) refuses an input beyond one of these by name.",
+        "[MapReduce](../products/mapreduce.md#inputs) refuses an input beyond one of these "
+        "by name.",
         (
             _Limit(
                 "the content of a compressed file",

@@ -25,11 +25,11 @@ def page() -> Iterator[str]:
     """Yield the blocks of the page."""
     yield "# Metrics"
     yield (
-        "A [node](../node.md) with a `metrics` address serves the following metrics to "
+        "A [node](runtime/node.md) with a `metrics` address serves the following metrics to "
         "Prometheus, as far as they apply to its spec and its application. In the names, `PREFIX` "
         "stands for `accordant_kv` for the key-value store, `accordant_service` for a service on "
         "Raft, and `accordant_replicated` for a replicated class. The metrics that begin with "
-        "`accordant_sharded` come from the [sharded store](../sharding.md#groups) instead."
+        "`accordant_sharded` come from the [sharded store](../products/sharding.md#groups) instead."
     )
     rows = [
         row

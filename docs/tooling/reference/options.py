@@ -15,12 +15,12 @@ def page() -> Iterator[str]:
     yield "# Options"
     yield (
         "This page has the text that `--help` prints for each command. If an option has several "
-        "names, you can use any of them. [Commands](../commands.md) has the exit codes, the "
+        "names, you can use any of them. [Commands](tools/commands.md) has the exit codes, the "
         "environment variables and more about `state` and `indexes`."
     )
     yield (
         "A *property* is a claim of the spec. A *parameter* is an integer that the spec declares "
-        "with [`parameter`](../language.md#parameters-and-thresholds), such as the number of "
+        "with [`parameter`](specs/language.md#parameters-and-thresholds), such as the number of "
         "failures to tolerate. An *action* is a handler, or another kind of step, such as a crash."
     )
     commands = sorted(subcommands(command_line()).items())

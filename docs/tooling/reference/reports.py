@@ -16,7 +16,7 @@ def page() -> Iterator[str]:
     yield "# JSON Schema of reports"
     yield (
         "`--json` prints a [Document](#document), or a list of them for several inputs. [JSON "
-        "reports](../formats.md) has an example, and explains the values. This page lists the "
+        "reports](tools/formats.md) has an example, and explains the values. This page lists the "
         "keys of every object, as defined in [reports.schema.json](../reports.schema.json). A key "
         "that is not required may be absent."
     )

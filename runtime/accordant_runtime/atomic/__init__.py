@@ -1,6 +1,6 @@
 """Atomic commit across PostgreSQL databases, on the generated `prepared_commit`.
 
-docs/atomic-commit.md describes the public names. Each is imported on first use.
+docs/products/atomic-commit.md describes the public names. Each is imported on first use.
 """
 
 from accordant_common.lazy import lazy_exports

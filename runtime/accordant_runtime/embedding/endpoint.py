@@ -102,8 +102,9 @@ class Endpoint(ABC):
 
         `answer` is a class of outputs, a tuple of such classes, or a predicate over all outputs.
         With `where`, the output must satisfy that predicate. Without it, the output must equal the
-        request in all fields of the same name. See docs/embedding.md#which-output-answers-a-call
-        for the case that several outputs fit.
+        request in all fields of the same name. See
+        docs/protocols/embedding.md#which-output-answers-a-call for the case that several outputs
+        fit.
 
         Raises `RequestIgnored` if no handler takes the request. With `wait_if_ignored`, the call
         instead waits for the answer to an equal request that is in progress. Raises `TaskEnded` if

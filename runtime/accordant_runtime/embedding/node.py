@@ -71,7 +71,7 @@ def start(
     - `services` has the URL, the `Tables` or the adapter of each service. SQLAlchemy's `URL` and
       Django's settings of a database count as URLs. If a service is split into groups, each in its
       own database, give a URL for each, as in `{"Store": {"a": url}}`. See
-      docs/running-services.md#groups.
+      docs/reference/runtime/running-services.md#groups.
     - `settings` has values for the spec's settings. The others keep their defaults.
     - `answers` has the answer to each question, under its name or class. An answer is a value, or a
       function that takes the question.

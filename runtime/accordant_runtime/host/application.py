@@ -155,7 +155,8 @@ class Application(Protocol):
         """Called for each output, in order, after its step is durable.
 
         The output is acknowledged when this returns, or when the awaitable that it returns is done.
-        Until then a crash causes it to be delivered again; see docs/node.md#output-delivery.
+        Until then a crash causes it to be delivered again; see
+        docs/reference/runtime/node.md#output-delivery.
         """
 
     def answer(self, question: Message) -> object:

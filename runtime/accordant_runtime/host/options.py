@@ -126,7 +126,7 @@ class Options:
     scan_keys: bool = False
     """Scan even large services again for keys that nodes of 0.6.0 or earlier have written.
 
-    See docs/embedding.md#equal-payloads.
+    See docs/protocols/embedding.md#equal-payloads.
     """
 
 

@@ -3,7 +3,7 @@
 The output depends only on the job, the inputs, their encoding and the size of their parts. So it is
 the same for any number of workers, tasks and partitions, wherever they run and whichever die.
 
-docs/mapreduce.md describes the public names. Each is imported on first use.
+docs/products/mapreduce.md describes the public names. Each is imported on first use.
 """
 
 from accordant_common.lazy import lazy_exports

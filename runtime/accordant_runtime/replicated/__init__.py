@@ -1,6 +1,6 @@
 """State machines on the generated Raft: replicated classes, locks, and the core of the store.
 
-docs/embedding.md describes the public names. Each is imported on first use.
+docs/protocols/embedding.md describes the public names. Each is imported on first use.
 
 Read `proxy` first for replicated classes, and the package `log` for the replication itself.
 """

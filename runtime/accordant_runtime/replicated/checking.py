@@ -174,7 +174,7 @@ def _report(problem: str, calls: Sequence[_Call], start: int | None, last: _Step
     causes = [
         f"`{name}` is in no snapshot, and is changed at {place}"
         for name, place in last.outside.items()
-    ] or ["See `Rules for the class` in docs/embedding.md"]
+    ] or ["See `Rules for the class` in docs/protocols/embedding.md"]
     return "\n".join([f"{problem}, after:", *(f"    {line}" for line in lines), *causes])
 
 

@@ -65,7 +65,8 @@ def start(
     A call waits for `timeout` seconds, which overrides `tuning.patience`. It then raises
     `Unavailable` if it is certain never to run, and otherwise `Uncertain`. With `join`, the node
     joins a running cluster, and refuses calls until it is added. `module` is the Raft module.
-    docs/embedding.md#replicated-classes explains `repair_from`, `skip_calls` and `drop_attributes`.
+    docs/protocols/embedding.md#replicated-classes explains `repair_from`, `skip_calls` and
+    `drop_attributes`.
 
     Raises `ClassError`, `ConfigError` or `LoadError`. Entering the block can raise `StorageError`.
     """

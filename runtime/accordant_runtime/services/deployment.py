@@ -1,4 +1,4 @@
-"""Which instances of a spec's services belong together (docs/running-services.md).
+"""Which instances of a spec's services belong together.
 
 Each service that stores an identity records there the instance of every service that it has been
 used with, directly or through a third one. A node writes that record to all of its services before
@@ -7,6 +7,8 @@ of the services' names. So of two nodes that contradict each other, the first se
 share admits only one, and a node that crashes between two writes has not made a call yet.
 
 The record is a part of `Identity.founding`, whose unknown entries every release keeps.
+
+See docs/reference/runtime/running-services.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Which instance each group's name stands for (docs/running-services.md#groups).
+"""Which instance each group's name stands for (docs/reference/runtime/running-services.md#groups).
 
 The proof assumes that `Store[a]` is the same state for all nodes, and not the state of `Store[b]`.
 The second holds because a state stores its group's name (identity.py). For the first, a node writes

@@ -1,7 +1,9 @@
-"""Whose state a place holds, and which versions of the spec may use it (docs/databases.md).
+"""Whose state a place holds, and which versions of the spec may use it.
 
 An upgrade replaces the identity. Added variables have their initial values, and types that grow
 keep their stored form (stored_values.py). Only a service's `on upgrade` changes rows.
+
+See docs/reference/runtime/databases.md.
 """
 
 from __future__ import annotations

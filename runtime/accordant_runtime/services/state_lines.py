@@ -1,4 +1,7 @@
-"""The state of a service as JSON lines, for people and their tools (docs/commands.md)."""
+"""The state of a service as JSON lines, for people and their tools.
+
+See docs/reference/tools/commands.md.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The stored form of values whose types grow from version to version (docs/databases.md).
+"""The stored form of values whose types grow from version to version.
 
 A record keeps the form that it had when its variable was first stored. A field that was added later
 is left out while it has the default with which it was added. So a value has one text in all
@@ -7,6 +7,8 @@ version refuses a field, member or case that it lacks.
 
 The identity has the `Fields` of each record that has changed, by its path within its variable. An
 entry stays if a later version undoes the change, since the version before that may still run.
+
+See docs/reference/runtime/databases.md.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """A store of JSON values and balances on many databases, on the generated `sharded_documents`.
 
-docs/sharding.md describes the public names. Each is imported on first use.
+docs/products/sharding.md describes the public names. Each is imported on first use.
 """
 
 from accordant_common.lazy import lazy_exports

@@ -7,7 +7,7 @@ determines; recording and observing a run draw nothing and so do not change it.
 
 The loop is written for speed: a step costs a pop, the handler's call, and a push for each
 message, and everything that is rare is in methods of its own. What the faults mean, and how
-they relate to what was proved, is told in docs/testing.md.
+they relate to what was proved, is told in docs/reference/tools/testing.md.
 """
 
 from __future__ import annotations

@@ -252,7 +252,7 @@ STARTERS = ROOT / "compiler" / "accordant" / "library" / "starters"
 def test_the_manual_shows_the_proof_of_the_starter():
     starter = (STARTERS / "jobs.accord").read_text("utf-8")
     proof = re.sub(r"(?m)^ *#.*\n", "", starter[starter.index("    proof:") :])
-    page = (ROOT / "docs" / "guide" / "progress.md").read_text("utf-8")
+    page = (ROOT / "docs/backend/progress.md").read_text("utf-8")
     assert proof in re.sub(r"(?m)^ *#.*\n", "", page)
 
 

@@ -59,7 +59,7 @@ def test_a_claim_on_demand_holds(spec, name, proof, proofs):
 
 
 def test_the_manual_names_the_claims_that_are_not_proved_in_each_run():
-    page = (SPECS.parent / "docs" / "protocols.md").read_text("utf-8")
+    page = (SPECS.parent / "docs/protocols/protocols.md").read_text("utf-8")
     model_checked = [(name, spec) for spec, name, _, has_proof in CLAIMS if not has_proof]
     on_demand = {spec for spec, _, is_on_demand, _ in CLAIMS if is_on_demand}
     assert re.findall(r"`(\w+)` of `(\w+)`, which is model checked", page) == model_checked

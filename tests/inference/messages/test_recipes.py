@@ -1,4 +1,4 @@
-"""The specs of docs/proof-recipes.md are proved without inference, and not without a guard."""
+"""The recipes are proved without inference, and not without a guard."""
 
 import pytest
 from accordant.pipeline.proof.claims import VerifyOptions
@@ -9,7 +9,7 @@ from tests.manual import blocks
 from tests.upgrade.verified import edited
 
 PROOF_ONLY = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)
-RECIPES = {text.split()[1]: text for text in blocks("docs/proof-recipes.md", "accord")}
+RECIPES = {text.split()[1]: text for text in blocks("docs/protocols/proof-recipes.md", "accord")}
 RECIPES["Highest"] = """\
 protocol Highest
 

@@ -1,4 +1,7 @@
-"""Equal decimals and times as one element, however they are spelled (docs/embedding.md)."""
+"""Equal decimals and times as one element, however they are spelled.
+
+See docs/protocols/embedding.md.
+"""
 
 from __future__ import annotations
 

@@ -35,7 +35,7 @@ _SEARCH_FIRST = (
     "Look for a bug before you write an invariant:"
 )
 
-_OUTLINES = "docs/guide/service-proofs.md shows how to write an `invariant` in a task's code."
+_OUTLINES = "docs/backend/service-proofs.md shows how to write an `invariant` in a task's code."
 
 
 @dataclass(frozen=True, slots=True)

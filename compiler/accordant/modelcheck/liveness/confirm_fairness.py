@@ -1,10 +1,11 @@
 """Whether a lasso is fair, by the reference evaluator; `confirm` checks that it is an execution.
 
-This follows the list of assumptions in docs/language.md, and uses neither the labels of `fairness`
-nor `Action.takers`. It reads the guards of the spec's own model, in states that have further
-ordered and fresh values and more room on links. Integers and lists have no bounds in the evaluator,
-and every set exists. So a step that only lacks a value in the instance is enabled here. The values
-of a fair request cannot be listed if their type is unbounded, so the solver decides about those.
+This follows the list of assumptions in docs/reference/specs/language.md, and uses neither the
+labels of `fairness` nor `Action.takers`. It reads the guards of the spec's own model, in states
+that have further ordered and fresh values and more room on links. Integers and lists have no bounds
+in the evaluator, and every set exists. So a step that only lacks a value in the instance is enabled
+here. The values of a fair request cannot be listed if their type is unbounded, so the solver
+decides about those.
 
 A loop may repeat with new values each time, and a lasso shows one repetition. Events that differ
 only in such *moving* values are therefore alike: if the loop serves one, a later repetition may

@@ -1,6 +1,6 @@
 """Decides one run that ends in a stable phase: it recovers, it is stuck, or it is undecided.
 
-docs/testing.md, "Liveness", defines the evidence for each.
+docs/reference/tools/testing.md, "Liveness", defines the evidence for each.
 """
 
 from __future__ import annotations

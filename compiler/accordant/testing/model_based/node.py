@@ -1,6 +1,6 @@
 """A played node: steps become envelopes, and the envelopes that come back become effects.
 
-docs/file-formats.md describes the protocol.
+docs/reference/tools/file-formats.md describes the protocol.
 """
 
 from __future__ import annotations

@@ -24,7 +24,10 @@ _DECLARED_STATE = "state"  # a node stores and reports its present state under t
 RESERVED = frozenset(
     _ALWAYS_RESERVED | _RESERVED_FOR_PARAMETERS | _RESERVED_FOR_TYPES | {_DECLARED_STATE}
 )
-"""Names that some things can't have, though they are no keywords. docs/language.md lists them."""
+"""Names that some things can't have, though they are no keywords.
+
+docs/reference/specs/language.md lists them.
+"""
 
 Declared = (
     tree.OpaqueDeclaration

@@ -1,4 +1,7 @@
-"""A concrete variable as a store sees it: by place, in the format of docs/generated-code.md."""
+"""A concrete variable as a store sees it: by place.
+
+The format is that of docs/reference/runtime/generated-code.md.
+"""
 
 from __future__ import annotations
 

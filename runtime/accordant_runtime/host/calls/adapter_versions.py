@@ -1,4 +1,4 @@
-"""Which versions of a spec may call a service behind an adapter (docs/adapters.md#versions).
+"""Which versions of a spec may call a service behind an adapter.
 
 Two versions that are each proved may still break a claim together, as when they use different
 idempotency keys. Every other place stores an identity, which refuses such a version
@@ -7,6 +7,8 @@ share: another service, or a database.
 
 A service that this node's role does not call is only read. Creating it, or running its migration,
 is left to its callers: they check which instance it is, and an upgrade may lock the old ones out.
+
+See docs/backend/adapters.md#versions.
 """
 
 from __future__ import annotations

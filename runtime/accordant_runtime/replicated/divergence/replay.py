@@ -38,14 +38,14 @@ Fingerprints = dict[int, dict[str, tuple[bytes, bytes]]]
 
 ADVICE: Final = (
     "A method is not deterministic or was changed without a new version, or a read changes the "
-    "state. See `Diverging replicas` in docs/embedding.md"
+    "state. See `Diverging replicas` in docs/protocols/embedding.md"
 )
 _OLD_CODE: Final = "Repair with the previous code first, stop all nodes, and then change it"
 _NOT_REPRODUCED: Final = (
     "If the class was changed, start the node with the previous code: the log is intact. Otherwise "
     "a method is not deterministic or a read changes the state, and no replay gives the same "
     "values. `repair_from` then keeps what this node stored when it last stopped gracefully, and "
-    "replays the rest. See `Diverging replicas` in docs/embedding.md"
+    "replays the rest. See `Diverging replicas` in docs/protocols/embedding.md"
 )
 
 

@@ -1,4 +1,4 @@
-"""A service on the tables that an application already has (docs/mapped-tables.md).
+"""A service on the tables that an application already has.
 
 The user's declaration (declared.py) names models of Django or SQLAlchemy. The library describes
 each model (models.py): its names, how its values are converted, and the defaults of a new row. It
@@ -9,4 +9,6 @@ with all its safeguards.
 At the start, fitting.py compares the declaration with the spec and with the database's catalog, and
 returns a layout (layout.py). A call then reads rows on demand (transaction.py, searches.py), and
 its writes become changes of rows (changes.py). Read `connection` first, for how these fit together.
+
+See docs/reference/runtime/mapped-tables.md.
 """

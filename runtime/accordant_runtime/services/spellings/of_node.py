@@ -130,7 +130,8 @@ class NodeSpellings:
                 "equal values are stored as different keys",
                 owner=owner,
                 effect="each keeps its own data, and is reached by its exact digits or time zone",
-                advice="look for equal decimals or times; see docs/embedding.md#equal-payloads",
+                advice="look for equal decimals or times; "
+                "see docs/protocols/embedding.md#equal-payloads",
             )
 
     def _should_read(self, given: Spellings) -> bool:

@@ -1,8 +1,10 @@
-"""The names of all tables of a service, and whether they share a prefix (docs/databases.md).
+"""The names of all tables of a service, and whether they share a prefix.
 
 Before `PREFIXED_FORMAT`, every name with a hash began with `_`, so a dump by the service's prefix
 left those tables out. A service that has such a table keeps its names, which queries and grants
 use. Any other gets that format as soon as it makes a difference.
+
+See docs/reference/runtime/databases.md.
 """
 
 from __future__ import annotations

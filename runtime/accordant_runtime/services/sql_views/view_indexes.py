@@ -1,4 +1,4 @@
-"""The SQL indexes by which a query on a view finds a key (docs/databases.md).
+"""The SQL indexes by which a query on a view finds a key (docs/reference/runtime/databases.md).
 
 The database keeps them right, whoever writes, and no node reads one. A name has the digest of its
 index's definition. Building one holds up all writes, so a node leaves large tables to a person.

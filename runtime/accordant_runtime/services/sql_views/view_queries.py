@@ -1,4 +1,4 @@
-"""The query of a variable's view: a typed column for each key and field (docs/databases.md).
+"""The query of a variable's view: a typed column for each key and field.
 
 A record, tuple or union has a column for each part, such as `key_1`, `address_city`, or `gift` with
 the name of the case and `gift_card_worth`. The fields of a record in `value` have no prefix.
@@ -17,6 +17,8 @@ The columns have these types:
 - A collection inside a value is its stored JSON: `jsonb` in PostgreSQL, and text in SQLite.
 
 SQL text cannot hold NUL or a surrogate, so these read as `\\u0000` and `\\ud800`.
+
+See docs/reference/runtime/databases.md.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""`eventually … when stable`, as docs/model-checking.md defines it."""
+"""`eventually … when stable`, as docs/reference/specs/model-checking.md defines it."""
