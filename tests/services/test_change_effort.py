@@ -93,9 +93,9 @@ def test_a_changed_operation_gets_the_old_lemmas_before_any_search(monkeypatch):
 
 
 def test_old_data_is_searched_before_the_slower_attempts_of_the_solver(monkeypatch):
-    def quick_only(work, *, effort, **options):
-        assert effort == "normal"
-        return solve(work, effort=effort, **options)
+    def quick_only(work, *, strategy, **options):
+        assert strategy.effort == "normal"
+        return solve(work, strategy=strategy, **options)
 
     solve = houdini.solve
     monkeypatch.setattr(houdini, "solve", quick_only)

@@ -35,6 +35,7 @@ from accordant.model.term import (
 )
 from accordant.prove.goals import Goal, Question
 from accordant.prove.obligations import Obligations, consequence
+from accordant.prove.request import Stopping, Strategy
 from accordant.prove.solve import solve
 from accordant.prove.solvers.light import Light
 from accordant.verdict import Obligation, Proved
@@ -108,10 +109,8 @@ class ClaimChecks:
         alone = replace(consequence(self._work, claim.name).assuming(helpers), light=self._light)
         (answer,) = solve(
             alone,
-            timeout=max(time_left(), GRACE),
-            effort="low",
-            most=_TAUTOLOGY_WORK,
-            suspects=True,
+            strategy=Strategy(effort="low", suspects=True),
+            stopping=Stopping(timeout=max(time_left(), GRACE), most=_TAUTOLOGY_WORK),
         )
         return isinstance(answer.outcome, Proved)
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from accordant.cache import Cache
 from accordant.prove.effort.policy import FULL, Policy
+from accordant.prove.request import Resources
 from accordant.searches import LIVENESS_STATES
 
 if TYPE_CHECKING:
@@ -64,6 +65,11 @@ class VerifyOptions:
     """The sizes and parameters that are fixed in those instances, by their names in a scope."""
     vacuity: bool = True
     """False only where the caller checks a larger system for it."""
+
+    @property
+    def resources(self) -> Resources:
+        """What the solvers may use."""
+        return Resources(seed=self.seed, jobs=self.jobs, pool=self.pool, cache=self.cache)
 
     @property
     def before_inference(self) -> bool:

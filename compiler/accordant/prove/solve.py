@@ -21,28 +21,30 @@ from __future__ import annotations
 import math
 import time
 from collections import deque
-from collections.abc import Callable, Container, Generator, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence, Set
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, fields, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, TypeAlias, Union
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeAlias, TypeVar, Union
 
 from accordant_common.workers.local import Processes
-from accordant_common.workers.pool import Job, Lost, Piece, WorkerPool
+from accordant_common.workers.pool import Job, Lost, Piece
 
-from accordant.cache import Cache, RunCache
+from accordant.cache import RunCache
 from accordant.deadline import Deadline, meter
 from accordant.prove.cache_keys import Seals
-from accordant.prove.effort.policy import FULL, Policy
 from accordant.prove.goals import Goal
 from accordant.prove.obligations import Obligations, total_digest
-from accordant.prove.theory import Effort, Failures, Finding, Theory
+from accordant.prove.request import Resources, Stopping, Strategy
+from accordant.prove.theory import Failures, Finding, Theory
 from accordant.stopwatch import note_proof
-from accordant.verdict import Cause, Key, Obligation, Proved, Unknown
+from accordant.verdict import Cause, Obligation, Proved, Unknown
 
 if TYPE_CHECKING:
     from accordant.prove.solvers.prover import Prover
     from accordant.prove.solvers.worker import Question
+
+_Part = TypeVar("_Part", Resources, Strategy, Stopping)
 
 _FEW = 6  # goals that are not worth starting processes for
 
@@ -142,70 +144,50 @@ def closure(names: Set[str], depends: Mapping[str, Set[str]]) -> set[str]:
 def solve(
     work: Obligations,
     *,
-    seed: int = 0,
-    timeout: float = 300.0,
-    jobs: int = 1,
-    cache: Cache | None = None,
+    resources: Resources | None = None,
+    strategy: Strategy | None = None,
+    stopping: Stopping | None = None,
     on_result: Callable[[Answer], None] | None = None,
-    effort: Effort = "high",
-    first_failure: bool = False,
-    fails_once: bool = False,
-    pool: WorkerPool | None = None,
-    most: float = math.inf,
-    spare: float = 0.0,
-    patience: float = math.inf,
-    first: Container[Key] = (),
-    light: bool = True,
-    suspects: bool = False,
-    policy: Policy = FULL,
-    is_ended: Callable[[], bool] = lambda: False,
+    **single: Any,
 ) -> list[Answer]:
     """Prove the goals of `work`; return an answer for each, in their order.
 
-    `timeout` is in seconds, for all of them; what is not answered by then is `Unknown`. `jobs` is
-    how many solvers run at once. `pool`: who solves, in place of `jobs` processes here. `on_result`
-    is called in this thread with each answer as it comes. On an exception, `KeyboardInterrupt`
-    among them, no process is left behind.
+    `on_result` is called in this thread with each answer as it comes. On an exception,
+    `KeyboardInterrupt` among them, no process is left behind.
 
-    `effort`: `high` gives up early, so that a false obligation is soon left to the search for a
-    counterexample; for what that search leaves open, ask again with `highest` and
-    `dataclasses.replace(work, goals=…)`. `normal` gives up sooner still, where that loses nothing.
-
-    These options end the work early:
-
-    - `first_failure`: once the failed goals have used the `spare` work, no other is asked.
-    - `fails_once`: once a goal has failed, the others of its property are not asked.
-    - `patience`: once the failed goals have used so much work, the fourth pass ends.
-    - `most`: the work after which this process begins no further attempt.
-    - `policy`: if it is rationed and its patience is used up, the third pass leaves out the claims
-      that have an open goal already. The fourth pass ends when it is stuck, whatever `patience` is.
-    - `is_ended`: once this is true after an answer, no other goal is asked.
-
-    The goals of `first` come first in each pass. Without `light`, the second pass is left out.
-    With `suspects`, an answer may be `SUSPECTED`; that suits a caller who next looks for a state.
+    Any other keyword replaces the `single` field of that name, as in `solve(work, jobs=2)`.
     """
-    end = Deadline(timeout).after_work(most)
-    run = _Run(
-        work, seed, jobs, pool, cache or RunCache(None), effort, end, patience, suspects, policy
-    )
-    goals = sorted(work.goals, key=lambda goal: goal.obligation.key not in first)
+    resources = _with_fields(resources or Resources(), single)
+    strategy = _with_fields(strategy or Strategy(), single)
+    stopping = _with_fields(stopping or Stopping(), single)
+    if single:
+        raise TypeError(f"solve() got an unexpected keyword argument {min(single)!r}")
+    run = _Run(work, resources, strategy, stopping)
+    goals = sorted(work.goals, key=lambda goal: goal.obligation.key not in strategy.first)
+    spare = stopping.spare
     answers: dict[Goal, Answer] = {}
-    with closing(run.answers(goals, light)) as found:
+    with closing(run.answers(goals, strategy.light)) as found:
         for answer, spent in found:
             answers[answer.goal] = answer
             if on_result is not None:
                 on_result(answer)
             if isinstance(answer.outcome, Proved):
                 note_proof(answer.obligation.key, answer.seconds)
-                policy.refund(answer.obligation.key)
+                strategy.policy.refund(answer.obligation.key)
             else:
                 run.open.add(answer.obligation.name)
                 spare -= spent
-                if fails_once:
+                if stopping.fails_once:
                     run.given_up.add(answer.obligation.name)
-                if (first_failure and spare <= 0) or is_ended():
+                if (stopping.first_failure and spare <= 0) or stopping.is_ended():
                     break
     return [answers.get(goal) or Answer(goal, NOT_ASKED, (), 0.0) for goal in work.goals]
+
+
+def _with_fields(part: _Part, keywords: dict[str, Any]) -> _Part:
+    """Return a part of a request with those `keywords` that are its fields, and remove them."""
+    own = {one.name: keywords.pop(one.name) for one in fields(part) if one.name in keywords}
+    return replace(part, **own)
 
 
 _Answers: TypeAlias = Generator[tuple[Answer, float], None, None]
@@ -216,32 +198,22 @@ class _Run:
     """One call of `solve`. The goals of the properties that are `given_up` get no answer."""
 
     def __init__(
-        self,
-        work: Obligations,
-        seed: int,
-        jobs: int,
-        pool: WorkerPool | None,
-        cache: Cache,
-        effort: Effort,
-        end: Deadline,
-        patience: float,
-        suspects: bool,
-        policy: Policy,
+        self, work: Obligations, resources: Resources, strategy: Strategy, stopping: Stopping
     ) -> None:
+        self._end = Deadline(stopping.timeout).after_work(stopping.most)
         self.given_up: set[str] = set()
         self.open: set[str] = set()
         """The claims with a goal that has been tried and is not proved."""
-        self._policy = policy
+        self._policy = strategy.policy
         self._left_out: dict[Goal, None] = {}
         self._work = work
-        self._seed = seed
-        self._jobs = jobs
-        self._pool = pool
-        self._cache = cache
-        self._effort: Effort = effort
-        self._end = end
-        self._patience = patience
-        self._suspects = suspects
+        self._seed = resources.seed
+        self._jobs = resources.jobs
+        self._pool = resources.pool
+        self._cache = resources.cache or RunCache(None)
+        self._effort = strategy.effort
+        self._patience = stopping.patience
+        self._suspects = strategy.suspects
         self._usable = work.names
         self._initial = frozenset(axiom.digest for axiom in work.axioms).union(
             map(total_digest, work.total)

@@ -17,6 +17,7 @@ from accordant.deadline import allowance
 from accordant.model.system import Action, Axiom, Model, Property
 from accordant.model.term import conjuncts, forall, free_variables, negation, symbols_of
 from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.request import Resources, Stopping, Strategy
 from accordant.prove.solve import NOT_ASKED, solve
 from accordant.verdict import Proved
 
@@ -41,12 +42,11 @@ def unreachable(
         model = replace(model, properties=(*model.properties, *claimed.values()))
         answers = solve(
             work_of(model, facts, lemmas=False, only=claimed),
-            timeout=deadline.seconds_left,
-            cache=cache,
-            effort="low",
-            fails_once=True,
-            most=deadline.work_left,
-            suspects=True,
+            resources=Resources(cache=cache),
+            strategy=Strategy(effort="low", suspects=True),
+            stopping=Stopping(
+                timeout=deadline.seconds_left, most=deadline.work_left, fails_once=True
+            ),
         )
         unproved = [one for one in answers if not isinstance(one.outcome, Proved)]
         if not unproved:

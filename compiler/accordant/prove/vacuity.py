@@ -22,6 +22,7 @@ from accordant.deadline import GRACE, Deadline, OutOfTime, allowance, budget, li
 from accordant.model.system import Action, Model, Recovered, Requested, Started, TimedOut
 from accordant.model.term import FALSE, TRUE, conjuncts, never
 from accordant.prove.obligations import Obligations, consequence, contradiction, exclusion
+from accordant.prove.request import Stopping, Strategy
 from accordant.prove.solve import solve
 from accordant.prove.theory import Effort
 from accordant.verdict import Finding, Proved
@@ -278,7 +279,9 @@ def vacuity_of_part(
         premises=tuple(one for one in work.premises if one.name not in unproved),
         goals=tuple(exclusion(work, action) for action in unseen),
     )
-    answers = solve(exclusions, timeout=max(0.5, seconds), effort=effort)
+    answers = solve(
+        exclusions, strategy=Strategy(effort=effort), stopping=Stopping(timeout=max(0.5, seconds))
+    )
     evidence = Evidence(
         seen=seen,
         looked=looked or "random executions",
@@ -366,5 +369,5 @@ def _followers(
 
 def _holds(work: Obligations, most: float = _PROOF_WORK) -> bool:
     """Whether the only goal is proved. A proof that can find an error outlasts the time limit."""
-    (answer,) = solve(work, timeout=max(time_left(), GRACE), most=most)
+    (answer,) = solve(work, stopping=Stopping(timeout=max(time_left(), GRACE), most=most))
     return isinstance(answer.outcome, Proved)

@@ -22,6 +22,7 @@ from accordant.model.system import Axiom, Model
 from accordant.prove.counterexample import Context, CounterexampleFinder
 from accordant.prove.goals import Goal
 from accordant.prove.obligations import Obligations
+from accordant.prove.request import Resources, Stopping, Strategy
 from accordant.prove.solve import solve
 from accordant.prove.solvers.prover import Prover
 from accordant.prove.theory import Effort, Theory
@@ -115,7 +116,12 @@ class Goals:
                 return goal, []
         if stored:
             some = replace(self._work, goals=tuple(stored))
-            answers = solve(some, timeout=inf, cache=self._cache, effort="minimal", light=False)
+            answers = solve(
+                some,
+                resources=Resources(cache=self._cache),
+                strategy=Strategy(effort="minimal", light=False),
+                stopping=Stopping(timeout=inf),
+            )
             hard += (one.goal for one in answers if not isinstance(one.outcome, Proved))
         return None, hard
 

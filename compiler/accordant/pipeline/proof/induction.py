@@ -37,6 +37,7 @@ from accordant.prove.obligations import Obligations, uses_sums
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts, usable
+from accordant.prove.request import Stopping, Strategy
 from accordant.prove.solve import (
     NOT_ASKED,
     POSTPONED,
@@ -246,21 +247,22 @@ class Induction:
         with timed("obligations"):
             answers = solve(
                 work,
-                seed=self.options.seed,
-                timeout=max(0.1, limit.seconds_left),
-                jobs=self.options.jobs,
-                pool=self.options.pool,
-                cache=self.options.cache,
+                resources=self.options.resources,
+                strategy=Strategy(
+                    effort=effort,
+                    first=self.findings.suspects,
+                    suspects=suspects,
+                    policy=self.policy if noted else FULL,
+                ),
+                stopping=Stopping(
+                    timeout=max(0.1, limit.seconds_left),
+                    most=max(0.1, limit.work_left),
+                    patience=self._patience,
+                    first_failure=self.findings.has_violation,
+                    spare=AFTER_VIOLATION,
+                    is_ended=lambda: self.obstacle is not None,
+                ),
                 on_result=count,
-                effort=effort,
-                most=max(0.1, limit.work_left),
-                first_failure=self.findings.has_violation,
-                spare=AFTER_VIOLATION,
-                patience=self._patience,
-                first=self.findings.suspects,
-                suspects=suspects,
-                policy=self.policy if noted else FULL,
-                is_ended=lambda: self.obstacle is not None,
             )
         self._patience -= sum(one.work for one in answers if not isinstance(one.outcome, Proved))
         if noted and any(one.outcome is POSTPONED for one in answers):
@@ -643,14 +645,11 @@ class Induction:
             with timed("obligations"):
                 found = solve(
                     work,
-                    seed=self.options.seed,
-                    timeout=until.seconds_left,
-                    jobs=self.options.jobs,
-                    pool=self.options.pool,
-                    cache=self.options.cache,
-                    effort=effort,
-                    fails_once=True,
-                    most=until.work_left,
+                    resources=self.options.resources,
+                    strategy=Strategy(effort=effort),
+                    stopping=Stopping(
+                        timeout=until.seconds_left, most=until.work_left, fails_once=True
+                    ),
                 )
             for i, answer in zip(again, found, strict=True):
                 if isinstance(answer.outcome, Proved):

@@ -19,6 +19,7 @@ from accordant.prove.obligations import Obligations, exclusion
 from accordant.prove.observer import Progress
 from accordant.prove.options import VerifyOptions
 from accordant.prove.quorums.facts import prove_facts, usable
+from accordant.prove.request import Stopping, Strategy
 from accordant.prove.solve import NOT_ASKED, Answer, Failed, solve
 from accordant.prove.theory import Effort
 from accordant.verdict import Obligation, ObligationResult, Proved
@@ -217,14 +218,12 @@ class Houdini(Fixpoint[str, Goal]):
             raise OutOfTime
         return solve(
             replace(self._current(), goals=tuple(answer.goal for answer in earlier)),
-            seed=options.seed,
-            timeout=min(options.timeout, time_left()),
-            jobs=options.jobs,
-            pool=options.pool,
-            cache=options.cache,
+            resources=options.resources,
+            strategy=Strategy(effort=effort),
+            stopping=Stopping(
+                timeout=min(options.timeout, time_left()), fails_once=effort == "normal"
+            ),
             on_result=count,
-            effort=effort,
-            fails_once=effort == "normal",
         )
 
 

@@ -1,0 +1,68 @@
+"""The three parts of a request to `solve`: what it may use, how it proceeds, and when it stops."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container
+from dataclasses import dataclass
+from math import inf
+from typing import TYPE_CHECKING
+
+from accordant.prove.effort.policy import FULL, Policy
+
+if TYPE_CHECKING:
+    from accordant_common.workers.pool import WorkerPool
+
+    from accordant.cache import Cache
+    from accordant.prove.theory import Effort
+    from accordant.verdict import Key
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Resources:
+    """What the solvers may use."""
+
+    seed: int = 0
+    jobs: int = 1
+    """How many solvers run at once."""
+    pool: WorkerPool | None = None
+    """Who solves, in place of `jobs` processes here."""
+    cache: Cache | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Strategy:
+    """Which attempts are made, and in which order."""
+
+    effort: Effort = "high"
+    """`high` gives up early, so that a false obligation is soon left to the search for a
+    counterexample; for what that search leaves open, ask again with `highest` and
+    `dataclasses.replace(work, goals=…)`. `normal` gives up sooner still, where that loses nothing.
+    """
+    first: Container[Key] = ()
+    """The goals that come first in each pass."""
+    light: bool = True
+    """Without it, the second pass is left out."""
+    suspects: bool = False
+    """Whether an answer may be `SUSPECTED`; that suits a caller who next looks for a state."""
+    policy: Policy = FULL
+    """If it is rationed and its patience is used up, the third pass leaves out the claims that have
+    an open goal already. The fourth pass ends when it is stuck, whatever `Stopping.patience` is."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Stopping:
+    """What ends the work early. A goal that has no answer by then is `Unknown`."""
+
+    timeout: float = 300.0
+    """In seconds, for all goals."""
+    most: float = inf
+    """The work after which this process begins no further attempt."""
+    patience: float = inf
+    """Once the failed goals have used so much work, the fourth pass ends."""
+    first_failure: bool = False
+    """Once the failed goals have used the `spare` work, no other is asked."""
+    spare: float = 0.0
+    fails_once: bool = False
+    """Once a goal has failed, the others of its property are not asked."""
+    is_ended: Callable[[], bool] = lambda: False
+    """Once this is true after an answer, no other goal is asked."""
