@@ -53,8 +53,9 @@ CLAIMS = {
         "docs/backend/services.md": "console",
         "docs/backend/testing.md": "console python=1 sh=1",
         "docs/backend/isolation.md": "console",
-        "docs/operators/operating.md#moving-a-node-to-a-new-disk": "sh=2",
-        "docs/reference/runtime/running-services.md": "sh=1 toml=1",
+        "docs/operators/members-and-disks.md#moving-a-node-to-a-new-disk": "sh=2",
+        "docs/operators/deploy.md": "sh=1 toml=1",
+        "docs/operators/drill.md": "console python=1",
         "docs/reference/specs/upgrades.md": "console",
     },
     "tests/test_shown_commands.py": {
@@ -65,12 +66,14 @@ CLAIMS = {
     "tests/job_queue/test_running.py": {"docs/products/job-queue.md": "python=1"},
     "tests/job_queue/test_command.py": {"docs/products/job-queue.md": "console"},
     "tests/cluster/test_membership_page.py": {
-        "docs/operators/operating.md#changing-the-members": "toml=2"
+        "docs/operators/members-and-disks.md#changing-the-members": "toml=2"
     },
     "tests/cluster/test_documentation.py": {
         "docs/protocols/embedding.md#applications": "python=1 sh=1",
         "docs/products/kv.md": "sh=1",
-        "docs/operators/operating.md": "sh=11 toml=2",
+        "docs/operators/deploy.md#a-cluster": "sh=3 toml=2",
+        "docs/operators/members-and-disks.md": "sh=1",
+        "docs/operators/restore.md": "sh=7",
         "docs/reference/tools/testing.md": "sh=5 toml=1",
     },
     "tests/command/test_documentation.py": {
@@ -108,7 +111,10 @@ CLAIMS = {
         "docs/backend/own-tables.md": "console python=6",
         "docs/reference/runtime/mapped-tables.md": "python=1",
     },
-    "tests/services/test_raft.py": {"docs/reference/runtime/raft-services.md": "python=1 sh=2"},
+    "tests/services/test_raft.py": {
+        "docs/reference/runtime/raft-services.md": "python=1 sh=1",
+        "docs/operators/restore.md#services-on-raft": "sh=1",
+    },
     "tests/replicated/test_documentation.py": {
         "docs/protocols/embedding.md#replicated-classes": "python=2"
     },

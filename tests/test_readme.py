@@ -157,7 +157,7 @@ def use_the_adapter(shell: Shell) -> None:
 
 
 def run_on_real_services(shell: Shell) -> None:
-    page = "docs/reference/runtime/running-services.md"
+    page = "docs/operators/deploy.md"
     shell.start(block(page, "sh", "--service"), '"started"').stop()
     node = '[nodes.w1]\nrole = "Worker"\naddress = "127.0.0.1:0"\n'
     shell.write("cluster.toml", f'protocol = "JobQueue"\n{node}{block(page, "toml", "[services]")}')
@@ -195,11 +195,12 @@ AFTERWARDS: dict[str, Callable[[Shell], None]] = {
     "docs/backend/running.md": run_the_shop,
     "docs/protocols/protocol-testing.md": try_the_lock,
     "docs/protocols/protocol-running.md": run_the_lock,
-    "docs/reference/runtime/running-services.md": run_on_real_services,
+    "docs/operators/deploy.md": run_on_real_services,
 }
 OTHER_PAGES = [
     "README.md",
-    "docs/reference/runtime/running-services.md",
+    "docs/operators/deploy.md",
+    "docs/operators/drill.md",
     "docs/backend/isolation.md",
     "docs/backend/billing.md",
     "docs/reference/specs/upgrades.md",
@@ -333,7 +334,7 @@ def test_a_finished_spec_claims_enough(
 @pytest.mark.slow
 def test_a_node_moves_to_a_new_disk(tmp_path: Path) -> None:
     """The shell's blocks: one terminal runs the cluster, the other moves a node's disk."""
-    up, move = blocks("docs/operators/operating.md#moving-a-node-to-a-new-disk", "sh")
+    up, move = blocks("docs/operators/members-and-disks.md#moving-a-node-to-a-new-disk", "sh")
     (tmp_path / "new").mkdir()
     programs = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     place: dict[str, Any] = {"cwd": tmp_path, "env": {**os.environ, "PATH": programs}, "text": True}

@@ -19,7 +19,9 @@ import pytest
 from tests.kv.clients import connect
 from tests.manual import Background, Shell, block, blocks, session, shell_in, with_free_ports
 
-NODES = "docs/operators/operating.md"
+CLUSTER = "docs/operators/deploy.md#a-cluster"
+MEMBERS = "docs/operators/members-and-disks.md"
+RESTORE = "docs/operators/restore.md"
 APPLICATION = "docs/protocols/embedding.md#applications"
 LOCAL = "docs/reference/tools/testing.md"
 KV = "docs/products/kv.md"
@@ -57,8 +59,8 @@ def client_ports(shell: Shell) -> list[int]:
 
 @pytest.mark.slow
 def test_the_cluster_file_starts_with_tls_and_decides(shell: Shell) -> None:
-    init, plain, certificates = blocks(f"{NODES}#deploying", "sh")
-    members, tls = blocks(f"{NODES}#deploying", "toml")
+    init, plain, certificates = blocks(CLUSTER, "sh")
+    members, tls, _services = blocks(CLUSTER, "toml")
     (with_application,) = blocks(APPLICATION, "sh")
     (printer,) = blocks(APPLICATION, "python")
     shell.write("cluster.toml", with_free_ports(members))
@@ -80,7 +82,8 @@ def test_the_cluster_file_starts_with_tls_and_decides(shell: Shell) -> None:
 
 @pytest.mark.ci
 def test_the_store_survives_a_restore_and_a_lost_disk(shell: Shell) -> None:
-    replace, backup = block(NODES, "sh", "cluster replace"), block(NODES, "sh", "backup monday")
+    replace = block(MEMBERS, "sh", "cluster replace")
+    backup = block(RESTORE, "sh", "backup monday")
     down, rebuild, up = replace.splitlines()
     cluster = shell.start(block(KV, "sh", "cluster up"), UP)
     # redis-py sends the commands, since redis-cli may not be installed.
@@ -129,11 +132,11 @@ def test_a_lost_disk_is_rebuilt_from_copies(shell: Shell) -> None:
 @pytest.mark.ci
 def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> None:
     """With TLS, and a directory for each host. Then two disks are lost, and the third recovers."""
-    text = with_free_ports(re.sub(r"10\.0\.0\.\d", "127.0.0.1", block(NODES, "toml", "nodes.s1")))
+    text = with_free_ports(re.sub(r"10\.0\.0\.\d", "127.0.0.1", block(MEMBERS, "toml", "nodes.s1")))
     nodes = tomllib.loads(text)["nodes"]
-    joining = block(NODES, "sh", "--app kv --join")
+    joining = block(RESTORE, "sh", "--app kv --join")
     usual = joining.replace(" --join", "")
-    assert usual.replace("s2", "s1") in blocks(NODES, "sh")
+    assert usual.replace("s2", "s1") in blocks(RESTORE, "sh")
 
     def client(id: str) -> Any:
         certs = tmp_path / "admin" / "certs"
@@ -155,7 +158,7 @@ def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> 
         running["s1"].expect("this cluster was made from the data of another")
         for id in ("s2", "s3"):
             running[id] = hosts[id].start(joining.replace("s2", id), STARTED)
-            admin.run(block(NODES, "sh", "members add").replace("s2", id))
+            admin.run(block(RESTORE, "sh", "members add").replace("s2", id))
         listed = json.loads(admin.run("accordant members list --json"))
         assert [m["id"] for m in listed if m["state"] in ("leader", "voter")] == list(nodes)
         assert all(m["status"] == m["state"] for m in listed)
@@ -200,7 +203,7 @@ def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> 
             try:
                 assert enough.wait(120), loading.done() and loading.exception()
                 before = len(acknowledged)
-                admin.run(block(NODES, "sh", "backup nightly"))
+                admin.run(block(RESTORE, "sh", "backup nightly"))
                 assert len(acknowledged) > before
             finally:
                 ending.set()
@@ -209,7 +212,7 @@ def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> 
 
         lose(*nodes)
         shutil.copytree(tmp_path / "admin" / "nightly", tmp_path / "s1" / "nightly")
-        assert "May be lost: writes" in hosts["s1"].run(block(NODES, "sh", "--restore"))
+        assert "May be lost: writes" in hosts["s1"].run(block(RESTORE, "sh", "--restore"))
         running = grow()
         admin.run("accordant members transfer s3")
         with client("s3") as reader:
@@ -223,7 +226,7 @@ def test_the_store_is_backed_up_under_load_lost_and_restored(tmp_path: Path) -> 
 
         lose("s2", "s3")
         (tmp_path / "s1" / "data").rename(tmp_path / "s1" / "old-data")
-        said = hosts["s1"].run(block(NODES, "sh", "--force-new-cluster"))
+        said = hosts["s1"].run(block(RESTORE, "sh", "--force-new-cluster"))
         assert "writes that s2, s3 acknowledged without s1" in said
         running = grow()
         with client("s2") as reader:

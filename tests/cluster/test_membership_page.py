@@ -14,7 +14,7 @@ import pytest
 
 from tests.manual import read
 
-PAGE = "docs/operators/operating.md#changing-the-members"
+PAGE = "docs/operators/members-and-disks.md#changing-the-members"
 ACCORDANT = sys.executable, "-m", "accordant"
 
 

@@ -38,7 +38,7 @@ from benchmarks.kv.systems import free_ports
 from tests.command.running import run
 from tests.compiling import ROOT
 from tests.features.live_upgrades.versions import build
-from tests.manual import block, blocks, read, shell_in
+from tests.manual import block, read, shell_in
 from tests.servers.proxy import Proxy, Rule
 from tests.servers.raft import RaftServers
 from tests.upgrade.verified import edited
@@ -718,7 +718,8 @@ def test_two_banks_keep_their_sum_through_the_loss_of_each_leader(tmp_path):
 
 @pytest.mark.ci
 def test_the_manual_runs_two_banks_and_restores_a_backup(tmp_path):
-    up, backup = (text.splitlines() for text in blocks(PAGE, "sh"))
+    up = block(PAGE, "sh", "cluster up").splitlines()
+    backup = block("docs/operators/restore.md#services-on-raft", "sh", "nightly").splitlines()
     program = block(PAGE, "python", "Transfer")
     with shell_in(tmp_path) as shell:
         shell.write("teller.py", program)

@@ -164,7 +164,7 @@ def _check(module: Module, id: NodeId, config: ClusterConfig) -> None:
         raise ClusterFailure(
             f"one node of this module of {module.PROTOCOL} cannot found a new cluster; that needs "
             "Raft with membership changes. Restore copies of all nodes instead "
-            "(docs/operators/operating.md)"
+            "(docs/operators/restore.md)"
         )
     if id not in config.nodes:
         raise ClusterFailure(f"no node is called `{id}`; there are: {', '.join(config.nodes)}")

@@ -102,7 +102,7 @@ def _left_behind(id: str, peer: str, index: int) -> ReplicaError:
         f"entries after it. Its data is unchanged. To keep the later calls, use "
         f"`repair_from={peer!r}`. To keep this state and lose them, make a new cluster of this "
         f"node's data with `accordant node --force-new-cluster`, and start it with "
-        f"`repair_from={id!r}`; see `Recovering Raft from one disk` in docs/operators/operating.md"
+        f"`repair_from={id!r}`; see `Recovering Raft from one disk` in docs/operators/restore.md"
     )
 
 
