@@ -14,6 +14,7 @@ from pathlib import Path
 from textwrap import fill
 from typing import Any, NoReturn
 
+from accordant_common.command_line.groups import group_options
 from accordant_runtime.node_command.options import DESCRIPTION, add_options
 from accordant_runtime.products.table import PRODUCTS
 
@@ -24,6 +25,7 @@ from accordant.command.operating.cluster_options import (
     add_torture,
     override_options,
 )
+from accordant.command.option_groups import GROUPS as OPTION_GROUPS
 from accordant.errors import UsageError
 from accordant.options import settings
 
@@ -110,6 +112,8 @@ def command_line(*, with_products: bool = True) -> argparse.ArgumentParser:
         command.set_defaults(run=product.run)
         if with_products:
             product.add_options(command)
+    for name, groups in OPTION_GROUPS.items():
+        group_options(commands.choices[name], groups)
     return parser
 
 
@@ -557,7 +561,7 @@ def _bundled_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.set_defaults(run=lazily("bundled", "run_library"))
     parser = commands.add_parser(
         "example",
-        help="run an example program: bank, mapreduce, sharded_store, shards or wordcount",
+        help="run an example program, such as payment or bank",
         description="Run an example program. Arguments after its name are passed to the program.",
     )
     parser.add_argument("name", metavar="NAME")

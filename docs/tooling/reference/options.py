@@ -56,13 +56,31 @@ def _section(command: str, parser: argparse.ArgumentParser) -> Iterator[str]:
     if parser.description:
         yield " ".join(parser.description.split())
     rows = [(f"`{_values(one)}`", one.help) for one in arguments if one.help]
-    for one in options(parser):
-        names = [_usage(one), *one.option_strings[1:]]
-        rows.append((", ".join(f"`{name}`" for name in names), (one.help or "") % vars(one)))
+    groups = _groups(parser)
+    if len(groups) <= 1:
+        rows += map(_row, options(parser))
     if rows:
         yield table(("argument", "meaning"), rows)
+    if len(groups) > 1:
+        for title, members in groups.items():
+            yield table((title, "meaning"), map(_row, members))
     for name, subcommand in inner.items():
         yield from _section(f"{command} {name}", subcommand)
+
+
+def _groups(parser: argparse.ArgumentParser) -> dict[str, list[argparse.Action]]:
+    """Return the options under each title of the help."""
+    shown = options(parser)
+    return {
+        group.title or "": members
+        for group in parser._action_groups
+        if (members := [one for one in group._group_actions if one in shown])
+    }
+
+
+def _row(option: argparse.Action) -> tuple[str, str]:
+    names = [_usage(option), *option.option_strings[1:]]
+    return ", ".join(f"`{name}`" for name in names), (option.help or "") % vars(option)
 
 
 def _usage(option: argparse.Action) -> str:

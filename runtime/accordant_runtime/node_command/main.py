@@ -9,10 +9,11 @@ from collections.abc import Sequence
 from typing import NoReturn
 
 from accordant_common import hangups
+from accordant_common.command_line.groups import group_options
 from accordant_common.command_line.spelling import respelled
 from accordant_common.errors import without_passwords
 
-from accordant_runtime.node_command.options import DESCRIPTION, add_options
+from accordant_runtime.node_command.options import DESCRIPTION, GROUPS, add_options
 
 
 class _Parser(argparse.ArgumentParser):
@@ -31,6 +32,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser = _Parser("accordant-node", description=DESCRIPTION, allow_abbrev=False)
     add_options(parser)
     parser.add_argument("--unproved-upgrade", action="store_true", help=argparse.SUPPRESS)
+    group_options(parser, GROUPS)
     options, unknown = parser.parse_known_args(arguments)
     if unknown:
         parser.error(f"unrecognized arguments: {' '.join(unknown)}")

@@ -8,10 +8,26 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from accordant_common.command_line.groups import COMMON
+
 DESCRIPTION: Final = (
     "Run a node until SIGTERM. Exit code 0: stopped; 1: the node failed; 2: a file, an "
     "address or the data directory is unusable."
 )
+GROUPS: Final = {
+    COMMON: "--id --cluster --data --service --app --setting",
+    "without a cluster file": "--role --constant --metrics",
+    "services and tasks": (
+        "--call-timeout --stop-timeout --submissions --no-submissions --versions"
+    ),
+    "network": "--serve-clients --insecure-listen --outbox-limit",
+    "logs and traces": "--log-level --trace --show-keys",
+    "new nodes": "--init --join",
+    "upgrades": "--rollback --unproved-upgrade --accept-violation --spec",
+    "recovery": "--restore --force-new-cluster --rebind --stop-on-older-state",
+}
+"""The groups of the help. They include the options that only `accordant node` has."""
+
 _APPLICATIONS: Final = {"kv": "accordant_runtime.kv.service:application"}
 
 
