@@ -2,8 +2,8 @@
 
     python -m benchmarks.hosts [--data DIR]
 
-Each host is a network namespace with a directory of its own, and the commands are those of
-docs/operators/deploy.md. Clients write all the time, and every acknowledged write is read back
+Each host is a network namespace with a directory of its own, and the commands are those of the
+pages in docs/operators/. Clients write all the time, and every acknowledged write is read back
 at the end. It needs Linux, root, iproute2 and redis-py, and exits with 2 if it cannot create
 namespaces.
 """

@@ -73,7 +73,7 @@ CLAIMS = {
         "docs/products/kv.md": "sh=1",
         "docs/operators/deploy.md#a-cluster": "sh=3 toml=2",
         "docs/operators/members-and-disks.md": "sh=1",
-        "docs/operators/restore.md": "sh=7",
+        "docs/operators/restore.md#backing-up-a-cluster": "sh=7",
         "docs/reference/tools/testing.md": "sh=5 toml=1",
     },
     "tests/command/test_documentation.py": {

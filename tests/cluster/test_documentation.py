@@ -21,7 +21,7 @@ from tests.manual import Background, Shell, block, blocks, session, shell_in, wi
 
 CLUSTER = "docs/operators/deploy.md#a-cluster"
 MEMBERS = "docs/operators/members-and-disks.md"
-RESTORE = "docs/operators/restore.md"
+RESTORE = "docs/operators/restore.md#backing-up-a-cluster"
 APPLICATION = "docs/protocols/embedding.md#applications"
 LOCAL = "docs/reference/tools/testing.md"
 KV = "docs/products/kv.md"
