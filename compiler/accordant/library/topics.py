@@ -12,6 +12,7 @@ _PAGES: Final = {
     "reference/specs/liveness.md": r"# .*",
     "reference/specs/model-checking.md": r"### The stable network",
     "quick-start.md": r"# .*",
+    "concepts.md": r"# .*",
     "protocols/protocol.md": r"# .*",
     "protocols/failed-proof.md": r"# .*",
     "protocols/protocol-testing.md": r"# .*",
