@@ -2,7 +2,7 @@
 
 import pytest
 from accordant.modelcheck.liveness import eventually, possible
-from accordant.verdict import Cause, Possible
+from accordant.verdict import Cause, Possible, Unknown
 
 from tests.compiling import model_of
 
@@ -80,3 +80,52 @@ def test_a_count_beside_a_time_is_not_taken_for_a_reading():
         "leads to n.done and n.row is some r and r.tries = 1",
     )
     assert isinstance(held, Possible)
+
+
+PING = """protocol Ping
+message Ask
+request Begin
+network at most once
+role Node single never crashes:
+    begun: bool
+    done: bool
+    timer again
+    on request Begin when not begun:
+        begun := true
+        send Ask to self
+        arm again
+    on timeout again: done := true
+    on Ask:
+        done := done
+eventually ends when stable: forall n: Node: n.begun leads to n.done
+"""
+PENDING = PING.replace("leads to n.done", "leads to not pending Ask")
+ASSUMES = PING.replace("at most once", "at most once, reliable").replace(
+    "done := done", "assume not begun"
+)
+RECOVERS = (
+    PING.replace(" never crashes", "")
+    .replace("when stable", "without recover")
+    .replace("to n.done", "to n.done or not n.begun")
+    .replace("    on Ask:", "    on recover: pass\n    on Ask:")
+)
+
+ADVISED = {
+    "assume": (ASSUMES, 15, "assume", "require"),
+    "pending": (PENDING, 16, "message Ask", "message Ask reliable"),
+    "recover": (RECOVERS, 17, " without recover", ""),
+}
+"""A spec, the line of its refusal, and the edit that the refusal advises."""
+
+
+@pytest.mark.parametrize("name", ADVISED)
+def test_following_the_advice_gives_a_verdict(name):
+    def decided(text):
+        model = model_of(text)
+        return eventually.decide(model, model.eventualities[0], 60).verdict
+
+    text, line, old, new = ADVISED[name]
+    refusal = decided(text)
+    assert type(refusal) is Unknown
+    assert f"(line {line}); " in refusal.reason
+    assert isinstance(decided(text.replace(old, new)), Possible)

@@ -59,6 +59,7 @@ from accordant.modelcheck.liveness.livelock import find_livelock, raised_sorts, 
 from accordant.modelcheck.liveness.observed import observed_terms
 from accordant.modelcheck.liveness.probe import Probe
 from accordant.modelcheck.liveness.reductions import Omission, concluded
+from accordant.modelcheck.liveness.refusals import placed
 from accordant.modelcheck.liveness.stable.check import StableNetwork
 from accordant.modelcheck.liveness.state_graph import VISIT
 from accordant.modelcheck.replay import ReplayError
@@ -78,7 +79,7 @@ from accordant.verdict import (
 )
 
 _ALL_RECOVER = Omission(
-    "it holds in instances if all nodes recover; `without recover` needs a proof",
+    "it holds in instances if all nodes recover; leave out `without recover`, or end the claim with a `proof:`",
     cause=Cause.UNSUPPORTED,
 )
 
@@ -190,7 +191,7 @@ def _decide(
             plain = None
             verdict = with_collapsing(model)
     except Unsupported as error:
-        verdict = refusal(error, eventuality)
+        verdict = refusal(error)
     except NoCompiler as error:
         verdict = Unknown(
             f"it depends on clocks, and zones need a C compiler: {error}", cause=Cause.NO_COMPILER
@@ -210,7 +211,7 @@ def _decide(
         verdict = structs.replace(verdict, held=held)
     if isinstance(verdict, Possible) and timed.merges_messages(model, _has_budget(verdict)):
         verdict = _stating(verdict, "bounds that ignore readings")
-    return EventualityResult(eventuality, verdict), omitted
+    return EventualityResult(eventuality, placed(verdict, eventuality)), omitted
 
 
 def _has_budget(verdict: Verdict) -> bool:

@@ -73,6 +73,7 @@ from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import with_endless_copies
 from accordant.modelcheck.liveness.loss import LOSS, with_loss
 from accordant.modelcheck.liveness.picks import orders, other_pick, with_orders
+from accordant.modelcheck.liveness.refusals import Refusal, placed
 from accordant.modelcheck.liveness.state_graph import EXPANSION
 from accordant.modelcheck.untimed import untimed
 from accordant.verdict import (
@@ -115,9 +116,14 @@ def decide(
     execution again.
     """
     first = _decide(model, possibility, work, cache, states, sizes, branches)
-    if (wider := second_model(model, first.verdict)) is None:
-        return first
-    second = _decide(wider, possibility, second_work(wider), cache, states, sizes, branches)
+    result = first
+    if (wider := second_model(model, first.verdict)) is not None:
+        second = _decide(wider, possibility, second_work(wider), cache, states, sizes, branches)
+        result = _more_telling(first, second)
+    return PossibilityResult(possibility, placed(result.verdict, possibility), result.with_loss)
+
+
+def _more_telling(first: PossibilityResult, second: PossibilityResult) -> PossibilityResult:
     if isinstance(second.with_loss, Unknown) and isinstance(first.with_loss, Possible | Reachable):
         return first
     return second if says_more(second.verdict, first.verdict) else first
@@ -141,12 +147,13 @@ def _decide(
             if choice.kind == "pick"
             and any(v.sort in collection_sorts(model) for v in choice.variables)
         )
-        line = next((f" (line {span.line})" for span in spans if span is not None), "")
-        reason = (
-            f"it is not known which of several lists or maps generated code picks{line}; "
-            "pick a key under which the list or map is stored"
+        refusal = Refusal(
+            "it is not known which of several lists or maps generated code picks; "
+            "pick a key under which the list or map is stored",
+            cause=Cause.UNSUPPORTED,
+            span=next(filter(None, spans), None),
         )
-        return PossibilityResult(possibility, Unknown(reason, cause=Cause.UNSUPPORTED))
+        return PossibilityResult(possibility, refusal)
     plain = untimed(model, (possibility.formula,))
     if plain is None:
         return PossibilityResult(possibility, timed_possibility(model, possibility))
@@ -230,7 +237,7 @@ class _Reachability(Survey):
         return Unknown(
             f"the result depends on values outside the instance, {searched}: {where} the goal is "
             f"unreachable there, and it is not known whether another {' or '.join(sorted(lacks))} "
-            "would help. Follow these steps with `accordant step`, or state the claim with "
+            "would help; follow these steps with `accordant step`, or state the claim with "
             "`eventually`, which also finds livelocks",
             cause=Cause.UNCONFIRMED,
         )

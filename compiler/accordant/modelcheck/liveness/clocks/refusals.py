@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from accordant.diagnostics import Span
 from accordant.finite.domains.clock_taint import timed_symbols
-from accordant.model.system import Eventuality, Model, Possibility, Ticked
+from accordant.model.system import Model, Possibility, Ticked
 from accordant.model.term import symbols_of
+from accordant.modelcheck.liveness.refusals import Refusal
 from accordant.native.zones import Unsupported
-from accordant.verdict import Cause, Unknown
+from accordant.verdict import Cause
 
 UNSUPPORTED: Final = "it depends on a clock in a way that liveness checking does not support"
 
@@ -19,17 +19,17 @@ _IN_A_VARIABLE: Final = (
 )
 
 
-def refusal(error: Unsupported, claim: Eventuality) -> Unknown:
-    """Return the verdict on a claim. Without a place of its own, the error has the claim's."""
-    place = _place(error.span or claim.span, claim.span)
-    return Unknown(
-        f"{UNSUPPORTED}: {error}{place}; {error.advice or _IN_A_VARIABLE}, "
+def refusal(error: Unsupported) -> Refusal:
+    """Return the verdict on an `eventually` for which no zones can be built."""
+    return Refusal(
+        f"{UNSUPPORTED}: {error}; {error.advice or _IN_A_VARIABLE}, "
         "or end the claim with a `proof:`",
         cause=Cause.UNSUPPORTED,
+        span=error.span,
     )
 
 
-def timed_possibility(model: Model, claim: Possibility) -> Unknown:
+def timed_possibility(model: Model, claim: Possibility) -> Refusal:
     """Return the verdict on a `possible` claim that depends on time."""
     assert model.clocks is not None
     clocks = set(model.clocks.clocks)
@@ -46,15 +46,9 @@ def timed_possibility(model: Model, claim: Possibility) -> Unknown:
             if any(clocks & symbols_of(term) for term in action.unfolded(*terms))
         )
         span = next(readers, span)
-    return Unknown(
-        f"{UNSUPPORTED}: a `possible` claim cannot depend on time{_place(span, claim.span)}; "
+    return Refusal(
+        f"{UNSUPPORTED}: a `possible` claim cannot depend on time; "
         "state it as an `eventually`, or as a `scenario` that ends in `expect`",
         cause=Cause.UNSUPPORTED,
+        span=span,
     )
-
-
-def _place(span: Span | None, claim: Span | None) -> str:
-    if span is None:
-        return ""
-    is_imported = claim is not None and span.source != claim.source
-    return f" ({span})" if is_imported else f" (line {span.line})"

@@ -45,7 +45,7 @@ Surveying: TypeAlias = Callable[[Model, Eventuality, Model], Survey]
 
 _FORCED = Omission(
     "it holds, but perhaps only since a delay, `timers late` or `messages within` restricts a step "
-    "that `without` excuses",
+    "that `without` excuses; take the name out of `without`, or end the claim with a `proof:`",
     cause=Cause.UNSUPPORTED,
 )
 
@@ -75,7 +75,7 @@ def with_zones(
         verdict = _Graphs(marked, claim, survey).verdict(cache)
     except Unsupported as error:
         marked = None
-        verdict = refusal(error, claim)
+        verdict = refusal(error)
     if not isinstance(verdict, Unknown):
         return verdict
     if marked is not None and _has_unread_stamps(marked, claim):

@@ -23,7 +23,7 @@ from accordant.finite.domains.links import new_positions
 from accordant.finite.domains.rigid import constants
 from accordant.finite.structure import Row, Structure
 from accordant.model.clocks import TimerLayout
-from accordant.model.system import Eventuality, Model, TimedOut
+from accordant.model.system import Eventuality, Model, Received, TimedOut
 from accordant.model.term import Sort, Symbol
 from accordant.modelcheck.instances.scope import OLDER, Scope, size_option
 from accordant.modelcheck.liveness.bounds import lacking_at_first
@@ -44,6 +44,7 @@ from accordant.modelcheck.liveness.livelock import (
 from accordant.modelcheck.liveness.new_values.renewals import Retirement
 from accordant.modelcheck.liveness.new_values.replay import Cycle, Execution
 from accordant.modelcheck.liveness.reductions import Reduction, leaves_out_executions
+from accordant.modelcheck.liveness.refusals import Refusal
 from accordant.modelcheck.liveness.stable import zones
 from accordant.modelcheck.liveness.stable.gaps import Gaps, reach
 from accordant.modelcheck.liveness.stable.phases import (
@@ -286,10 +287,12 @@ class StableNetwork(Survey):
         if self.tested.isdisjoint(self.explored):
             return self.untested("the goal already holds wherever the premise does")
         if self._blocked:
-            return Unknown(
+            handlers = (one for one in self.model.actions if isinstance(one.trigger, Received))
+            return Refusal(
                 "an `assume` can keep a message in flight for ever, and then no timer fires on a "
                 "stable network; use `require` in its handler, or leave out `when stable`",
                 cause=Cause.UNSUPPORTED,
+                span=next((span for handler in handlers for span in handler.assumed), None),
             )
         decided = {self.nodes(scope) for scope in self.deciding}
         required = {self.nodes(scope) for scope in self.required}
