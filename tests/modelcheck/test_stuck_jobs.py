@@ -83,6 +83,8 @@ def test_the_report_shows_the_row_of_the_stuck_job():
     assert row.startswith("some Row(Open, 3, ")
     assert f"{job} is stuck with Db.jobs[{job}] = {row}" in result.text
     assert f"{job} is stuck with Db.jobs[{job}]" in result.html()
+    assert f"{job} is stuck with Db.jobs[{job}]" in result.junit()
+    assert f"{job} is stuck with Db.jobs" in result.sarif()  # which escapes brackets
     assert claim["lasso"]["excerpt"]
 
 

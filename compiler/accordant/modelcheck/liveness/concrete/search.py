@@ -9,6 +9,7 @@ The reported loop is an excerpt of the execution that `recurrence` has shown to 
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -42,10 +43,25 @@ from accordant.verdict import Endless, Reachable
 _INSTANCES: Final = ((1, 1), (1, 2), (2, 1), (2, 2), (1, 3), (2, 3), (3, 2))
 """The nodes of each role and the values of each opaque type."""
 
-_RANDOM_STEPS: Final = (4, 8, 12, 20, 40, 80)
-_FAULTY_INSTANTS: Final = (0, 1, 2, 4, 8, 16, 64)
-_FAULT_RATES: Final = (1.0, 1.0, 0.5, 0.2)
+_RANDOM_STEPS: Final = (2, 4, 4, 8, 12, 20, 40, 80)
+_FAULTY_INSTANTS: Final = (1, 2, 4, 8, 8, 16, 16, 64)
+_FAULT_RATES: Final = (1.0, 1.0, 1.0, 0.5, 0.2)
 """A walk takes one of each."""
+
+_FAULTY: Final = 0.85
+"""The share of the walks that have rounds with faults."""
+
+_AIMED: Final = 0.6
+"""The share of those in which a call fails only just after a service has stored something.
+
+That leaves work half done, whereas a fault in a round that has done nothing only delays it.
+"""
+
+_FAILING, _FAILING_IF_AIMED = 0.2, 0.8
+"""The probability that a step of a call is among those that keep failing in a walk."""
+
+_DISTINCT: Final = 0.75
+"""The probability that the fields of a request get different values, where there are enough."""
 
 _FAULTS: Final = ("crash", "crash", "unknown", "delayed")
 
@@ -103,6 +119,7 @@ class ConcreteSearch:
         self._rng = Random(seed)
         self._sizes = sizes
         self._stale = 0
+        self._stale_in: Counter[Scope] = Counter()
         self._seen: set[Hashable] = set()
         self._tries: dict[Hashable, int] = {}
         self._starts: list[_Start] = []
@@ -153,7 +170,11 @@ class ConcreteSearch:
             return None
         kind = tail[-1].shape, walk.excused, walk.patience
         self._tries[kind] = self._tries.get(kind, 0) + 1
-        if self._tries[kind] > _TRIES or (found := self._confirmed(walk, tail[-1:])) is None:
+        if self._tries[kind] > _TRIES:
+            return None
+        if tail[-1].instant.has_changed:  # the solver's work then grows steeply with the instance
+            walk, tail = self._in_least_instance(walk, tail)
+        if (found := self._confirmed(walk, tail[-1:])) is None:
             return None
         entry, row = found
         short = self._shortened(walk)
@@ -167,7 +188,10 @@ class ConcreteSearch:
     def _walk(self) -> tuple[_Walk, Run]:
         rng = self._rng
         events = self._events
-        start = rng.choice(rng.choice((self._starts, self._starts[: len(self._starts) // 2 + 1])))
+        # Small instances soon have nothing new to show, and then leave the work to larger ones.
+        weights = [1 / (1 + self._stale_in[one.scope]) for one in self._starts]
+        (start,) = rng.choices(self._starts, weights)
+        self._stale_in[start.scope] += 1
         may_idle = (name for name in self._claim.without if name not in self._model.services)
         every = [*events.of_action.values(), *(one.event for one in events.channels.values())]
         walk = _Walk(
@@ -184,25 +208,47 @@ class ConcreteSearch:
             any(run.play(move) for move in self._random_moves(run, order))
         if run.flying and rng.random() < 0.5:
             run.play(Lose())
-        steps = [event for event in events.sites if events.outcomes[event] in ("runs", "answered")]
-        failing = {event: rng.choice(_FAULTS) for event in rng.choices(steps, k=2)} if steps else {}
+        if rng.random() < _FAULTY:
+            self._with_faults(walk, run)
+        return replace(walk, moves=tuple(run.moves)), run
+
+    def _with_faults(self, walk: _Walk, run: Run) -> None:
+        """Take rounds in which the same calls keep failing, while a goal is owed."""
+        rng = self._rng
+        events = self._events
+        if events.requests and not run.owed():
+            run.play(self._with_random_fields(run, rng.choice(events.requests)))
+        failing: dict[Event, str | None] = {}
+        is_aimed = rng.random() < _AIMED
         rate = rng.choice(_FAULT_RATES)
         faults = 0
+        stored = self._stored(run)
 
         def fault(event: Event) -> str | None:
-            nonlocal faults
-            if event not in failing or rng.random() >= rate or faults > len(run.moves) // 3 + 2:
+            nonlocal faults, stored
+            before = stored
+            stored = self._stored(run)
+            if event not in failing:
+                is_chosen = rng.random() < (_FAILING_IF_AIMED if is_aimed else _FAILING)
+                failing[event] = rng.choice(_FAULTS) if is_chosen else None
+            if is_aimed and stored == before:
+                return None
+            if failing[event] is None or rng.random() >= rate or faults > len(run.moves) // 3 + 2:
                 return None
             faults += 1
             return failing[event]
 
         environment = Environment((), walk.choices, rng.choice, fault)
         tail = Tail(run, environment, self._longest(walk), walk.patience)
-        if count := rng.choice(_FAULTY_INSTANTS):
-            for _ in tail.instants(count):
-                if not run.owed() and rng.random() < 0.5:
-                    break
-        return replace(walk, moves=tuple(run.moves)), run
+        for _ in tail.instants(rng.choice(_FAULTY_INSTANTS)):
+            if not run.owed() and rng.random() < 0.5:
+                break
+
+    def _stored(self, run: Run) -> list[object]:
+        """Return what the services hold."""
+        state = run.state
+        own = (one for one in self._events.kept if one.holder in self._model.services)
+        return [state.relations[s] if s.result == BOOL else state.functions[s] for s in own]
 
     def _settings(self) -> dict[str, int]:
         """Return one value of each setting. A timer always has its least delay."""
@@ -245,9 +291,18 @@ class ConcreteSearch:
                 yield Happen(event, rng.choice(rows), rng.randrange(12))
 
     def _with_random_fields(self, run: Run, event: Event) -> Happen:
-        carriers = (carrier(run.state, sort) for sort in event.sorts)
-        row = tuple(values[self._rng.randrange(size_of(values))] for values in carriers)
-        return Happen(event, row, self._rng.randrange(12))
+        rng = self._rng
+        is_distinct = rng.random() < _DISTINCT
+        row: list[Value] = []
+        for sort in event.sorts:
+            values = carrier(run.state, sort)
+            place = rng.randrange(size_of(values))
+            others = [one for own, one in zip(event.sorts, row, strict=False) if own == sort]
+            for _ in others if is_distinct and isinstance(values[place], str) else ():
+                if values[place] in others:
+                    place = (place + 1) % size_of(values)
+            row.append(values[place])
+        return Happen(event, tuple(row), rng.randrange(12))
 
     def _replayed(self, walk: _Walk) -> Run:
         """Return the execution of those moves of a walk that are possible."""
@@ -279,6 +334,7 @@ class ConcreteSearch:
             if shape not in self._seen:
                 self._seen.add(shape)
                 self._stale = 0
+                self._stale_in[walk.start.scope] = 0
             if not run.owed():
                 return []
             found.append(_Checkpoint(run.fork(), instant, shape))
@@ -300,6 +356,18 @@ class ConcreteSearch:
                     if avoids_for_ever(run, row, self._environment(walk), literals, deadline):
                         return run, row
         return None
+
+    def _in_least_instance(
+        self, walk: _Walk, tail: list[_Checkpoint]
+    ) -> tuple[_Walk, list[_Checkpoint]]:
+        """Return a walk and its tail in the first instance in which its moves miss a goal too."""
+        for start in self._starts[: self._starts.index(walk.start)]:
+            with suppress(Unsuited):
+                run = self._replayed(replace(walk, start=start))
+                smaller = replace(walk, start=start, moves=tuple(run.moves))
+                if found := self._tail(smaller, run):
+                    return smaller, found
+        return walk, tail
 
     def _shortened(self, walk: _Walk) -> _Walk:
         """Return a walk with fewer moves, in a smaller instance, whose tail still misses a goal."""
