@@ -75,6 +75,9 @@ _ORDERED: Final = 256
 _ROOM: Final = 4
 """A counterexample should need no more further values of an ordered type."""
 
+_NUMBERS: Final = 48
+"""The most numbers of a region. It has a bound for each pair, and these take the solver minutes."""
+
 _WIDENINGS: Final = 5
 """A bound is dropped when it has been moved so often."""
 
@@ -264,7 +267,7 @@ class _Proof:
         return _Outcome(region, numbers)
 
     def _new_region(self, shape: _Shape, sorts: list[Sort], numbers: list[Quantity]) -> _Region:
-        if len(self._regions) >= _REGIONS:
+        if len(self._regions) >= _REGIONS or len(numbers) > _NUMBERS:
             raise Unsuited("the state keeps growing")
         circuit = self._circuit
         places = range(len(numbers))
@@ -382,8 +385,8 @@ class _Proof:
         self._rigid = run.state
         path.rigid = run.state
         self._require_no_goal(path)
-        for number, taken in enumerate(run.taken):
-            follow(self._events, path, taken, row if number == 0 else None)
+        for position, taken in enumerate(run.taken):
+            follow(self._events, path, taken, row if position == 0 else None)
             self._require_no_goal(path)
         for one in self._deadlines(path):  # a `Quantity` is equal only to itself
             if one not in unfired and path.at_most(one[-1], path.now):
