@@ -316,6 +316,7 @@ class Finding(Struct, frozen=True):
         "nothing_claimed",
         "contradicted",
         "one_way",
+        "assumed_assertion",
     ]
     name: str
     message: str

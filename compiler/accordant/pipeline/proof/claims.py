@@ -199,6 +199,14 @@ class _Verification:
             for one in scenarios
         )
         findings = _without_seen(findings, (*possibilities, *eventualities))
+        if covered is not None and any(r.status == "holds" for r in possibilities + eventualities):
+            from accordant.pipeline.proof.raising_code import assertions_left_out
+
+            left_out = assertions_left_out(induction, covered)
+            for refuted in left_out.refuted:
+                self.observer.verdict(refuted)
+            properties += left_out.refuted
+            findings += left_out.notes
         for result in scenarios:
             self.observer.verdict(result)
         proved_ones = {result.property.name for result in properties if result.status == "proved"}

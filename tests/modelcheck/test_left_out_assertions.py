@@ -1,0 +1,58 @@
+"""`--only` on a liveness claim does not pass over code that raises on the way to its goal."""
+
+from __future__ import annotations
+
+import accordant
+import pytest
+
+BELL = """protocol Ring
+network reliable
+request Press
+role Bell single never crashes:
+    pressed: bool
+    rung: bool
+    timer ring
+    on request Press:
+        pressed := true
+        arm ring if idle
+    on timeout ring when pressed:
+        assert {}
+        rung := true
+eventually rings: Bell.pressed leads to Bell.rung
+possible may_ring: Bell.rung
+"""
+
+
+def verified(tmp_path, asserted, claim="rings"):
+    spec = tmp_path / "bell.accord"
+    spec.write_text(BELL.format(asserted), "utf-8")
+    return accordant.verify(spec, only=[claim], cache=False, jobs=1)
+
+
+def notes(result):
+    return [one for one in result.data["findings"] if one["kind"] == "assumed_assertion"]
+
+
+@pytest.mark.ci_cases("rings")
+@pytest.mark.parametrize("claim", ["rings", "may_ring"])
+def test_a_failing_assertion_fails_the_run(tmp_path, claim):
+    result = verified(tmp_path, "rung", claim)
+    (assertion,) = result.data["properties"]
+    assert (assertion["status"], result.exit_code) == ("refuted", 1)
+
+
+@pytest.mark.slow
+def test_an_assertion_that_needs_no_invariant_is_not_mentioned(tmp_path):
+    result = verified(tmp_path, "pressed")
+    assert (result.exit_code, result.data["properties"], notes(result)) == (0, [], [])
+
+
+@pytest.mark.slow
+def test_an_assertion_that_needs_an_invariant_gets_a_note(tmp_path):
+    spec = tmp_path / "bell.accord"
+    text = BELL.format("pressed").replace("ring when pressed:", "ring when pressed or rung:")
+    spec.write_text(text, "utf-8")
+    result = accordant.verify(spec, only=["rings"], cache=False, jobs=1)
+    (note,) = notes(result)
+    assert result.exit_code == 0
+    assert note["message"] in result.text
