@@ -10,6 +10,8 @@ import pytest
 from accordant.describe.proofs.liveness_proof import proof_text
 from accordant.errors import InternalError
 from accordant.inference.liveness.usual.oracle import Oracle
+from accordant.inference.liveness.usual.queue import Queue
+from accordant.inference.liveness.usual.tables import Tables
 from accordant.model.added_steps import FoundStep
 from accordant.model.claims import assertions_of
 from accordant.model.liveness.found_steps import with_found_steps
@@ -112,6 +114,16 @@ def test_a_stuck_queue_gets_an_outline_that_compiles(name, tmp_path, without_mod
     assert "append this outline to the claim" in result.text
     (finished,) = model_of(STUCK[name] + claim["outline"]).eventualities
     assert "never" in {step.kind for step in finished.proof}
+
+
+@pytest.mark.parametrize(("key", "is_time"), [("priority", False), ("now + 5", True)])
+def test_only_a_key_that_comes_from_the_clock_is_taken_for_a_time(key, is_time):
+    text = edited(ROWS, "due: int)", "due: int, rank: int)")
+    text = edited(text, "Row(Open, 0, now)", f"Row(Open, 0, now, {key})")
+    text = edited(text, "    jobs: map", "    priority: int\n    jobs: map")
+    model = model_of(edited(text, "by jobs[job].due", "by jobs[job].rank"))
+    queue = Queue(model, Tables(model), model.eventualities[0].variables[0])
+    assert len(queue.deadlines) == (2 if is_time else 1)
 
 
 @pytest.mark.ci

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence, Set
 from itertools import product
 from typing import NamedTuple
 
@@ -140,12 +140,15 @@ class Queue:
     def _read_operations(self) -> None:
         comparisons: list[AtMost] = []
         steps: dict[Term, bool] = {}
+        written: list[tuple[Symbol, Term]] = []
         requests = {site.runs for site in self._model.calls}
         for original in self._model.actions:
             if getattr(original.trigger, "request", None) not in requests:
                 continue
             action = self._tables.columns.action(original)
             values = self._parameters(action)
+            numbers = (one for one in action.updates if one.symbol.result == INT)
+            written += ((one.symbol, instantiate(one.value, values)) for one in numbers)
             terms = (action.guard, *(update.value for update in action.updates))
             whole = (*terms, *(content.formula for content in action.contents))
             for part in dict.fromkeys(part for term in whole for part in subterms(term)):
@@ -161,7 +164,7 @@ class Queue:
         for comparison in comparisons:
             if isinstance(own := self._of_an_item(comparison), AtMost):
                 self._read_comparison(own, steps)
-        self._read_times_in_orders()
+        self._read_times_in_orders(written)
         self.counts = [*dict.fromkeys(self.counts)]
         self.deadlines = [*dict.fromkeys(self.deadlines)]
         self.timed = [*dict.fromkeys(self.timed)]
@@ -251,11 +254,14 @@ class Queue:
                     bound = arithmetic("+" if steps[term] else "-", bound, Number(1))
                 self.counts.append(Count(term, bound, steps[term]))
 
-    def _read_times_in_orders(self) -> None:
-        """Note that a key of an order may be a time: no later item gets ahead once it is past."""
+    def _read_times_in_orders(self, written: Sequence[tuple[Symbol, Term]]) -> None:
+        """Note the keys of orders that are times: no later item gets ahead once one is past."""
         clocks = self._model.clocks
         read = {part for order in self.orders for part in subterms(order.ahead)}
-        for cell in (cell for cell in self.cells if cell in read and cell.sort == INT):
+        times = set[Symbol]()
+        for _ in self.cells:  # one may be a copy of another
+            times |= {symbol for symbol, value in written if _is_time(value, times)}
+        for cell in (cell for cell in self.cells if cell in read and cell.symbol in times):
             service = cell.arguments[0]
             if clocks is not None and clocks.clock_of(service.sort) is not None:
                 self.deadlines.append(AtMost(clocks.reading(service), cell))
@@ -267,6 +273,19 @@ def keyed_variables(model: Model, claim: Eventuality, formula: Term) -> list[Var
     reads = (p for p in subterms(formula) if isinstance(p, Apply) and p.symbol in services)
     keys = {key for read in reads for key in read.arguments[1:]}
     return [variable for variable in claim.variables if variable in keys]
+
+
+def _is_time(value: Term, times: Set[Symbol]) -> bool:
+    """Whether an integer may be computed from a clock's reading, or from one of some `times`."""
+    match value:
+        case Ite(then=then, otherwise=otherwise):
+            return _is_time(then, times) or _is_time(otherwise, times)
+        case Arithmetic(left=left, right=right):
+            return rounded(value) is not None or _is_time(left, times) or _is_time(right, times)
+        case Apply(symbol=symbol):
+            return symbol in times
+        case _:
+            return False
 
 
 def _disjuncts(formula: Term) -> Iterator[Term]:
