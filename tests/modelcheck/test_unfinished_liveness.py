@@ -113,6 +113,7 @@ def test_a_check_that_had_little_time_is_advised_the_default_limits(tmp_path, mo
     late_with(monkeypatch, 1)
     _, found = verified(tmp_path, ECHO + EVENTUALLY, "--search", "5")
     assert found["next"].endswith("echo.accord --only live")
+    assert "--" not in found["reason"]
 
 
 @pytest.mark.parametrize("claim", [EVENTUALLY, POSSIBLE], ids=["eventually", "possible"])

@@ -79,7 +79,8 @@ from accordant.verdict import (
 )
 
 _ALL_RECOVER = Omission(
-    "it holds in instances if all nodes recover; leave out `without recover`, or end the claim with a `proof:`",
+    "it holds in instances if all nodes recover; leave out `without recover`, "
+    "or end the claim with a `proof:`",
     cause=Cause.UNSUPPORTED,
 )
 

@@ -468,10 +468,9 @@ class Survey:
         """Return the verdict after time has run out."""
         if self._first is not None and isinstance(found := self._first[1], Explored):
             self.explored[self._first[0]] = found
-        ended = self._smaller(self._current)
-        reason = f"{LATE} {self._stage}" if ended else f"{LATE} {self._stage}{RAISE_LIMITS}"
+        smaller = self._smaller(self._current) or self._with_least_budget()
+        reason = f"{LATE} {self._stage}" if smaller else f"{LATE} {self._stage}{RAISE_LIMITS}"
         options = (*self._given(), *MORE_TIME)
-        smaller = ended or self._with_least_budget()
         return Unknown(
             reason, options, out_of_time=True, held=self.held(), smaller=smaller, cause=Cause.TIME
         )

@@ -26,7 +26,7 @@ def cut_short(verdict: _Verdict, name: str, why: str) -> _Verdict | Unknown:
     stopped = replace(with_usual_limits(verdict, name), smaller=())
     if time_left() <= 0:
         return stopped
-    reason = verdict.reason.replace(LATE, why, 1).removesuffix(RAISE_LIMITS)
+    reason = stopped.reason.replace(LATE, why, 1).removesuffix(RAISE_LIMITS)
     return replace(stopped, reason=reason, cause=Cause.STOPPED_EARLY)
 
 
@@ -34,4 +34,5 @@ def with_usual_limits(late: Unknown, name: str) -> Unknown:
     """Return a verdict that advises checking the claim alone, in place of raising the limits."""
     if late.options[-len(MORE_TIME) :] != MORE_TIME:
         return late
-    return replace(late, options=("--only", name, *late.options[: -len(MORE_TIME)]))
+    options = "--only", name, *late.options[: -len(MORE_TIME)]
+    return replace(late, reason=late.reason.removesuffix(RAISE_LIMITS), options=options)
