@@ -30,14 +30,20 @@ def pick(code: Expressions, node: tree.Pick) -> checked.Statement | None:
             if isinstance(type_, RoleType | EnumType):
                 return _from_set(code, node)
             code.pattern(node.pattern, type_)
-            _refuse(
-                code,
-                f"code can't pick an arbitrary value of {type_}",
-                node.domain.span,
-                "pick from a set that the node has, or take the value from a message or request",
-            )
+            message = f"code can't pick an arbitrary value of {type_}"
+            _refuse(code, message, node.domain.span, _instead(node, name.text))
             return None
     return _from_set(code, node)
+
+
+def _instead(node: tree.Pick, type_name: str) -> str:
+    if type_name != "bool":
+        return "pick from a set that the node has, or take the value from a message or request"
+    name = node.pattern.span.text
+    return (
+        f"if either value will do, write `pick {name} in {{false, true}}`; for an outcome that the "
+        f"application decides, declare `ask outcome(): bool` and write `let {name} = ask outcome()`"
+    )
 
 
 def _from_set(code: Expressions, node: tree.Pick) -> checked.Statement:
