@@ -1,5 +1,6 @@
 """Refuting `eventually` with concrete times: what is found, and what must not be confirmed."""
 
+import re
 from pathlib import Path
 
 import accordant
@@ -86,6 +87,9 @@ def test_the_report_shows_the_row_of_the_stuck_job():
     assert f"{job} is stuck with Db.jobs[{job}]" in result.junit()
     assert f"{job} is stuck with Db.jobs" in result.sarif()  # which escapes brackets
     assert claim["lasso"]["excerpt"]
+    assert f"chooses {job}" in result.text
+    assert "→ none, chooses" not in result.text
+    assert not re.search(r"\d\.\d{3}", result.text)
 
 
 def test_nested_writes_to_a_record_do_not_try_all_integers():

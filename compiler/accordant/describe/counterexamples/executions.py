@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TypeAlias, assert_never, cast
+from typing import Final, TypeAlias, assert_never, cast
 
 from msgspec import to_builtins
 
@@ -52,6 +52,9 @@ from accordant.report.text.sequence_diagram import Event, diagram, lasso_marks
 from accordant.verdict import Counterexample, Endless, Reachable, Step, Trace
 
 Data: TypeAlias = "bool | int | str | list[Data] | dict[str, Data] | None"
+
+_BY_KEY: Final = ("min", "max")
+"""The compiler's names for the element that `first`, `min` or `max` chooses among equal keys."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -281,6 +284,8 @@ def describe_step(painter: Painter, step: Step, before: Structure | None = None)
         if choice.kind == "ask" and (ends := dict(painter.model.settings).get(choice.name)):
             given = cast("int", step.arguments[choice.variables[0]])
             choices.append(f"setting {choice.name} = {max(ends[0], min(given, ends[1]))}")
+        elif choice.kind == "pick" and unnumbered(choice.name) in _BY_KEY:
+            choices.append(f"chooses {chosen}")
         elif choice.name not in painter.model.draws:
             choices.append(f"{choice.kind} {_name_of(choice, action)} = {chosen}")
         elif before is None or _is_drawn(painter.model, step, before, choice.variables[0]):

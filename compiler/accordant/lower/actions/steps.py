@@ -215,7 +215,8 @@ class StepScope(Scope):
             self.contents.append(Content(found.variables, found.formula))
         else:
             name = found.variables[0].name
-            self.choices.append(Choice("pick", name, found.variables, found.among, path=self._path))
+            path = conjunction((self._path, found.inhabited))
+            self.choices.append(Choice("pick", name, found.variables, found.among, path=path))
         if commits(expression):
             what = f"non-empty set for {expression.kind}"
             self.need("choice of first" if is_first(expression.span) else what, found.defined)

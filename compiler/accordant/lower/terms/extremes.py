@@ -35,13 +35,14 @@ from accordant.typecheck.tree import checked
 class Extreme:
     """`formula` holds of `variables`, the columns of `value`; `defined` is to be proved.
 
-    `among`: the list that it is an element of, if any.
+    `inhabited`: that the set has an element. `among`: the list that it is an element of, if any.
     """
 
     variables: tuple[Var, ...]
     value: SymbolicValue
     formula: Term
     defined: Term
+    inhabited: Term
     among: Term | None = None
 
 
@@ -70,7 +71,7 @@ def extreme(scope: Scope, node: checked.Best) -> Extreme:
     empty = (negation(inhabited), TRUE if default is None else all_equal(best, default))
     formula = disjunction((conjunction((set_.contains(best), unbeaten)), conjunction(empty)))
     defined = inhabited if node.default is None else TRUE
-    return Extreme(best, scope.unpack(set_.shape, best), formula, defined, set_.list)
+    return Extreme(best, scope.unpack(set_.shape, best), formula, defined, inhabited, set_.list)
 
 
 def _zero(scope: Scope, variable: Var) -> Term:

@@ -24,6 +24,7 @@ from accordant.finite.steps.effects import Query
 from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.unbounded import needed_sorts, with_further_value
+from accordant.model.clocks import NANOSECONDS
 from accordant.model.system import Action, Crashed, Recovered, Ticked
 from accordant.model.term import BOOL, Sort, Symbol, Var, conjunction, negation, symbols_of
 from accordant.modelcheck.liveness.concrete.events import Event, Events, Handler, Timer, Unsuited
@@ -297,7 +298,9 @@ class Run:
         clocks = self.events.clocks
         action = self.events.tick
         assert isinstance(action.trigger, Ticked)
-        amount = -((self._exact_time() - reading * clocks.units) // clocks.rates[0])
+        # Whole milliseconds are easier to read. A slow clock gains at most one in each.
+        gain = clocks.rates[0] * NANOSECONDS
+        amount = -((self._exact_time() - reading * clocks.units) // gain) * NANOSECONDS
         if amount <= 0:
             return
         arguments: dict[Var, Value] = {action.node: self.state.carriers[action.node.sort][0]}

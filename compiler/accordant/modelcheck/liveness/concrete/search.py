@@ -57,7 +57,8 @@ _AIMED: Final = 0.6
 That leaves work half done, whereas a fault in a round that has done nothing only delays it.
 """
 
-_FAILING, _FAILING_IF_AIMED = 0.2, 0.8
+_FAILING: Final = 0.2
+_FAILING_IF_AIMED: Final = 0.8
 """The probability that a step of a call is among those that keep failing in a walk."""
 
 _DISTINCT: Final = 0.75
@@ -296,12 +297,10 @@ class ConcreteSearch:
         row: list[Value] = []
         for sort in event.sorts:
             values = carrier(run.state, sort)
-            place = rng.randrange(size_of(values))
-            others = [one for own, one in zip(event.sorts, row, strict=False) if own == sort]
-            for _ in others if is_distinct and isinstance(values[place], str) else ():
-                if values[place] in others:
-                    place = (place + 1) % size_of(values)
-            row.append(values[place])
+            value = values[rng.randrange(size_of(values))]
+            if is_distinct and isinstance(value, str) and value in row:
+                value = rng.choice([one for one in values if one not in row] or [value])
+            row.append(value)
         return Happen(event, tuple(row), rng.randrange(12))
 
     def _replayed(self, walk: _Walk) -> Run:
