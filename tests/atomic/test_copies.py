@@ -57,6 +57,23 @@ def test_a_dump_of_the_decisions_rolls_nothing_back(bank, servers, is_recorded, 
     assert bank.moved() == (2, 2)
 
 
+@pytest.mark.ci
+def test_a_pooler_that_is_pointed_to_a_copy_stops_a_running_sweeper(bank, servers):
+    transfer(bank)
+    copy = dumped(bank.decisions, servers["east"])
+    with (
+        PgBouncer(servers["east"]) as pooler,
+        replace(bank, decisions=pooler.url(bank.decisions)).databases() as sweeper,
+    ):
+        sweeper.sweep()
+        leave_half_committed(bank)
+        pooler.redirect(bank.decisions, copy)
+        with pytest.raises(UsageError, match="is a copy"):
+            sweeper.sweep()
+    assert sweep(bank) == 0
+    assert bank.moved() == (2, 2)
+
+
 @pytest.mark.slow
 def test_a_clone_is_refused_beside_originals_and_then_detached(own, capsys):
     server, bank = own

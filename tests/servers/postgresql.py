@@ -222,6 +222,21 @@ class PgBouncer:
         """Return the URL that leads through the pooler, given one of the server."""
         return direct.replace(f":{self.server.port}/", f":{self.port}/")
 
+    def redirect(self, direct, other):
+        """Lead the clients of one database of the server to another, without disconnecting them."""
+        name = direct.rpartition("/")[2]
+        target = other.rpartition("/")[2]
+        entry = f"[databases]\n{name} = host=127.0.0.1 port={self.server.port} dbname={target}"
+        file = self.directory / "pgbouncer.ini"
+        file.write_text(file.read_text().replace("[databases]", entry))
+        self._process.send_signal(signal.SIGHUP)
+
+        def has_arrived():
+            with psycopg.connect(self.url(direct)) as client:
+                return client.execute("SELECT current_database()").fetchall() == [(target,)]
+
+        wait_until(has_arrived)
+
     def start(self):
         """Start the pooler, and wait until it accepts connections."""
         log = self.directory / "log"

@@ -99,6 +99,23 @@ def test_an_unclear_origin_warns_clients_and_stops_destructive_commands(unclear,
     assert "unclear" not in caplog.text
 
 
+def test_a_refused_restore_on_an_unclear_copy_pauses_no_original_group(unclear, calls):
+    calls.instead["set_pause"] = die
+    with Store(COPY) as store, pytest.raises(DataLoss, match="may be a copy"):
+        store.restore("monday.jsonl", accept_loss=True)
+
+
+def test_a_group_that_has_moved_since_the_copy_is_not_detached(monkeypatch):
+    shutil.copy("b.db", "successor.db")
+    os.remove("b.db")
+    with Store(ORIGINAL) as store:
+        store.set_url("b", "sqlite:///successor.db")
+    monkeypatch.setattr(socket, "gethostname", lambda: "elsewhere")
+    os.rename("one", "hidden")
+    with Store(COPY) as copy, pytest.raises(UsageError, match=r"group b at .* is an original"):
+        copy.detach({"b": "sqlite:///successor.db"}, accept_unclear=True)
+
+
 def test_set_url_on_an_unclear_copy_tells_no_original_group(unclear):
     with Store(COPY) as store, pytest.raises(DataLoss, match="may be a copy"):
         store.set_url("a", f"sqlite:///{next(Path('two').glob('*a.db'))}")

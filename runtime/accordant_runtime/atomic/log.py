@@ -147,6 +147,10 @@ class Log:
                 f"drop the old one, or run `{spelled('commit confirm')}`"
             ) from None
 
+    def recheck(self) -> None:
+        """Raise `UsageError` if a pooler has come to lead to a copy."""
+        self._pool.recheck()
+
     def member(self) -> Member:
         """Return where the log is now."""
         return self._pool.use(self._member)

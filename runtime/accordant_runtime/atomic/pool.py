@@ -75,6 +75,11 @@ class Pool:
         """Have a connection ready."""
         self.run()
 
+    def recheck(self) -> None:
+        """Examine a pooled connection again, since it can come to lead to another server."""
+        if self.may_be_pooled:
+            self.use(self._check)
+
     def use(self, work: Callable[[Server], _T]) -> _T:
         """Lend a connection. After an error it is dropped, so it never reconnects unchecked."""
         turn = self._turns.setdefault(os.getpid(), threading.RLock())

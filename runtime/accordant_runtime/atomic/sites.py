@@ -148,6 +148,10 @@ class Site:
         """Find out again where the URL leads, since the server may have restarted."""
         self._pool.use(self._check)
 
+    def recheck(self) -> None:
+        """Raise `UsageError` if a pooler has come to lead to a copy."""
+        self._pool.recheck()
+
     def refresh(self) -> None:
         """Notice a restart behind a pooler now, while the caller holds no server connection."""
         if self._pool.may_be_pooled and time.monotonic() > self._fresh_until:

@@ -71,6 +71,9 @@ class Sweeper:
         """Return the transactions that have a prepared branch."""
         # A branch that a failover brings back would need its decision.
         found = self._site.in_doubt(confirmed=self._is_purging)
+        # A copy of the site would lack branches, and a copy of the log their decisions.
+        self._site.recheck()
+        self._log.recheck()
         for tx, branch in found:
             if names.is_of_recorded_log(tx) and not self._log.is_recorded(afresh=True):
                 raise UsageError(

@@ -60,7 +60,8 @@ async def restore(
     """Make the store hold exactly the `wanted` contents."""
     session = lock.session
     run = await _Run.prepared(lock, progress)
-    if not approval.may_accept_loss:  # a refusal need not stop the writes
+    # A refusal need not stop the writes, and a copy must not stop those of its original.
+    if not approval.may_accept_loss or session.doubts():
         approval.check(await _plan(session, (await run.read(wanted)).original, wanted))
     async with lock.paused():
         found = await run.read(wanted)

@@ -41,7 +41,7 @@ def detachment(members: Sequence[Member]) -> Decision:
     assessment = assess(rest, survey)
     if mixture := assessment.copy_with_original() or _beside_twin(assessment):
         raise Refused(f"{mixture}. Give the URLs of only copies")
-    for member in assessment.having(Standing.ORIGINAL):
+    for member in _vouched_for(assessment):
         raise Refused(
             f"{member.title} at {member.sighting.address} is an original. Give the URLs of only "
             "copies"
@@ -113,6 +113,21 @@ def _detached(assessment: Assessment) -> list[Member]:
     # A system that was detached long ago is an original to its own copies.
     has_own_copy = any(one.view.record.system in systems for one in members if one not in detached)
     return [] if has_own_copy or len(systems) > 1 else detached
+
+
+def _vouched_for(assessment: Assessment) -> list[Member]:
+    """Return the members that some record has as originals, and that none shows to be copies.
+
+    A copy's record may be older than a failover, so its doubt does not count against that.
+    """
+    vouched = {
+        label
+        for findings in assessment.by_record
+        for label, finding in findings.items()
+        if finding.standing is Standing.ORIGINAL
+    }
+    vouched -= {one.label for one in assessment.having(Standing.COPY)}
+    return [one for one in assessment.members if one.label in vouched]
 
 
 def _beside_twin(assessment: Assessment) -> str | None:
