@@ -339,6 +339,7 @@ _MOVES = {
         "arguments commands folder layout lines"
     ),
     ("accordant.command", "accordant_common.command_line"): "streams",
+    ("accordant.testing.adapters", "accordant.testing.adapters"): "workload=plan",
     ("accordant.command.operating", "accordant_runtime.cluster.command"): (
         "certs members members_options"
     ),

@@ -1,0 +1,139 @@
+"""docs/stability.md agrees with the code, and nothing that was public has vanished.
+
+`stable/surface.json` records all that has ever been public. Refreshing the goldens only adds to it.
+`stable/modules.txt` has the internal modules that are kept, and never changes.
+"""
+
+import os
+import re
+from importlib import import_module
+from importlib.util import find_spec
+from pathlib import Path
+
+import pytest
+from accordant.command import main
+from accordant.document.common import SCHEMA_VERSION
+from accordant.document.status import EXIT_CODES
+from accordant.pytest_plugin import fixtures
+from accordant_common.former_paths import MOVED
+
+from docs.tooling.reference.api import PAGES
+from tests.api.surface import lacking, parsed, surface, written
+from tests.manual import ROOT, read
+from tests.packages import NAMES
+
+PAGE = "docs/stability.md"
+STABLE = Path(__file__).with_name("stable")
+CODE = re.compile(r"`([^`]+)`")
+LINK = re.compile(r"\]\(([^)]+)\)")
+
+FORMAT_CONSTANT = re.compile(
+    r"""(?mx)
+    ^ [A-Z_]* (?:FORMAT|VERSION|MAGIC) (?:_OF_\w+)? (?::\ Final)? \ =\ # the name
+      (?: b?"[a-z ]* (?:\\x0)? )? (\d+) "? $   # 3, "1", b"service 3" or b"accordant object \x02"
+    | "format":\ (\d+)
+    """
+)
+
+
+def rows(section):
+    """Return the cells of the table in a section of the page, without its header."""
+    lines = [line for line in read(f"{PAGE}#{section}").splitlines() if line.startswith("|")]
+    return [[cell.strip() for cell in line.strip("|").split("|")] for line in lines[2:]]
+
+
+def listed_names():
+    """Return the names that the page lists for each module, itself or by a link."""
+    found = {}
+    for first, names in rows("python-names"):
+        module = first.strip("`")
+        if link := LINK.search(names):
+            heading = rf"(?m)^## {re.escape(module)}\.(\w+)$"
+            found[module] = re.findall(heading, read(f"docs/{link[1]}"))
+        else:
+            found[module] = CODE.findall(names)
+    return found
+
+
+def kept_modules():
+    """Return each module of the frozen list, with the names that it exported."""
+    lines = (STABLE / "modules.txt").read_text("utf-8").splitlines()
+    return {module: names for module, *names in (x.split() for x in lines if x[0] != "#")}
+
+
+def test_a_listed_module_exports_exactly_the_listed_names():
+    listed = listed_names()
+    assert PAGES.keys() <= listed.keys()
+    for name, names in listed.items():
+        module = import_module(name)
+        assert [one for one in names if not hasattr(module, one)] == [], name
+        assert set(getattr(module, "__all__", names)) == set(names), name
+
+
+def test_the_fixtures_are_listed():
+    (sentence,) = re.findall(r"pytest fixtures .*", read(PAGE))
+    present = [name for name in vars(fixtures) if name.startswith("accordant")]
+    assert sorted(CODE.findall(sentence)) == sorted(present)
+
+
+def test_the_programs_are_listed():
+    projects = read("pyproject.toml") + read("runtime/pyproject.toml")
+    present = re.findall(r'(?m)^([\w-]+) = "[\w.]+:main"$', projects)
+    assert sorted(CODE.findall(read(f"{PAGE}#commands"))) == sorted(present)
+
+
+def test_the_exit_codes_are_listed():
+    others = main.INPUT_ERROR, main.INTERNAL, main.INTERRUPTED, main.PIPE_CLOSED
+    listed = re.findall(r"\d+", read(f"{PAGE}#exit-codes"))
+    assert list(map(int, listed)) == sorted({*EXIT_CODES.values(), *others})
+
+
+def test_the_version_of_the_schema_is_listed():
+    assert f"`schema_version` is {SCHEMA_VERSION}." in read(f"{PAGE}#json-fields")
+
+
+def test_each_stored_format_is_listed_with_its_newest_version():
+    newest = {}
+    for path in NAMES.values():
+        text = (ROOT / path).read_text("utf-8")
+        if any(word in text for word in ("FORMAT", "VERSION", "MAGIC", '"format"')):
+            for constant, key in FORMAT_CONSTANT.findall(text):
+                newest[path] = max(int(constant or key), newest.get(path, 0))
+    del newest[NAMES["accordant.document.common"]]  # the schema of reports
+    for name, version, places in rows("stored-formats"):
+        paths = [Path(link.removeprefix("../")) for link in LINK.findall(places)]
+        assert max(newest.pop(path) for path in paths) == int(version), name
+    assert newest == {}, f"list these formats in {PAGE}"
+
+
+def test_nothing_public_has_vanished_and_all_of_it_is_recorded():
+    path = STABLE / "surface.json"
+    present = surface(listed_names())
+    if os.environ.get("ACCORDANT_UPDATE_GOLDENS") == "1":
+        path.write_text(written(parsed(path.read_text("utf-8")), present), "utf-8")
+    recorded = parsed(path.read_text("utf-8"))
+    assert lacking(present, recorded) == [], "these are public, and must keep working"
+    assert lacking(recorded, present) == [], "to make these public, set ACCORDANT_UPDATE_GOLDENS=1"
+
+
+@pytest.mark.parametrize(
+    ("now", "lost"),
+    [
+        ({"command fmt": {"--dry-run", "--new"}}, ["command fmt: --check"]),
+        ({}, ["command fmt"]),
+    ],
+)
+def test_refreshing_the_record_does_not_hide_a_loss(now, lost):
+    refreshed = parsed(written({"command fmt": {"--check", "--dry-run"}}, now))
+    assert lacking(now, refreshed) == lost
+
+
+def test_every_kept_module_path_leads_to_a_module():
+    """`test_names.py` imports the former paths. Importing all the others would take seconds."""
+    unknown = [name for name in kept_modules() if MOVED.get(name, name) not in NAMES]
+    assert [name for name in unknown if find_spec(name) is None] == []
+
+
+def test_a_kept_module_keeps_its_exports():
+    for name, names in kept_modules().items():
+        assert [one for one in names if not hasattr(import_module(name), one)] == [], name
