@@ -10,8 +10,10 @@ import sys
 import time
 from collections.abc import Sequence
 from contextlib import closing
-from typing import Final, NoReturn
+from functools import partial
+from typing import Final, NoReturn, TypeAlias
 
+from accordant_common.command_line.failures import failure_fields
 from accordant_common.command_line.progress import progress
 from accordant_common.errors import without_passwords
 
@@ -26,6 +28,10 @@ from accordant_runtime.services.copies.decisions import Refused, require_accepta
 _UNAVAILABLE: Final = 1
 _BAD_INPUT: Final = 2
 _INTERRUPTED: Final = 130
+
+
+_Result: TypeAlias = dict[str, object]
+"""The fields for `--json`. A command fills them in as it goes, so they outlast a failure."""
 
 
 class _Parser(argparse.ArgumentParser):
@@ -72,7 +78,7 @@ def _compare_names(options: argparse.Namespace) -> bool:
     return all(identity in covered for identity in recorded.values())
 
 
-def _list(databases: Databases, options: argparse.Namespace) -> None:
+def _list(databases: Databases, options: argparse.Namespace, result: _Result) -> None:
     """List all that can be reached, since this is needed most while a server is down."""
     branches = []
     failures = []
@@ -83,10 +89,9 @@ def _list(databases: Databases, options: argparse.Namespace) -> None:
                 branches += databases.in_doubt(name)
             except Unavailable as error:
                 failures.append(str(error))
-    if options.json:
-        listed = [_fields(branch) for branch in branches]
-        print(json.dumps({"branches": listed, "complete": is_complete and not failures}, indent=2))
-    else:
+    result["branches"] = [_fields(branch) for branch in branches]
+    result["complete"] = is_complete and not failures
+    if not options.json:
         for branch in branches:
             since = f"{branch.since:%Y-%m-%d %H:%M:%S} UTC ({branch.age.total_seconds():.0f} s)"
             print(f"{branch.database}: {branch.id} is in doubt since {since}")
@@ -106,9 +111,8 @@ def _fields(branch: Branch) -> dict[str, object]:
     }
 
 
-def _sweep_once(databases: Databases, options: argparse.Namespace) -> None:
+def _sweep_once(databases: Databases, options: argparse.Namespace, result: _Result) -> None:
     finished: list[dict[str, object]] = []
-    is_complete = False
     with progress("sweeping; branches finished") as show:
 
         def report(branch: Branch, outcome: Outcome) -> None:
@@ -117,12 +121,9 @@ def _sweep_once(databases: Databases, options: argparse.Namespace) -> None:
 
         show(0)
         covers_all = _compare_names(options)
-        try:
-            databases.sweep(report=report)
-            is_complete = covers_all
-        finally:  # what has been finished stays so, whatever fails afterwards
-            if options.json:
-                print(json.dumps({"finished": finished, "complete": is_complete}, indent=2))
+        result.update(finished=finished, complete=False)
+        databases.sweep(report=report)
+        result["complete"] = covers_all
 
 
 def _keep_sweeping(databases: Databases, options: argparse.Namespace) -> None:
@@ -144,35 +145,38 @@ def _keep_sweeping(databases: Databases, options: argparse.Namespace) -> None:
             time.sleep(3600)
 
 
-def _sweep(databases: Databases, options: argparse.Namespace) -> None:
+def _sweep(databases: Databases, options: argparse.Namespace, result: _Result) -> None:
     require_acceptance(databases.doubts(), "sweep", is_accepted=options.accept_unclear)
     if options.every is None:
-        _sweep_once(databases, options)
+        _sweep_once(databases, options, result)
     else:
         _keep_sweeping(databases, options)
 
 
-def _detach(options: argparse.Namespace) -> None:
-    def accept(doubts: Sequence[str]) -> None:
-        require_acceptance(doubts, "detach", is_accepted=options.accept_unclear)
+def _asking(options: argparse.Namespace) -> copies.Accept:
+    return partial(require_acceptance, action=options.command, is_accepted=options.accept_unclear)
 
+
+def _detach(options: argparse.Namespace, result: _Result) -> None:
     urls = _urls(options.databases)
-    detached = list(urls) if copies.detach(urls, options.decisions, accept) else []
-    if options.json:
-        print(json.dumps({"detached": detached}))
-    else:
+    detached = list(urls) if copies.detach(urls, options.decisions, _asking(options)) else []
+    result["detached"] = detached
+    if not options.json:
         print(f"detached {', '.join(detached)}" if detached else "already detached")
 
 
-def _confirm(options: argparse.Namespace) -> None:
+def _confirm(options: argparse.Namespace, result: _Result) -> None:
     urls = _urls(options.databases)
-    copies.confirm(urls, options.decisions)
-    print(json.dumps({"confirmed": list(urls)}) if options.json else f"confirmed {', '.join(urls)}")
+    copies.confirm(urls, options.decisions, _asking(options))
+    result["confirmed"] = list(urls)
+    if not options.json:
+        print(f"confirmed {', '.join(urls)}")
 
 
 def run(options: argparse.Namespace) -> int:
     """Run a parsed command line, and return its exit code."""
     logging.basicConfig(level=logging.INFO, format="%(message)s")
+    result: _Result = {}
     try:
         with Databases(
             _urls(options.databases),
@@ -182,21 +186,27 @@ def run(options: argparse.Namespace) -> int:
             create=False,
         ) as databases:
             if options.command == "in-doubt":
-                _list(databases, options)
+                _list(databases, options, result)
             elif options.command == "sweep":
-                _sweep(databases, options)
+                _sweep(databases, options, result)
             elif options.command == "detach":
-                _detach(options)
+                _detach(options, result)
             else:
-                _confirm(options)
+                _confirm(options, result)
     except (UsageError, Refused) as error:
         print(error, file=sys.stderr)
+        result |= failure_fields("UsageError", error)
         return _BAD_INPUT
     except Unavailable as error:
         print(error, file=sys.stderr)
+        result |= failure_fields("Unavailable", error)
         return _UNAVAILABLE
     except KeyboardInterrupt:
         return _INTERRUPTED
+    finally:
+        if options.json and result:
+            is_stream = getattr(options, "every", None) is not None
+            print(json.dumps(result, indent=None if is_stream else 2))
     return 0
 
 

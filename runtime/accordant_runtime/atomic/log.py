@@ -78,6 +78,9 @@ _BATCH_END: Final = f"""SELECT began + 1 FROM {_DECISIONS}
 _RECORD: Final = f"SELECT branches[1] FROM {_DECISIONS} WHERE began = -1 AND id = '{KEY}'"
 _STORE_RECORD: Final = f"""INSERT INTO {_DECISIONS} VALUES (-1, '{KEY}', false, ARRAY[$1::text])
     ON CONFLICT (began, id) DO UPDATE SET branches = excluded.branches"""
+_REBIND: Final = f"UPDATE {_SITES} SET identity = $2 WHERE name = $1"
+_UNUSED: Final = f"""SELECT 1 FROM {_HORIZON} WHERE horizon <= $1::bigint
+    AND NOT EXISTS (SELECT FROM {_DECISIONS} WHERE began >= $1::bigint)"""
 _AT_ONCE: Final = "SET LOCAL synchronous_commit = local"
 
 
@@ -133,7 +136,10 @@ class Log:
     # --- copies ---
 
     def admit(self, member: Member) -> None:
-        """Refuse a connection that would mix copies with originals. Raises `Unusable`."""
+        """Refuse a connection that would mix copies with originals.
+
+        Raises `UsageError` for that, and `Unusable` if it is not the pinned one.
+        """
         incarnation = member.sighting.incarnation
         if self._pinned.get(member.label, incarnation) != incarnation:
             raise Unusable("it has moved or restarted; repeat the command")
@@ -141,11 +147,7 @@ class Log:
             if self._compares:
                 self.partners.admit(member)
         except Mixed as error:
-            raise Unusable(
-                f"{error}. Give the URLs of only the originals, or of only their copies; "
-                f"`{spelled('commit detach')}` makes copies independent. If a database has moved, "
-                f"drop the old one, or run `{spelled('commit confirm')}`"
-            ) from None
+            raise UsageError(f"{error}. {_advice()}") from None
 
     def recheck(self) -> None:
         """Raise `UsageError` if a pooler has come to lead to a copy."""
@@ -170,35 +172,37 @@ class Log:
             bound = {DECISIONS, *self.identities()}
             entries = {label: entry for label, entry in news.entries.items() if label in bound}
             # Whoever overwrites another's news has seen the same places.
-            [rows] = self._pool.read((_RECORD, ()))
-            record = parse_record(rows[0][0] if rows else None)
-            record = record.updated(Record(entries, news.system))
+            record = self._record().updated(Record(entries, news.system))
             self._pool.read((_AT_ONCE, ()), (_STORE_RECORD, [record.text]))
             self.partners.has_stored(DECISIONS, record)
             self._is_recorded = True
 
-    def store(self, record: Record) -> None:
-        """Replace the record."""
-        self._pool.transact((_STORE_RECORD, [record.text]))
+    def store(self, record: Record, identities: Mapping[str, str]) -> None:
+        """Replace the record, and let names stand for the databases with these identities."""
+        self._pool.transact(*_storing(record, identities))
+
+    def is_unused_since(self, time: int) -> bool:
+        """Whether it is certain that no transaction that began after a time has been decided."""
+        [rows] = self._pool.read((_UNUSED, [str(time)]))
+        return bool(rows)
 
     def pin(self, incarnations: Mapping[str, str]) -> None:
         """Refuse any later connection that does not lead to these incarnations, by label."""
         self._pinned = incarnations
 
-    def rebind(self, identities: Mapping[str, str]) -> None:
-        """Let names stand for other databases."""
-        update = f"UPDATE {_SITES} SET identity = $2 WHERE name = $1"
-        self._pool.transact(*((update, [name, one]) for name, one in identities.items()))
-
-    def renew(self, record: Record) -> None:
-        """Take a new instance, together with a record. The log can no longer be used."""
+    def renew(self, record: Record, identities: Mapping[str, str]) -> None:
+        """Take a new instance, together with what `store` does. The log can no longer be used."""
         instance = _new_instance()
         own = record.entries[DECISIONS].original
         assert own is not None
         entry = Entry(msgspec.structs.replace(own, instance=instance))
-        record = Record({**record.entries, DECISIONS: entry}, record.system)
+        record = msgspec.structs.replace(record, entries={**record.entries, DECISIONS: entry})
         update: Statement = (f"UPDATE {_HORIZON} SET instance = $1", [instance])
-        self._pool.transact(update, (_STORE_RECORD, [record.text]))
+        self._pool.transact(update, *_storing(record, identities))
+
+    def _record(self) -> Record:
+        [rows] = self._pool.read((_RECORD, ()))
+        return parse_record(rows[0][0] if rows else None)
 
     def _member(self, server: Server) -> Member:
         return Member(DECISIONS, _TITLE, self._source, self._source.look_through(server), True)
@@ -249,12 +253,16 @@ class Log:
             return True
         called = " or ".join(f"`{name}`" for name in known)
         if site in recorded:
-            which = f", which is recorded as {called}" if known else ""
-            raise UsageError(
-                f"the URL of `{site}` leads to another database than before{which}; correct it. If "
-                "you have moved that database while nothing was in doubt, run this beside the "
-                f"decisions: UPDATE {_TABLES[2]} SET identity = '{identity}' WHERE name = '{site}'"
-            )
+            head = f"the URL of `{site}` leads to another database than before"
+            if known:
+                raise UsageError(f"{head}, which is recorded as {called}; correct it")
+            origin = self._record().origin
+            if origin is not None and identity in origin.instances:
+                raise UsageError(
+                    f"{_TITLE} has been detached, and not together with the database that is given "
+                    f"as `{site}`; give the URL of its copy"
+                )
+            raise UsageError(f"{head}, perhaps a copy. {_advice()}")
         if known and not any(name in given for name in known):
             raise UsageError(
                 f"the database given as `{site}` is recorded as {called}; use the name that the "
@@ -294,8 +302,27 @@ def _read_record(run: Run) -> tuple[str, Record]:
     return instances[0][0] if instances else "", parse_record(records[0][0] if records else None)
 
 
+def _storing(record: Record, identities: Mapping[str, str]) -> list[Statement]:
+    rebinding: list[Statement] = [(_REBIND, [name, one]) for name, one in identities.items()]
+    return [*rebinding, (_STORE_RECORD, [record.text])]
+
+
+def _advice() -> str:
+    return (
+        "Give the URLs of only the originals, or of only their copies, also for the decisions; "
+        f"`{spelled('commit detach')}` makes copies independent. If an original has moved while "
+        f"nothing was in doubt, run `{spelled('commit confirm')}`"
+    )
+
+
 def _warn(doubt: str) -> None:
-    _logger.warning("%s. If it is the original, run `%s`", doubt, spelled("commit confirm"))
+    _logger.warning(
+        "%s. If it is a copy, it must not be used with originals; run `%s` on copies of all the "
+        "databases. If it is the original, run `%s`",
+        doubt,
+        spelled("commit detach"),
+        spelled("commit confirm"),
+    )
 
 
 def _new_instance() -> str:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from argparse import ArgumentParser
+from argparse import SUPPRESS, ArgumentParser
+from typing import Final
 
 from accordant_runtime.atomic.defaults import GRACE, RETENTION
 from accordant_runtime.services.copies.options import CONFIRM, DETACH, add_flag
+
+_JSON: Final = "print the result as JSON"
 
 
 def add_options(parser: ArgumentParser) -> None:
@@ -15,6 +18,7 @@ def add_options(parser: ArgumentParser) -> None:
         "1: a database is unavailable; 2: invalid input."
     )
     parser.set_defaults(grace=GRACE, retention=RETENTION)
+    parser.add_argument("--json", action="store_true", help=_JSON)
     commands = parser.add_subparsers(required=True, metavar="COMMAND", dest="command")
 
     def add(name: str, summary: str) -> ArgumentParser:
@@ -26,7 +30,7 @@ def add_options(parser: ArgumentParser) -> None:
         command.add_argument(
             "--decisions", required=True, metavar="URL", help="the database of the decisions"
         )
-        command.add_argument("--json", action="store_true", help="print the result as JSON")
+        command.add_argument("--json", action="store_true", default=SUPPRESS, help=_JSON)
         return command
 
     add("in-doubt", "list the prepared branches, and since when")
@@ -39,4 +43,4 @@ def add_options(parser: ArgumentParser) -> None:
         sweep.add_argument(option, type=float, default=default, metavar="SECONDS", help=summary)
     add_flag(sweep)
     add_flag(add("detach", DETACH))
-    add("confirm", CONFIRM)
+    add_flag(add("confirm", CONFIRM))

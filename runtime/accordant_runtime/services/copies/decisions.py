@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from uuid import uuid4
 
 from accordant_common.errors import AccordantError
@@ -35,7 +35,10 @@ def detachment(members: Sequence[Member]) -> Decision:
     Each record is complete, so any one of them shows what an interrupted run was doing.
     """
     survey = Survey(members, (), {})
-    detached = _detached(assess(members, survey))
+    whole = assess(members, survey)
+    if mixture := whole.former_original():
+        raise Refused(f"{mixture}. Give the URLs of only copies")
+    detached = _detached(whole)
     system = detached[0].view.record.system if detached else uuid4().hex
     rest = [one for one in members if not detached or (one.keeps_record and one not in detached)]
     assessment = assess(rest, survey)
@@ -56,17 +59,36 @@ def detachment(members: Sequence[Member]) -> Decision:
 
 
 def confirmation(members: Sequence[Member]) -> Decision:
-    """Return the records that make members the originals. Raises `Refused`."""
+    """Return the records that make members the originals. Raises `Refused`.
+
+    Unless the original has made way for it, there is a doubt about a member that `is_created`, and
+    about one that may have succeeded a former original.
+    """
     assessment = assess(members, Survey(members, (), {}))
     if mixture := assessment.other_system():
         raise Refused(mixture)
     for member in assessment.having(Standing.COPY):
         if (twin := assessment.findings[member.label].twin) is not None:
+            named = f"{member.title} at {member.sighting.address}"
+            head = assessment.stranger(member) or f"{named} is a copy of the one at {twin.address}"
             raise Refused(
-                f"{member.title} at {member.sighting.address} is a copy of the one at "
-                f"{twin.address}, which takes writes. Drop that, or make it read-only"
+                f"{head}, which takes writes. If nothing uses {twin.address} any more, make it "
+                "read-only"
             )
-    return _with_originals(members, members)
+    origins = [one.view.record.origin for one in members]
+    left = {instance for origin in origins if origin for instance in origin.instances}
+    doubts = []
+    for member in members:
+        if assessment.findings[member.label].standing.is_original:
+            continue
+        if member.is_created:
+            doubts.append(assessment.doubt(member))
+        elif member.sighting.instance in left:
+            doubts.append(
+                f"{member.title} at {member.sighting.address} may belong to the system from which "
+                "this one was detached"
+            )
+    return replace(_with_originals(members, members), doubts=doubts)
 
 
 def move(members: Sequence[Member], label: str) -> Decision:

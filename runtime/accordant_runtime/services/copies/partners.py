@@ -28,11 +28,15 @@ class Mixed(AccordantError):
 
 @dataclass(frozen=True, slots=True)
 class Assessment:
-    """The `findings` by label, and those that each single record gives."""
+    """The `findings` by label, and those that each single record gives.
+
+    `separated` has each detached member with any of its former originals that keep no record.
+    """
 
     members: Sequence[Member]
     findings: Mapping[str, Finding]
     by_record: Sequence[Mapping[str, Finding]]
+    separated: Sequence[tuple[Member, Member]]
 
     def having(self, *standings: Standing) -> list[Member]:
         """Return the members that have one of some standings."""
@@ -40,10 +44,26 @@ class Assessment:
 
     def other_system(self) -> str | None:
         """Name two members that `detach` has separated, if there are any."""
+        if mixture := self.former_original():
+            return mixture
         recorded = [one for one in self.members if one.view.record.entries]
         for one, other in product(recorded, recorded):
             if one.view.record.system and one.view.record.system != other.view.record.system:
                 return f"{one.title} has been detached, and not together with {other.title}"
+        return None
+
+    def former_original(self) -> str | None:
+        """Name the first pair that is `separated`, if there is one."""
+        return next((_detached_without(*pair) for pair in self.separated), None)
+
+    def stranger(self, copy: Member) -> str | None:
+        """Describe a member that seems to be a copy, but may be a former original's successor."""
+        for holder in self.members:
+            is_detached = holder.view.record.system != ""
+            is_original = self.findings[holder.label].standing.is_original
+            if is_detached and is_original and not copy.keeps_record:
+                address = self.findings[copy.label].address
+                return f"{_detached_without(holder, copy)}, but with the one at {address}"
         return None
 
     def copy_with_original(self) -> str | None:
@@ -52,6 +72,8 @@ class Assessment:
         for findings in (self.findings, *self.by_record):
             members = [one for one in self.members if one.label in findings]
             for copy in (one for one in members if findings[one.label].standing is Standing.COPY):
+                if mixture := self.stranger(copy):
+                    return mixture
                 finding = findings[copy.label]
                 for other in members:
                     standing = findings[other.label].standing
@@ -70,6 +92,13 @@ class Assessment:
         if not any(member.label in findings for findings in self.by_record):
             return f"{head}: {address} has the same state, and no original is recorded"
         return f"{head}: its original was at {address}, and that cannot be checked from here"
+
+
+def _detached_without(holder: Member, other: Member) -> str:
+    return (
+        f"{holder.title} has been detached, and not together with {other.title} at "
+        f"{other.sighting.address}"
+    )
 
 
 def _is_copy(member: Member, finding: Finding) -> str:
@@ -118,7 +147,7 @@ def assess(
     for holder in members:
         compared = {}
         for member in members:
-            entry = holder.view.record.entry(member.label, member.sighting.instance)
+            entry = member.entry_in(holder.view.record)
             if entry != Entry() and member.label not in confirmed:
                 compared[member.label] = survey.compare(member, entry)
         by_record.append(_without_refuted_moves(members, compared))
@@ -133,7 +162,12 @@ def assess(
             findings[member.label] = Finding(Standing.UNRECORDED)
         else:
             findings[member.label] = survey.search(member, (m for m in members if m is not member))
-    return Assessment(members, findings, by_record)
+    separated = [
+        (holder, member)
+        for holder, member in product(members, members)
+        if survey.is_former_original(member, holder.view.record)
+    ]
+    return Assessment(members, findings, by_record, separated)
 
 
 class Partners:
@@ -281,7 +315,7 @@ def _has_left_machine(finding: Finding) -> bool:
 def _agree(members: Sequence[Member]) -> bool:
     """Whether no record has any member at another place."""
     for holder, member in product(members, members):
-        entry = holder.view.record.entry(member.label, member.sighting.instance)
+        entry = member.entry_in(holder.view.record)
         if entry.candidate is not None:
             return False
         if entry.original and entry.original.incarnation != member.sighting.incarnation:

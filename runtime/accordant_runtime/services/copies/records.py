@@ -122,11 +122,24 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
         return Entry(*(one if one and one.instance == instance else None for one in sightings))
 
 
+class Origin(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The former originals that keep no record, which would show their other system.
+
+    These are their `instances`, and their `sightings` as far as any were recorded. They were left
+    at a `time`, in milliseconds since 1970.
+    """
+
+    time: int
+    instances: tuple[str, ...]
+    sightings: tuple[Sighting, ...] = ()
+
+
 class Record(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The `entries` by label. `system` is a random name that `detach` gives, or empty."""
+    """The `entries` by label. `detach` gives the random name `system`, and maybe an `origin`."""
 
     entries: Mapping[str, Entry] = {}
     system: str = ""
+    origin: Origin | None = None
 
     def entry(self, label: str, instance: str) -> Entry:
         """Return what is recorded of a state."""
@@ -143,7 +156,7 @@ class Record(msgspec.Struct, frozen=True, omit_defaults=True):
                 entries[label] = Entry(entry.original.after(old.original))
             elif entry.candidate is not None:
                 entries[label] = Entry(old.original, entry.candidate.after(old.candidate))
-        return Record(entries, news.system)
+        return Record(entries, news.system, self.origin)
 
     @property
     def text(self) -> str:
@@ -157,7 +170,9 @@ def parse_record(text: str | None) -> Record:
         record = msgspec.json.decode(text or "{}", type=Record)
     except msgspec.MsgspecError:
         return Record()
-    sightings = (one for e in record.entries.values() for one in (e.original, e.candidate) if one)
+    sightings = [one for e in record.entries.values() for one in (e.original, e.candidate) if one]
+    if record.origin is not None:
+        sightings += record.origin.sightings
     return record if all(one.addresses for one in sightings) else Record()
 
 

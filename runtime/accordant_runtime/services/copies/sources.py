@@ -7,7 +7,14 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Protocol
 
-from accordant_runtime.services.copies.records import KEY, Address, Record, Sighting, parse_record
+from accordant_runtime.services.copies.records import (
+    KEY,
+    Address,
+    Entry,
+    Record,
+    Sighting,
+    parse_record,
+)
 from accordant_runtime.services.stored_identity import Identity
 
 
@@ -77,6 +84,12 @@ class Member:
     def sighting(self) -> Sighting:
         """Where it is."""
         return self.view.sighting
+
+    def entry_in(self, record: Record) -> Entry:
+        """Return what a record says of it. With no table of ours, a dump has another instance."""
+        if self.keeps_record:
+            return record.entry(self.label, self.sighting.instance)
+        return record.entries.get(self.label, Entry())
 
 
 def record_in(identity: Identity | None) -> Record:

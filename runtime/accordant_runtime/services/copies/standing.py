@@ -16,7 +16,7 @@ from functools import partial
 from typing import Final, TypeAlias, TypeVar
 
 from accordant_runtime import threads
-from accordant_runtime.services.copies.records import Address, Entry, Sighting, is_loopback
+from accordant_runtime.services.copies.records import Address, Entry, Record, Sighting, is_loopback
 from accordant_runtime.services.copies.sources import Member, Miss, View
 
 K = TypeVar("K")
@@ -105,6 +105,21 @@ class Survey:
                 findings.append(Finding(Standing.UNCLEAR))
         return max(findings, key=lambda finding: finding.standing)
 
+    def is_former_original(self, member: Member, record: Record) -> bool:
+        """Whether a member is one of the databases that a detached record has left behind."""
+        own = member.sighting
+        if record.origin is None or own.instance not in record.origin.instances:
+            return False
+        entries = (entry.of(own.instance) for entry in record.entries.values())
+        clones = [entry.original for entry in entries if entry.original]
+        left = [one for one in record.origin.sightings if one.instance == own.instance]
+        if not clones or any(one.incarnation == own.incarnation for one in left):
+            return True
+        in_place = Standing.ORIGINAL, Standing.PRESUMED
+        if any(self._against(member, one).standing in in_place for one in clones):
+            return False
+        return any(self._against(member, one).standing is Standing.ORIGINAL for one in left)
+
     def search(self, member: Member, partners: Iterable[Member]) -> Finding:
         """Look for a twin of a member that no record has, beside its partners.
 
@@ -117,7 +132,7 @@ class Survey:
             for address in member.source.guesses(own, partner.sighting)
             if not address.reads_like(own.address)
         ]
-        if (twin := self._twin(member, self._look(member, guesses))) is None:
+        if (twin := self._twin(member, own.instance, self._look(member, guesses))) is None:
             return Finding(Standing.UNRECORDED)
         is_recorded = twin.record.entry(member.label, own.instance).original is not None
         standing = Standing.COPY if is_recorded else Standing.UNCLEAR
@@ -134,7 +149,7 @@ class Survey:
         # A path is tried on any machine, since a container may have the same files.
         elsewhere = [a for a in everywhere if a not in ours and not (a.is_foreign and a.port)]
         answers = self._look(member, elsewhere)
-        if (twin := self._twin(member, answers)) is not None:
+        if (twin := self._twin(member, recorded.instance, answers)) is not None:
             return Finding(Standing.COPY, recorded, twin.sighting)
         ours += [a for a, answer in answers.items() if _shows(answer, own)]
         standing = self._without_twin(member, recorded, ours, answers)
@@ -160,8 +175,8 @@ class Survey:
         if ours and self._are_local:
             return Standing.PRESUMED
         named = [answers[a] for a in recorded.addresses if a in answers and not a.is_foreign]
-        if any(_is_retired(answer, own) for answer in answers.values()) or any(
-            _is_gone(answer, own) for answer in named
+        if any(_is_retired(answer, recorded) for answer in answers.values()) or any(
+            _is_gone(answer, recorded) for answer in named
         ):
             return Standing.SUCCESSOR
         is_down = bool(named) and all(answer is Miss.DOWN for answer in named)
@@ -190,14 +205,14 @@ class Survey:
                 self._silent[address] = now
         return {address: answers[address] for address in addresses}
 
-    def _twin(self, member: Member, answers: Answers) -> View | None:
+    def _twin(self, member: Member, instance: str, answers: Answers) -> View | None:
         own = member.sighting
         twins = [
             answer
             for answer in answers.values()
             if isinstance(answer, View)
             and answer.is_writable
-            and answer.sighting.instance == own.instance
+            and answer.sighting.instance == instance
             and answer.sighting.incarnation != own.incarnation
         ]
         if twins:  # our own server may have restarted since we saw it
@@ -221,16 +236,16 @@ def _shows(answer: View | Miss, sighting: Sighting) -> bool:
     return isinstance(answer, View) and answer.sighting.incarnation == sighting.incarnation
 
 
-def _is_retired(answer: View | Miss, own: Sighting) -> bool:
+def _is_retired(answer: View | Miss, recorded: Sighting) -> bool:
     """Whether a place has the state, but is a standby or read-only."""
     if not isinstance(answer, View):
         return False
-    return answer.sighting.instance == own.instance and not answer.is_writable
+    return answer.sighting.instance == recorded.instance and not answer.is_writable
 
 
-def _is_gone(answer: View | Miss, own: Sighting) -> bool:
+def _is_gone(answer: View | Miss, recorded: Sighting) -> bool:
     if isinstance(answer, View):
-        return answer.sighting.instance != own.instance
+        return answer.sighting.instance != recorded.instance
     return answer is Miss.ABSENT
 
 
