@@ -54,13 +54,13 @@ def test_a_name_for_another_database_is_refused(bank, databases):
     id = abandon(bank, databases, 4)
     urls = {"east": bank.east, "west": bank.decisions}
     with Databases(urls, decisions=bank.decisions, grace=0, retention=0) as mistaken:
-        with pytest.raises(UsageError, match="`west` leads to another database") as refused:
+        with pytest.raises(UsageError, match="`west` leads to another database"):
             mistaken.sweep()
         assert databases.outcome(id) == Outcome.COMMITTED
         databases.sweep()
         assert bank.moved() == (1, 1)
-        sql(bank.decisions, re.search("UPDATE .*", str(refused.value))[0])
-        mistaken.sweep()
+    wrong = [f"{name}={url}" for name, url in urls.items()]
+    assert command.main(["confirm", *wrong, "--decisions", bank.decisions]) == 2
 
 
 def test_replaced_tables_and_a_later_format_are_refused(bank, databases):
@@ -164,7 +164,7 @@ def test_the_commands_list_and_sweep(bank, databases, servers, capsys):
     servers["west"].stop()
     listed = json.loads(run("commit", "in-doubt", *bank.arguments(), "--json").out)
     assert [(one["id"], one["database"]) for one in listed["branches"]] == [(id, "east")]
-    assert not listed["complete"]
+    assert (listed["complete"], listed["error"]) == (False, "Unavailable")
     assert command.main(["in-doubt", *bank.arguments()]) == 1
     printed = capsys.readouterr()
     assert re.fullmatch(f"east: {line}", printed.out)
@@ -191,6 +191,14 @@ def test_a_sweep_prints_what_it_has_finished_as_json(bank, databases):
         (id, "east", "committed"),
         (id, "west", "committed"),
     ]
+
+
+def test_options_go_anywhere_and_errors_are_json_too(bank, databases):
+    bank.transfer(databases)
+    east, west, *decisions = bank.arguments()
+    assert json.loads(run("commit", "--json", "in-doubt", east, *decisions, west).out)["complete"]
+    result = run("commit", "sweep", bank.east, *decisions, "--json")
+    assert (result.code, json.loads(result.out)["error"]) == (2, "UsageError")
 
 
 def test_bad_arguments_are_explained_without_a_password(bank, capsys):

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import shlex
+import socket
 import sqlite3
 import subprocess
 import sys
@@ -190,6 +191,34 @@ def test_an_earlier_version_is_not_upgraded(file):
     assert queue("retry", file, "a", *old)["retried"] == 1
     assert (queue("status", file, *old)["waiting"], dead(file, *old)) == (1, ["b"])
     assert "has no set `dead`" in run("queue", "status", file, "--module", FIRST_QUEUE).err
+
+
+def test_jobs_and_options_come_in_any_order(file):
+    bury(file, "a", "b", "-c", 42, -7)
+    assert queue("purge", file, "--outcome", "refused", "42", "-7")["purged"] == 2
+    assert queue("retry", file, "a", "--timeout", "9", "b")["retried"] == 2
+    assert "unrecognized arguments: -c\n" in run("queue", "retry", file, "--json", "a", "-c").err
+    result = run("queue", "--json", "retry", file, "--timeout", "9", "--", "-c")
+    assert json.loads(result.out)["retried"] == 1
+
+
+def test_errors_are_json_too(file):
+    assert queue("status", file, code=2)["error"] == "UsageError"
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        down = f"postgresql://app:{PASSWORD}@127.0.0.1:{closed.getsockname()[1]}/jobs"
+        failure = queue("status", down, code=3)
+    assert (failure["error"], PASSWORD in failure["message"]) == ("Unavailable", False)
+
+
+@pytest.mark.parametrize("flags", [[], ["--accept-unclear"]])
+def test_a_queue_has_nothing_to_be_detached_from(file, tmp_path, flags):
+    bury(file, "a")
+    before = (tmp_path / "q.db").read_bytes()
+    result = run("copies", "detach", "job_queue", f"--service=Database={file}", *flags)
+    assert (result.code, result.out) == (0, "nothing to detach\n")
+    assert "still repeat the original's pending work" in result.err
+    assert (tmp_path / "q.db").read_bytes() == before
 
 
 def test_mistakes_change_nothing(file, tmp_path):

@@ -6,10 +6,13 @@ import argparse
 import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any, Final, NoReturn
 
 from accordant_common.command_line.numbers import positive, seconds, whole
 from accordant_common.errors import AccordantError
+
+_OPTION: Final = re.compile(r"-(?!\d*\.?\d+$)\S+(=.*)?", re.DOTALL)
+"""As in argparse, a negative number is no option."""
 
 
 class CommandError(AccordantError):
@@ -47,10 +50,32 @@ class Parser(argparse.ArgumentParser):
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
         """Refuse here what is unknown: the parser of a command knows what it could be."""
         found, unknown = super().parse_known_args(args, namespace)
+        unknown = self._extend_list(found, unknown)
         if unknown:
             options = [name for action in self._actions for name in action.option_strings]
             self.error(f"unrecognized arguments: {' '.join(unknown)}{_meant(unknown[0], options)}")
         return found, unknown
+
+    def _extend_list(self, found: argparse.Namespace, unknown: list[str]) -> list[str]:
+        """Let a final list of arguments continue after options; return what is still unknown."""
+        positionals = [action for action in self._actions if not action.option_strings]
+        if not unknown or not positionals or positionals[-1].nargs not in ("*", "+"):
+            return unknown
+        end = unknown.index("--") if "--" in unknown else len(unknown)
+        if options := [word for word in unknown[:end] if _OPTION.fullmatch(word)]:
+            return options
+        action = positionals[-1]
+        values = list(getattr(found, action.dest) or [])
+        if getattr(found, action.dest) is action.default:
+            values.clear()
+        try:
+            for word in unknown[:end] + unknown[end + 1 :]:
+                values.append(self._get_value(action, word))
+                self._check_value(action, values[-1])
+        except argparse.ArgumentError as error:
+            self.error(str(error))
+        action(self, found, values)
+        return []
 
     def error(self, message: str) -> NoReturn:
         """Raise `refusal`, which the program reports; argparse would end the process."""

@@ -7,16 +7,17 @@ import json
 import logging
 import sys
 from argparse import Namespace
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import timedelta
 from itertools import islice
 from typing import Final
 
 import structlog
+from accordant_common.command_line.failures import failure_fields
 from accordant_common.command_line.parser import CommandError
 from accordant_common.command_line.progress import progress
-from accordant_common.errors import without_passwords
+from accordant_common.errors import AccordantError, without_passwords
 
 from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError
@@ -35,20 +36,31 @@ _UNKNOWN: Final = 3
 
 def run(options: Namespace) -> int:
     """Run a subcommand, and return its exit code. Raises `AccordantError`."""
-    if "jobs" in options and bool(options.jobs) == options.all:
-        raise CommandError("give either some jobs or --all")
     try:
+        if "jobs" in options and bool(options.jobs) == options.all:
+            raise CommandError("give either some jobs or --all")
         return asyncio.run(_run(options))
     except (Unknown, Unreachable) as error:
         reason = without_passwords(str(error))
         sys.stderr.write(f"unknown: {reason}. Repeat the command to continue\n")
+        if options.json:
+            print(json.dumps(failure_fields("Unavailable", error)))
         return _UNKNOWN
+    except AccordantError as error:
+        if options.json:
+            print(json.dumps(failure_fields("UsageError", error)))
+        raise
+
+
+def _as_warning(_logger: object, _level: str, fields: Mapping[str, object]) -> str:
+    details = "; ".join(f"{name}: {value}" for name, value in fields.items() if name != "event")
+    return f"warning: {fields['event']} ({details})" if details else f"warning: {fields['event']}"
 
 
 async def _run(options: Namespace) -> int:
     logger = structlog.wrap_logger(
         structlog.PrintLogger(sys.stderr),
-        processors=[structlog.processors.LogfmtRenderer(key_order=["event"])],
+        processors=[_as_warning],
         wrapper_class=structlog.make_filtering_bound_logger(logging.WARNING),
     )
     caller = Caller("operator", logger, is_patient=False)
@@ -125,9 +137,13 @@ def _print_dead_letters(names: Names, listed: Iterable[Job], options: Namespace)
 
 def _print_array(elements: Iterable[object]) -> None:
     is_empty = True
-    for element in elements:
-        sys.stdout.write(f"{'[' if is_empty else ','}\n  {json.dumps(element)}")
-        is_empty = False
+    try:
+        for element in elements:
+            sys.stdout.write(f"{'[' if is_empty else ','}\n  {json.dumps(element)}")
+            is_empty = False
+    except AccordantError:
+        print()  # the array stays open, since it is incomplete, and the error gets its own line
+        raise
     print("[]" if is_empty else "\n]")
 
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from argparse import ArgumentTypeError
+from argparse import SUPPRESS, ArgumentTypeError
 from typing import Final
 
 from accordant_common.command_line.numbers import seconds
 from accordant_common.command_line.parser import Parser
 
+_JSON: Final = "print the result as JSON"
 _YEAR: Final = 365 * 24 * 3600
 
 
@@ -23,9 +24,10 @@ def add_options(parser: Parser) -> None:
     """Give a parser the description and the subcommands."""
     parser.description = (
         "Look after the bundled job queue, while its workers keep running. Exit code 0: done; 1: a "
-        "given job is not a dead letter; 2: invalid input, or the database cannot be opened; 3: "
-        "not done in time, and the command can be repeated."
+        "given job is not a dead letter; 2: invalid input; 3: the database does not answer, and "
+        "the command can be repeated."
     )
+    parser.flag("--json", _JSON)
     commands = parser.add_subparsers(required=True, metavar="COMMAND", dest="command")
 
     def add(name: str, summary: str, more: str = "") -> Parser:
@@ -38,7 +40,7 @@ def add_options(parser: Parser) -> None:
             metavar="MODULE",
             help="the module that the nodes run, if it is an earlier version or your own copy",
         )
-        command.flag("--json", "print the result as JSON")
+        command.add_argument("--json", action="store_true", default=SUPPRESS, help=_JSON)
         return command
 
     add("status", "count the jobs in each state, and show the oldest waiting job")

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from accordant_runtime.calls import services
 from accordant_runtime.contract import Module
-from accordant_runtime.groups import service_of, wrong_label
+from accordant_runtime.groups import grouped_services, service_of, wrong_label
 from accordant_runtime.load import load
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import ADAPTED, Caller, ServiceError
@@ -31,7 +31,19 @@ def run(options: Namespace) -> int:
     """Run a parsed command line, and return its exit code."""
     module = load(options.module)
     urls = _urls(module, options.service)
-    found = asyncio.run(_services(module, urls))
+    found, missing = asyncio.run(_services(module, urls))
+    for label in sorted(missing):
+        print(f"warning: {label} is not given; add it if it is still in use", file=sys.stderr)
+    is_alone = len(found) == 1 and not missing and not grouped_services(module)
+    if options.command == "detach" and is_alone:
+        print(
+            f"{found[0].title} names no other database, and a single one needs no detaching. Nodes "
+            "on a copy still repeat the original's pending work, such as jobs, so keep them from "
+            "reaching real systems",
+            file=sys.stderr,
+        )
+        print(json.dumps({"detached": []}) if options.json else "nothing to detach")
+        return 0
     if options.command == "detach":
         decision = asyncio.run(decide(found, decisions.detachment))
         decisions.require_acceptance(decision.doubts, "detach", is_accepted=options.accept_unclear)
@@ -63,8 +75,8 @@ def _urls(module: Module, arguments: Sequence[str]) -> dict[str, str]:
     return urls
 
 
-async def _services(module: Module, urls: Mapping[str, str]) -> list[Service]:
-    """Return the services as their places describe them, if they belong together."""
+async def _services(module: Module, urls: Mapping[str, str]) -> tuple[list[Service], set[str]]:
+    """Return the services, if they belong together, and the labels of their missing partners."""
     caller = Caller("copies", _Quiet())
     found = []
     identities: dict[str, Identity] = {}
@@ -88,6 +100,4 @@ async def _services(module: Module, urls: Mapping[str, str]) -> list[Service]:
                     f"{label}: {witness} has been used with {described(instance)} for it, but its "
                     f"URL leads to {described(identities[label].instance)}; correct the URLs"
                 )
-    for label in sorted(missing):
-        print(f"warning: {label} is not given; add it if it is still in use", file=sys.stderr)
-    return found
+    return found, missing

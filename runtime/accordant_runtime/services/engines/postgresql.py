@@ -32,7 +32,7 @@ from psycopg.conninfo import conninfo_to_dict
 from psycopg.pq import Conninfo
 
 from accordant_runtime.contract import Role
-from accordant_runtime.services.connection import Caller, Connection, ServiceError
+from accordant_runtime.services.connection import Caller, Connection, ServiceError, Unreachable
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines import postgresql_session
 from accordant_runtime.services.engines.postgresql_link import RIGHTS, Link, one_line
@@ -48,6 +48,7 @@ from accordant_runtime.services.sql.transaction import (
     Conflict,
     Database,
     Failure,
+    NoConnection,
     Result,
     Statement,
     Unusable,
@@ -271,7 +272,8 @@ def snapshot(
         yield Snapshot(server.run, select, bool(exists)), server
     except Failure as error:
         reason = str(error).replace(RIGHTS, "the user needs SELECT on the service's tables")
-        raise ServiceError(f"{declaration.name}: {reason}") from None
+        kind = Unreachable if isinstance(error, NoConnection) else ServiceError
+        raise kind(f"{declaration.name}: {reason}") from None
     finally:
         server.close()
 
@@ -361,6 +363,8 @@ class _PostgreSQL:
             if not was_connected:
                 known = (advice for part, advice in _CONNECTION_ADVICE.items() if part in text)
                 text += "; " + next(known, "check the URL, and that the server runs")
+                if "Is the server running" in text or "timeout expired" in text:
+                    raise NoConnection(text) from None
             raise Failure(text) from None
 
     def _connect(self) -> Link:

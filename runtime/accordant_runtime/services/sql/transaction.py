@@ -61,6 +61,10 @@ class Conflict(Failure):
     """Another transaction was in the way. This one has had no effect."""
 
 
+class NoConnection(Failure):
+    """No server has answered an attempt to connect."""
+
+
 class Unusable(Failure):
     """Trying again will not help."""
 
