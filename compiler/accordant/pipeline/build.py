@@ -26,11 +26,12 @@ from accordant.emit.scopes import renamed
 from accordant.errors import InternalError
 from accordant.frontend import Compiled, compile_within
 from accordant.model.assumptions import statements
-from accordant.options.settings import BuildSettings, VerifySettings
+from accordant.options.settings import BuildSettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
 from accordant.pipeline.checks.validator_run import Validated, validated
 from accordant.pipeline.files.overwriting import MODULE, may_write
 from accordant.pipeline.sizes import known_names, sized_for
+from accordant.pipeline.spec_run import SpecRun
 from accordant.pipeline.upgrades.plan import Plan, plan_of
 from accordant.pipeline.upgrades.records import recorded
 from accordant.report.text import independent_checks as rechecks
@@ -40,8 +41,6 @@ from accordant.validation.result import Check
 from accordant.verdict import Possible, Report, Status
 
 if TYPE_CHECKING:
-    from accordant_common.workers.pool import WorkerPool
-
     from accordant.pipeline.upgrades.verdicts import Checked
 
 BUILT: frozenset[Status] = frozenset(("proved", "as expected", "nothing claimed"))
@@ -76,12 +75,14 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
                     if unproved:
                         modules[target] = _without_proof(one, target, plans[target])
                         continue
+                    # With `check`, the interpreter runs too when the proof is rechecked.
                     own = replace(sized_for(one.model, settings, models), check=True)
-                    proof = proofs[target] = _proof(one, plans[target], own, pool, call)
+                    run = SpecRun(one, own, call, pool)
+                    proof = proofs[target] = _proof(run, plans[target])
                     if proof.refusal is not None:
                         refused[target] = proof.refusal
                         continue
-                    modules[target] = _checked(one, target, proof, settings, call, compare=check)
+                    modules[target] = _checked(run, target, proof, compare=check)
             except OutOfTime as error:
                 if error is call.raised:
                     raise
@@ -92,7 +93,7 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
         _check_targets({path: targets[path] for path in modules})
         write_modules({path: module.text for path, module in modules.items()})
     results = [
-        _report(targets[path], path, module, proofs.get(path), settings, check, call)
+        _report(SpecRun(targets[path], settings, call), path, module, proofs.get(path), check)
         for path, module in modules.items()
     ]
     if wrong:
@@ -103,22 +104,16 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
     return results
 
 
-def _report(
-    one: Compiled,
-    path: Path,
-    module: _Module,
-    proof: _Proof | None,
-    settings: VerifySettings,
-    check: bool,
-    call: Call,
-) -> Build:
+def _report(run: SpecRun, path: Path, module: _Module, proof: _Proof | None, check: bool) -> Build:
+    one = run.spec
     checks, late, status = module.validation.checks, module.validation.out_of_time, "written"
     if check:
         present, code = _read(path), wording.without_statement
         status = "current" if present == module.text else "stale"
         status = "unknown" if late and code(present or "") == code(module.text) else status
     undecided = () if proof is None or proof.report is None else proof.report.open_claims
-    sizes = ",".join(f"{name}={n}" for name, n in settings.size if name in known_names(one.model))
+    known = known_names(one.model)
+    sizes = ",".join(f"{name}={n}" for name, n in run.settings.size if name in known)
     verify, more = ("accordant", "verify", one.source.path), ("--size", sizes) * bool(sizes)
     document = Build(
         **spec_header(one, status),
@@ -143,7 +138,7 @@ def _report(
         out_of_time=late or _has_late_checker(module.check),
     )
     objects = {"source": module.text, "checks": checks}
-    call.report(document, Extras(warnings=Warnings.of(one.warnings), objects=objects))
+    run.call.report(document, Extras(warnings=Warnings.of(one.warnings), objects=objects))
     return document
 
 
@@ -223,15 +218,7 @@ class _Module:
     check: Checks | None = None
 
 
-def _checked(
-    one: Compiled,
-    target: Path,
-    proof: _Proof,
-    settings: VerifySettings,
-    call: Call,
-    *,
-    compare: bool,
-) -> _Module:
+def _checked(run: SpecRun, target: Path, proof: _Proof, *, compare: bool) -> _Module:
     """Check a proof independently, and make its module.
 
     To `compare` is to get the same answer with any solver: the statement on the proof check is
@@ -239,27 +226,24 @@ def _checked(
     """
     assert proof.report is not None
     if compare:
-        return _validated(
-            one, target, proof, settings, call, rechecks.statement_in(_read(target) or "")
-        )
+        return _validated(run, target, proof, rechecks.statement_in(_read(target) or ""))
     from accordant.pipeline.checks.independent_checks import Contradicted, recheck
 
-    checking = replace(settings, check=True)
     try:
-        found = recheck(one, proof.report, proof.upgrade, checking, call).checks
+        found = recheck(run, proof.report, proof.upgrade).checks
     except Contradicted as error:
         return _Module("", Validated(()), f"{error} {target} is not written.")
     except OutOfTime as error:
-        if error is call.raised:
+        if error is run.call.raised:
             raise
-        return _unvalidated(one, target, proof, rechecks.INTERRUPTED, error)
+        return _unvalidated(run.spec, target, proof, rechecks.INTERRUPTED, error)
     stated = rechecks.statement(found.checker)
     try:
-        module = _validated(one, target, proof, settings, call, stated)
+        module = _validated(run, target, proof, stated)
     except OutOfTime as error:
-        if error is call.raised or not _has_late_checker(found):
+        if error is run.call.raised or not _has_late_checker(found):
             raise
-        module = _unvalidated(one, target, proof, stated, error)
+        module = _unvalidated(run.spec, target, proof, stated, error)
     return replace(module, check=found)
 
 
@@ -278,18 +262,18 @@ def _unvalidated(
     return _Module(text, Validated((Check("", "all parts", "undecided", str(error)),), True))
 
 
-def _validated(
-    one: Compiled, target: Path, proof: _Proof, settings: VerifySettings, call: Call, stated: str
-) -> _Module:
+def _validated(run: SpecRun, target: Path, proof: _Proof, stated: str) -> _Module:
     """Emit and validate a module. Only the header then changes, to say what was found.
 
     `stated` are the header's lines on the proof check.
     """
+    one = run.spec
+    has_cache = run.settings.cache is not False
     text = phase(_EMITTING, lambda: _text(one, target, proof, stated + wording.statement(())))
     try:
-        found = validated(text, one, time_left(), settings.cache is not False, call, proof.upgrades)
+        found = validated(text, one, time_left(), has_cache, run.call, proof.upgrades)
     except Exception as error:  # a bug in the validator must not withhold a proved module
-        if error is call.raised or os.environ.get("ACCORDANT_DEBUG"):
+        if error is run.call.raised or os.environ.get("ACCORDANT_DEBUG"):
             raise
         reason = f"internal error in the validator: {InternalError.of(error)}"
         found = Validated((Check("", "all parts", "undecided", reason),))
@@ -347,21 +331,19 @@ def _without_proof(one: Compiled, target: Path, plan: Plan | None) -> _Module:
     return _Module(phase(_EMITTING, text), Validated(()))
 
 
-def _proof(
-    one: Compiled, plan: Plan | None, settings: VerifySettings, pool: WorkerPool | None, call: Call
-) -> _Proof:
+def _proof(run: SpecRun, plan: Plan | None) -> _Proof:
     """Verify a spec, and the upgrade to it if there is one."""
     from accordant.pipeline.verify import report_on
     from accordant.prove.observer import Observer
 
-    call.begin(one.model.name)
+    one = run.spec
+    run.call.begin(one.model.name)
     if plan is not None:
-        return _upgrade(plan, settings, pool, call)
-    report = report_on(
-        one, settings, pool, Observer(call.advance, announce=call.warn), search=False
-    )
+        return _upgrade(run, plan)
+    observer = Observer(run.call.advance, announce=run.call.warn)
+    report = report_on(one, run.settings, run.pool, observer, search=False)
     document = verification(report, one.source.path, one.warnings)
-    call.report(document, Extras(one.source, Warnings.of(one.warnings)))
+    run.call.report(document, Extras(one.source, Warnings.of(one.warnings)))
     return _Proof(report, (), None if _may_build(report) else _refusal(one, report, document))
 
 
@@ -369,18 +351,18 @@ def _may_build(report: Report) -> bool:
     return report.status in BUILT or bool(report.open_claims)
 
 
-def _upgrade(plan: Plan, settings: VerifySettings, pool: WorkerPool | None, call: Call) -> _Proof:
+def _upgrade(run: SpecRun, plan: Plan) -> _Proof:
     from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
     from accordant.pipeline.verify import report_on, run_stages
     from accordant.prove.observer import Observer
     from accordant.upgrade.deployment import limits
 
-    observer = Observer(call.advance, announce=call.warn)
+    observer = Observer(run.call.advance, announce=run.call.warn)
     first = partial(report_on, plan.new, observer=observer, search=False, is_upgrade=True)
-    checked = check_upgrade(plan, settings, pool, call, first, run_stages)
-    call.warn(Warnings.of(tuple(checked.warnings)))
+    checked = check_upgrade(run, plan, first, run_stages)
+    run.call.warn(Warnings.of(tuple(checked.warnings)))
     document = upgrade_document(checked)
-    call.report(document, Extras(plan.new.source, Warnings.of(checked.all_warnings)))
+    run.call.report(document, Extras(plan.new.source, Warnings.of(checked.all_warnings)))
     if not _may_build(checked.new):
         return _Proof(checked.new, (), _refusal(plan.new, checked.new, document))
     if not checked.safe:

@@ -10,12 +10,11 @@ from msgspec.structs import replace
 from accordant.describe.proofs.verify import provisional_step, verification, with_verdicts
 from accordant.document.proofs import ProvisionalStep, Verification
 from accordant.document.status import UNFINISHED
-from accordant.frontend import Compiled
 from accordant.model.claims import assertions_of, names_of
 from accordant.model.system import Model
-from accordant.options.settings import VerifySettings
-from accordant.pipeline.calls import Call, Extras
+from accordant.pipeline.calls import Extras
 from accordant.pipeline.proof.time_limit import name_of
+from accordant.pipeline.spec_run import SpecRun, formerly
 from accordant.prove.observer import Observer
 from accordant.report.text.failure import claim_name
 from accordant.report.text.verify import is_held_back
@@ -40,13 +39,16 @@ class Stream:
     document, of which each replaces the last.
     """
 
-    def __init__(self, one: Compiled, settings: VerifySettings, call: Call) -> None:
-        self.details = settings.details or settings.profile
+    @formerly("self", "one", "settings", "call")
+    def __init__(self, run: SpecRun) -> None:
+        one = run.spec
+        call = run.call
+        self.details = run.settings.details or run.settings.profile
         self.ended = False
         self.observer = Observer(call.advance, self._add, self._reach, self._fail, call.warn)
         self._one = one
         self._call = call
-        self._only = settings.only
+        self._only = run.settings.only
         self._known: list[Result] = []
         self._reached: list[Result] = []
         self._steps: dict[str, _Step] = {}

@@ -35,9 +35,10 @@ from accordant.pipeline.proof.finishing import finished, infer_seconds, options_
 from accordant.pipeline.proof.linearizable import with_objects
 from accordant.pipeline.proof.stages.last_run import continuing
 from accordant.pipeline.proof.stages.of_spec import STAGES, final_report, first_state, report_so_far
-from accordant.pipeline.proof.stages.state import run
+from accordant.pipeline.proof.stages.state import run as run_all
 from accordant.pipeline.proof.time_limit import EarlyLiveness, TimeLimit, out_of_time
 from accordant.pipeline.sizes import checked_sizes, sized_for
+from accordant.pipeline.spec_run import SpecRun
 from accordant.pipeline.upgrades.plan import Plan, plan_of
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
@@ -90,24 +91,19 @@ def verify_specs(
             warnings = Warnings.of(() if settings.previous else one.warnings)
             call.begin(one.model.name, warnings.with_notes(one.scan_notes()))
             if not settings.only or selected(one.model, settings.only):
-                own = sized_for(one.model, settings, models)
-                stream = Stream(one, own, call)
+                run = SpecRun(one, sized_for(one.model, settings, models), call, pool, times)
+                stream = Stream(run)
                 stop = partial(stream.stop, upgrade=plan is not None)
                 with account.running(), on_interrupt(stop), recording(times):
-                    documents.append(_document(one, plan, own, pool, call, keep, stream, times))
+                    documents.append(_document(run, plan, stream, keep))
     return documents
 
 
-def _document(
-    one: Compiled,
-    plan: Plan | None,
-    settings: VerifySettings,
-    pool: WorkerPool | None,
-    call: Call,
-    keep: Keep,
-    stream: Stream,
-    times: Times,
-) -> Verification:
+def _document(run: SpecRun, plan: Plan | None, stream: Stream, keep: Keep) -> Verification:
+    one = run.spec
+    settings = run.settings
+    call = run.call
+
     # Prove; for what remains open, search for counterexamples and infer invariants.
     upgrade, warnings = None, one.warnings
 
@@ -117,7 +113,7 @@ def _document(
         return report
 
     if plan is None:
-        report = alone(settings, pool)
+        report = alone(settings, run.pool)
         document = verification(report, one.source.path, warnings)
     else:
         from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
@@ -125,7 +121,7 @@ def _document(
         declared = not settings.previous  # `--from` omits the verdicts on the spec by itself
         unheard = Observer(call.advance, announce=call.warn)
         first = alone if declared else partial(report_on, one, observer=unheard, is_upgrade=True)
-        upgrade = check_upgrade(plan, settings, pool, call, first, run_stages)
+        upgrade = check_upgrade(run, plan, first, run_stages)
         report, warnings = upgrade.new, upgrade.all_warnings
         document = upgrade_document(upgrade, declared)
         if settings.quick and upgrade.old and not upgrade.is_settled:
@@ -141,11 +137,11 @@ def _document(
         from accordant.pipeline.checks.independent_checks import with_checks
 
         with timed("rechecking"):
-            document = with_checks(document, one, report, upgrade, settings, call)
+            document = with_checks(run, document, report, upgrade)
     if settings.profile:
         from accordant.describe.proofs.profile import with_stages
 
-        document = replace(document, profile=with_stages(document.profile, times))
+        document = replace(document, profile=with_stages(document.profile, run.times))
 
     extras = Extras(one.source, Warnings.of(warnings).with_notes(one.scan_notes()), stream.details)
     stream.ended = True
@@ -153,7 +149,7 @@ def _document(
     if _is_settled(report) and (upgrade is None or upgrade.is_settled) and not document.not_tried:
         cached = [replace(o, by="cache") if o.by == "solver" else o for o in document.obligations]
         keep(replace(document, obligations=cached, cached=True), extras)
-    _save(settings, one, report, upgrade, call)
+    _save(run, report, upgrade)
     return document
 
 
@@ -209,7 +205,7 @@ def run_stages(
             dataclasses.replace(one, model=model), options, limit.observer, inference
         )
         try:
-            limited(options.timeout, partial(run, STAGES, state))
+            limited(options.timeout, partial(run_all, STAGES, state))
         except OutOfTime:
             report = limit.interrupted(model, options.only, report_so_far(state))
         else:
@@ -259,20 +255,18 @@ def _is_settled(report: Report) -> bool:
     )
 
 
-def _save(
-    settings: VerifySettings, one: Compiled, report: Report, upgrade: Checked | None, call: Call
-) -> None:
+def _save(run: SpecRun, report: Report, upgrade: Checked | None) -> None:
     """Write each execution that was found, in the formats that the settings ask for."""
-    save_executions(settings, one, _executions(report), call.warn)
+    save_executions(run.settings, run.spec, _executions(report), run.call.warn)
     if upgrade is None:
         return
     if upgrade.unsafe is not None:
         index, alone = upgrade.unsafe
-        save_executions(settings, upgrade.plan.old[index], [(alone.name, alone)], call.warn)
+        save_executions(run.settings, upgrade.plan.old[index], [(alone.name, alone)], run.call.warn)
     for mode, found in upgrade.attempts.items():
         if found.execution is not None:
             named = [(f"{mode}-{found.execution.name}", found.execution)]
-            save_executions(settings, found.composed, named, call.warn)
+            save_executions(run.settings, found.composed, named, run.call.warn)
 
 
 def _executions(report: Report) -> Iterator[tuple[str, Reachable]]:

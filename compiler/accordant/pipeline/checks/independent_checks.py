@@ -20,9 +20,10 @@ from accordant.errors import InternalError
 from accordant.frontend import Compiled
 from accordant.interrupts import interruptible
 from accordant.options.settings import VerifySettings
-from accordant.pipeline.calls import Call, processes
+from accordant.pipeline.calls import processes
 from accordant.pipeline.checks.certificates import missing, write_certificate
 from accordant.pipeline.checks.interpreted import Interpreted, interpret, interpret_upgrade
+from accordant.pipeline.spec_run import SpecRun, formerly
 from accordant.proofcheck.certificate import Certificate, Refused
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import Checked
@@ -49,18 +50,18 @@ class Rechecked:
     checks: doc.Checks
 
 
-def recheck(
-    one: Compiled, report: Report, upgrade: Upgrade | None, settings: VerifySettings, call: Call
-) -> Rechecked:
+@formerly("one", "report", "upgrade", "settings", "call")
+def recheck(run: SpecRun, report: Report, upgrade: Upgrade | None) -> Rechecked:
     """Run the proof checker, and with `settings.check` the interpreter.
 
     They take the time that the enclosing `budget` has left. Raises `Contradicted`, and `OutOfTime`
     if one of them has to be interrupted.
     """
-    path, interpreted = one.source.path, None
+    path = run.spec.source.path
+    interpreted = None
     with interruptible(give_up=None):
         try:
-            checking = partial(_certify, one, report, upgrade, settings, call)
+            checking = partial(_certify, run, report, upgrade)
             certificate, checked = phase("checking the proof", checking)
         except Refused as error:
             reason = f"the proof checker refuses the prover's certificate: {error}"
@@ -68,13 +69,15 @@ def recheck(
         data = checker(checked)
         if data.rejected:
             raise Contradicted(wording.contradicted(path, wording.rejection(data)))
-        if settings.check:
-            call.advance(0, 1, "running the interpreter")
-            interpreted = phase("running the interpreter", lambda: _interpret(one, report, upgrade))
+        if run.settings.check:
+            run.call.advance(0, 1, "running the interpreter")
+            interpreted = phase(
+                "running the interpreter", lambda: _interpret(run.spec, report, upgrade)
+            )
             if interpreted.disagreement is not None:
                 raise Contradicted(wording.contradicted(path, interpreted.disagreement))
-    run = None if interpreted is None else _interpreter(interpreted)
-    return Rechecked(certificate, checked, doc.Checks(data, run))
+    interpreter = None if interpreted is None else _interpreter(interpreted)
+    return Rechecked(certificate, checked, doc.Checks(data, interpreter))
 
 
 def _interpret(one: Compiled, report: Report, upgrade: Upgrade | None) -> Interpreted:
@@ -92,11 +95,9 @@ def _interpreter(found: Interpreted) -> doc.Interpreter:
     )
 
 
-def _certify(
-    one: Compiled, report: Report, upgrade: Upgrade | None, settings: VerifySettings, call: Call
-) -> tuple[Certificate, Checked]:
-    store = None if settings.cache is False else Store()
-    until, jobs = time.monotonic() + _SHARE * time_left(), processes(settings.jobs)
+def _certify(run: SpecRun, report: Report, upgrade: Upgrade | None) -> tuple[Certificate, Checked]:
+    store = None if run.settings.cache is False else Store()
+    until = time.monotonic() + _SHARE * time_left()
     proved = []
     for mode, attempt in upgrade.attempts.items() if upgrade else ():
         if attempt.proved:
@@ -104,32 +105,31 @@ def _certify(
                 raise Refused(f"it has no proof of the mode `{mode}`")
             proved.append((attempt.composed, attempt.induction))
     return certify(
-        one,
+        run.spec,
         report,
-        Options(until, jobs, store.confirmed if store else None),
+        Options(until, processes(run.settings.jobs), store.confirmed if store else None),
         Cache(store.directory) if store else None,
         list(zip(upgrade.plan.old, upgrade.old, strict=True)) if upgrade and proved else (),
         proved,
-        lambda part, done, total: call.advance(done, total, f"checking the proof ({part})"),
+        lambda part, done, total: run.call.advance(done, total, f"checking the proof ({part})"),
     )
 
 
+@formerly("document", "one", "report", "upgrade", "settings", "call")
 def with_checks(
-    document: doc.Verification,
-    one: Compiled,
-    report: Report,
-    upgrade: Upgrade | None,
-    settings: VerifySettings,
-    call: Call,
+    run: SpecRun, document: doc.Verification, report: Report, upgrade: Upgrade | None
 ) -> doc.Verification:
     """Return a document with the checks that the settings ask for, and write its certificate."""
+    settings = run.settings
     try:
-        found = recheck(one, report, upgrade, settings, call)
+        found = recheck(run, report, upgrade)
     except OutOfTime as error:
         return _unchecked(document, error, settings)
     check = found.checks
     if settings.certificate is not None:
-        reason = missing(found.certificate, found.checked, one, upgrade is None or upgrade.safe)
+        reason = missing(
+            found.certificate, found.checked, run.spec, upgrade is None or upgrade.safe
+        )
         if not reason and any(result.is_vacuous for result in report.properties):
             reason = "a safety claim is true of any code"
         if not reason:

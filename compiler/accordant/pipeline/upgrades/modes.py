@@ -23,7 +23,6 @@ from accordant.frontend import Compiled, compile_source
 from accordant.interrupts import interruptible
 from accordant.model.assumptions import of_model
 from accordant.options.settings import Mode, VerifySettings
-from accordant.pipeline.calls import Call
 from accordant.pipeline.proof.declarations import with_those_that_compile
 from accordant.pipeline.proof.finishing import (
     infer_seconds,
@@ -32,6 +31,7 @@ from accordant.pipeline.proof.finishing import (
 from accordant.pipeline.proof.stages.last_run import continuing
 from accordant.pipeline.proof.stages.of_upgrade import attempt
 from accordant.pipeline.sizes import checked_sizes
+from accordant.pipeline.spec_run import SpecRun, formerly
 from accordant.pipeline.upgrades.plan import Plan
 from accordant.pipeline.upgrades.verdicts import Checked
 from accordant.prove.lemmas.declaration import Declaration
@@ -52,29 +52,29 @@ _ROLLING_SHARE = 0.7
 """How much of the time goes into rolling, when a full stop may have to be checked afterwards."""
 
 
+@formerly("plan", "settings", "pool", "call", "first", "stages")
 def check_upgrade(
+    run: SpecRun,
     plan: Plan,
-    settings: VerifySettings,
-    pool: WorkerPool | None,
-    call: Call,
     first: Callable[[VerifySettings, WorkerPool | None], Report],
     stages: Stages,
 ) -> Checked:
     """Verify an upgrade. `first` verifies the new version by itself, and `stages` each old one."""
     start = time.monotonic()
+    settings = run.settings
     with _with_cache(settings) as cached, interruptible(give_up=None), budget(settings.timeout):
         with suppress(OutOfTime):  # the proofs report it
             limited(None, partial(check_compatible, plan.old, plan.new, plan.mode or "stop"))
-        new = first(cached, pool)
+        new = first(cached, run.pool)
         checked = Checked(
             plan, new if cached is settings else structs.replace(new, keeps_proofs=False)
         )
         status, sizes = checked.new.status, checked_sizes(plan.new.model, settings)
         if status == "nothing claimed" or not EXIT_CODES[status] or checked.new.open_claims:
             options = replace(
-                options_of(cached, pool), instances=False, sizes=sizes, needs_texts=True
+                options_of(cached, run.pool), instances=False, sizes=sizes, needs_texts=True
             )
-            _check(checked, cached, options, call, stages)
+            _check(replace(run, settings=cached), checked, options, stages)
     checked.seconds = time.monotonic() - start
     return checked
 
@@ -89,10 +89,10 @@ def _with_cache(settings: VerifySettings) -> Iterator[VerifySettings]:
         yield replace(settings, cache=Path(directory))
 
 
-def _check(
-    checked: Checked, settings: VerifySettings, options: VerifyOptions, call: Call, stages: Stages
-) -> None:
-    plan, seconds = checked.plan, infer_seconds(settings)
+def _check(run: SpecRun, checked: Checked, options: VerifyOptions, stages: Stages) -> None:
+    plan = checked.plan
+    call = run.call
+    seconds = infer_seconds(run.settings)
     for index, one in enumerate(plan.old):
         marked = any(claim.marks for claim in one.model.linearizabilities)  # lemmas may need them
         # It may violate a claim that the new version has dropped, and its lemmas are still needed.
