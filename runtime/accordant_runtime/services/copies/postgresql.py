@@ -134,7 +134,7 @@ class PostgreSQLSource:
         return [{name: own[name] for name in _WITHOUT_SECRETS if name in own} | anonymous]
 
     def _view_at(self, address: Address, login: dict[str, Any]) -> View:
-        options = login | {
+        options: dict[str, Any] = login | {
             "host": address.host,
             "hostaddr": "",
             "port": address.port,
