@@ -158,6 +158,8 @@ class Finder:
                     self.cache.put(key, found)
                 yield found
         took_long = time.monotonic() - start >= _LONG
+        if is_plain and not self._wide_options and not self._rows.isdisjoint(core.uses):
+            yield replace(core, columns=True)  # as for a formula that reads a row several times
         yield replace(core, finite=True)
         has_few = len(obligation.hypotheses) <= _ALL
         if has_few:
@@ -186,6 +188,11 @@ class Finder:
     def _wide_options(self) -> set[str]:
         """The hypotheses which say that a wide option has one content."""
         return {f"unique {symbol}" for symbol in self.model.symbols if symbol.unique >= _WIDE}
+
+    @cached_property
+    def _rows(self) -> set[str]:
+        """The hypotheses which say that an option with several columns has one content."""
+        return {f"unique {symbol}" for symbol in self.model.symbols if symbol.unique > 1}
 
     @cached_property
     def _goals(self) -> Counter[tuple[str, Term]]:

@@ -270,3 +270,11 @@ def test_infer_writes_the_proof(tmp_path):
     spec.write_text(COLUMNS, "utf-8")
     assert accordant.infer(spec, write=True, cache=False, jobs=1).exit_code == 0
     assert "shrinks n: int where Db.attempts[j] < n and n <= 3" in spec.read_text("utf-8")
+
+
+@pytest.mark.slow
+def test_the_checker_confirms_what_infer_writes_about_rows(tmp_path):
+    spec = tmp_path / "queue.accord"
+    spec.write_text(ROWS, "utf-8")
+    assert accordant.infer(spec, write=True, cache=False, jobs=1).exit_code == 0
+    assert verified(tmp_path, spec.read_text("utf-8"), check=True).exit_code == 0
