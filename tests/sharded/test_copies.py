@@ -76,6 +76,18 @@ def test_a_restore_on_a_copy_is_refused_until_that_is_detached(monkeypatch):
         assert everything(store) == LATER
 
 
+def test_the_plan_of_a_copy_is_not_carried_out_on_the_original():
+    with Store(COPY) as copy, Store(ORIGINAL) as store:
+        with pytest.raises(UsageError, match=r"the directory at .* is an original"):
+            store.detach()
+        assert (copy.detach({"b": "sqlite:///copy-of-b.db"}), copy.detach()) == (True, False)
+        with pytest.raises(DataLoss, match=r"for the store at .*two/directory\.db") as refusal:
+            copy.restore("monday.jsonl")
+        with pytest.raises(DataLoss, match="no longer"):
+            store.restore("monday.jsonl", plan=refusal.value.plan)
+        assert everything(store) == LATER
+
+
 @pytest.fixture
 def unclear(copied, monkeypatch):
     """The copy is on a machine that reaches the group b, and not the original directory."""

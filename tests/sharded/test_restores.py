@@ -16,6 +16,7 @@ from accordant_runtime.sharded import (
     replaced,
     restoring,
 )
+from accordant_runtime.sharded.command.main import main
 from accordant_runtime.sharded.links import Link
 
 from tests.sharded.stores import FULL, URL, Died, copy, everything, rows
@@ -203,3 +204,17 @@ def test_calling_off_the_restore_of_an_earlier_version_is_a_loss(store):
         store.abort_restore()
     assert store.abort_restore(accept_loss=True)
     assert everything(store) == NEWER
+
+
+@pytest.mark.slow
+def test_an_interrupted_restore_shows_in_the_metrics_and_in_warnings(store, calls, caplog):
+    with calls.dying("swap"):
+        main(["--directory", URL, "restore", "file", "--accept-loss"])
+    assert 'state="ok"} 0' in store.metrics()
+    assert main(["--directory", URL, "repair"]) == 0
+    assert caplog.text.count("clients are refused, since a `restore` was interrupted") == 2
+    store.abort_restore()
+    assert 'state="ok"} 1' in store.metrics()
+    assert "creates one" not in caplog.text
+    assert main(["--data", "typo", "--slots", "1", "restore", "file"]) == 0
+    assert "typo/directory.db, so this creates one" in caplog.text

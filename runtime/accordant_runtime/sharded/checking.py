@@ -54,8 +54,8 @@ async def check(session: Session, progress: Progress | None = None) -> list[str]
             )
     states = await survey(session, usable, progress=progress)
     layout = await session.read()
-    if layout.unfinished and not layout.is_locked:
-        problems.append(interrupted(layout.unfinished))
+    if command := layout.interrupted:
+        problems.append(interrupted(command))
     if not (layout.is_locked or layout.is_repairing):
         for slot, reason in (await stuck_moves(session, usable)).items():
             problems.append(f"the move of slot {slot} is stuck: {reason}. `repair` calls it off")

@@ -27,7 +27,7 @@ async def detach(
     The records come first. From then on the copy refuses the groups that its layout still lists.
     """
     layout = await session.read()
-    places = _places(session, urls)
+    places = await _places(session, urls)
     listed = {name: session.urls.public(url) for name, url in places.items()}
     services = await _services(session, places)
     with _translating():
@@ -36,8 +36,8 @@ async def detach(
             _require_other_urls(session, listed)
         accept(decision.doubts)
         await carry_out(services, decision)
-    for name, url in places.items():
-        session.urls.remember(name, url)
+    for name in urls:
+        session.urls.remember(name, places[name])
     changed = [name for name in listed if layout.groups[name].url != listed[name]]
 
     def change(layout: Layout) -> None:
@@ -68,7 +68,7 @@ async def note_move(session: Session, group: str, url: str) -> None:
         await carry_out(services, await decide(services, partial(decisions.move, label=label)))
 
 
-def _places(session: Session, urls: Mapping[str, object]) -> dict[str, str]:
+async def _places(session: Session, urls: Mapping[str, object]) -> dict[str, str]:
     """Return the URL of each group's copy. A file in the directory's folder has come with it."""
     for name in urls:
         session.layout.member(name)
@@ -76,13 +76,19 @@ def _places(session: Session, urls: Mapping[str, object]) -> dict[str, str]:
     for name, member in session.layout.groups.items():
         if name in urls:
             places[name] = absolute(urls[name], Path())
-        elif session.urls.is_relative(member.url):
+        elif session.urls.is_relative(member.url) or await _is_detached(session):
             places[name] = session.urls.resolved(member.url)
         else:
             raise UsageError(
                 f"the directory has the group {name} at {member.url}; add {name}=URL for its copy"
             )
     return places
+
+
+async def _is_detached(session: Session) -> bool:
+    """Whether the directory has been detached. Raises `UsageError` if it is an original."""
+    with _translating():
+        return not (await decide([session.directory.as_service()], decisions.detachment)).records
 
 
 def _require_other_urls(session: Session, listed: Mapping[str, str]) -> None:

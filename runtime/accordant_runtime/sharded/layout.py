@@ -115,10 +115,17 @@ class Layout(msgspec.Struct, omit_defaults=True):
             return "repair"
         return "restore" if self.is_restoring else None
 
+    @property
+    def interrupted(self) -> str | None:
+        """The `unfinished` command, unless some command is running."""
+        return None if self.is_locked else self.unfinished
+
     def member(self, name: str) -> Member:
         """Return a group. Raises `UsageError`."""
         if name not in self.groups:
-            raise UsageError(f"there is no such group; there are: {', '.join(self.groups)}")
+            raise UsageError(
+                f"{name!r:.80}: there is no such group; there are: {', '.join(self.groups)}"
+            )
         return self.groups[name]
 
 

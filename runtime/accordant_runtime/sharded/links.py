@@ -47,14 +47,24 @@ class _Events:
     """Passes the structured events of a place on to `log`."""
 
     def __getattr__(self, level: str) -> Callable[..., None]:
-        return lambda event, **fields: getattr(log, level)("%s %s", event, fields)
+        def report(event: str, **fields: object) -> None:
+            details = "".join(f"; {name}: {value}" for name, value in fields.items())
+            getattr(log, level)("%s%s", event, details)
+
+        return report
 
 
 def new_partners() -> PartnerConnections:
     """Return what keeps a client from using copies together with originals."""
 
     def warn(doubt: str) -> None:
-        log.warning("%s. If it is the original, run `%s`", doubt, spelled("store confirm"))
+        log.warning(
+            "%s. If it is a copy, this client may be changing the original store; stop it, and run "
+            "`%s`. If it is the original, run `%s`",
+            doubt,
+            spelled("store detach"),
+            spelled("store confirm"),
+        )
 
     advice = (
         f"If the whole store was copied, `{spelled('store detach')}` makes that copy independent. "

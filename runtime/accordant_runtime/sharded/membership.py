@@ -184,7 +184,8 @@ async def instance_at(session: Session, link: Link) -> str | None:
             return None
         check_group(link.declaration, identity)
     except (StoreError, ServiceError) as error:
-        raise UsageError(f"{error}; check its URL and its servers") from None
+        advice = "" if "check the URL" in str(error) else "; check its URL and its servers"
+        raise UsageError(f"{error}{advice}") from None
     if identity.founding.get(f"{INSTANCE_OF}Directory") not in (None, session.directory.instance):
         raise UsageError(f"the URL of {link.title} leads to a group of another store")
     return identity.instance

@@ -31,9 +31,12 @@ def plan_of(
     """Return a plan. `basis` has, as JSON values, what its losses depend on but do not show."""
     doubts = [Loss("origin", text) for text in session.doubts().values()] if steps else []
     losses = [*doubts, *losses]
-    whole = [session.directory.instance, command, steps, [*map(asdict, losses)], [*basis]]
+    # A copy has the same instance and contents, and on another machine even the same URL.
+    seen = session.partners.partners.member(session.directory.declaration.label)
+    store = [session.directory.instance, seen.sighting.incarnation if seen else session.urls.shown]
+    whole = [store, command, steps, [*map(asdict, losses)], [*basis]]
     id = sha256(json.dumps(whole).encode()).hexdigest()[:12]
-    return Plan(id, command, tuple(steps), tuple(losses))
+    return Plan(id, command, tuple(steps), tuple(losses), session.urls.shown)
 
 
 @dataclass(frozen=True, slots=True)

@@ -62,15 +62,19 @@ class Loss:
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The `steps` that a `command` takes, and its `losses`. Any other plan has another `id`."""
+    """The `steps` that a `command` takes, and its `losses`. Any other plan has another `id`.
+
+    It is for the store whose `directory` has this URL, which is without a password.
+    """
 
     id: str
     command: str
     steps: tuple[str, ...]
     losses: tuple[Loss, ...]
+    directory: str
 
     def __str__(self) -> str:
-        lines = [f"plan {self.id} of `{self.command}`:"]
+        lines = [f"plan {self.id} of `{self.command}`, for the store at {self.directory}:"]
         lines += [f"  step: {step}" for step in self.steps] or ["  nothing to do"]
         lines += [f"  loss: {loss.text}" for loss in self.losses]
         return "\n".join(lines)

@@ -51,9 +51,8 @@ class Keys:
             return
         patience = Patience(self.session.timeout)
         while command := (await self.session.current()).unfinished:
-            layout = await self.session.read()
-            if layout.unfinished and not layout.is_locked:
-                raise Damaged(interrupted(layout.unfinished))
+            if stopped := (await self.session.read()).interrupted:
+                raise Damaged(interrupted(stopped))
             await patience.pause(f"the command `{command}` is running")
 
     async def fetch(self, name: str) -> Any:

@@ -6,6 +6,7 @@ import asyncio
 import os
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, aclosing
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Self
 
@@ -254,10 +255,16 @@ class AsyncStore:
         return await health.status(self._session)
 
     async def metrics(self) -> str:
-        """Return the `status` and this client's calls, in the text format of Prometheus."""
+        """Return the `status` and this client's calls, in the text format of Prometheus.
+
+        While an interrupted restore or repair keeps clients away, no group counts as `ok`.
+        """
         from accordant_runtime.sharded.metrics import Metrics  # its library is slow to import
 
-        return Metrics(await self.status(), self._session.calls).text()
+        groups = await self.status()
+        if self._session.layout.interrupted:
+            groups = [replace(one, state="damaged") if one.state == "ok" else one for one in groups]
+        return Metrics(groups, self._session.calls).text()
 
     # --- recovery ---
 

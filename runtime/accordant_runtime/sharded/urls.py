@@ -90,6 +90,11 @@ class Urls:
             return url.replace(inside, ":///", 1)
         return _split(url)[0]
 
+    @property
+    def shown(self) -> str:
+        """The directory's URL, without its secrets."""
+        return _split(self.directory)[0]
+
     def is_with_directory(self, url: str) -> bool:
         """Whether a `public` URL names the directory's file or its PostgreSQL server."""
         if scheme(url) in _POSTGRESQL and scheme(self.directory) in _POSTGRESQL:

@@ -13,6 +13,8 @@ from accordant_common.command_line.progress import Progress, progress
 from accordant_runtime.sharded.command import copies
 from accordant_runtime.sharded.command.folder import FolderStore
 from accordant_runtime.sharded.errors import DataLoss, UsageError
+from accordant_runtime.sharded.layout import interrupted
+from accordant_runtime.sharded.links import log
 from accordant_runtime.sharded.membership import FIRST_GROUP
 from accordant_runtime.sharded.results import MISSING, Plan, Totals
 
@@ -69,6 +71,9 @@ async def _with_progress(store: FolderStore, order: Namespace) -> Reply:
 async def _reply(store: FolderStore, order: Namespace, report: Progress) -> Reply:
     creates = order.command in _CREATING and not getattr(order, "abort", False)
     if creates:
+        if order.command == "restore" and not await store.exists():
+            # With a wrong URL or folder, a drill would otherwise seem to have passed.
+            log.warning("there is no store at %s, so this creates one", store.session.urls.shown)
         await store.found()
     elif not await store.exists():
         raise UsageError(
@@ -153,6 +158,14 @@ async def _moving(store: FolderStore, order: Namespace, report: Progress) -> Rep
 
 
 async def _lossy(store: FolderStore, order: Namespace, report: Progress) -> Reply:
+    try:
+        return await _with_plan(store, order, report)
+    finally:
+        if command := store.session.layout.interrupted:
+            log.warning("clients are refused, since %s", interrupted(command))
+
+
+async def _with_plan(store: FolderStore, order: Namespace, report: Progress) -> Reply:
     slots = store.session.layout.slots
     fields: dict[str, object] = {}
 

@@ -17,7 +17,7 @@ async def detach(store: FolderStore, order: Namespace) -> bool:
     for position, argument in enumerate(order.groups, 1):
         name, equals, url = argument.partition("=")
         if not equals or ":" in name or name in urls:
-            raise UsageError(f"give group {position} as GROUP=URL, and each group once")
+            raise UsageError(f"write argument {position} as GROUP=URL, and give each group once")
         urls[name] = url
     has_changed = await copies.detach(store.session, urls, lambda doubts: _ask(doubts, order))
     store.save()
