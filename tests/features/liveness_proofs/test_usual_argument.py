@@ -224,6 +224,15 @@ def test_a_written_proof_may_count_rows_and_omit_the_facts_about_every(tmp_path)
 
 
 @pytest.mark.slow
+def test_a_deadline_passes_while_another_field_of_its_row_changes(tmp_path):
+    text = edited(ROWS, "due: int)", "due: int, is_seen: bool)")
+    text = edited(text, "Row(Open, 0, now)", "Row(Open, 0, now, false)")
+    seen = "if job in jobs: jobs[job].is_seen := true\n        else: jobs"
+    text = edited(text, "if job not in jobs: jobs", seen)
+    assert statuses(verified(tmp_path, text + WRITTEN)) == {"proved"}
+
+
+@pytest.mark.slow
 def test_a_certificate_has_the_steps_and_needs_them(tmp_path):
     certificate = tmp_path / "proof.json"
     verified(tmp_path, COLUMNS, certificate=certificate)

@@ -35,6 +35,7 @@ from accordant.model.term import (
     equal,
     exists,
     forall,
+    free_variables,
     implication,
     negation,
     subterms,
@@ -374,7 +375,7 @@ def _cases(proof: Proof, written: ProofStep) -> list[_Case]:
             if not fair:
                 reason = unfair[events[0]] if events else ""
                 break
-            found.append(_Case(row, parts, fair[0]))
+            found.append(_without_unread_columns(proof, _Case(row, parts, fair[0])))
         else:
             return found
     help_ = "write `never armed(n.timer) and …` or `never pending M(…) and …`"
@@ -383,6 +384,26 @@ def _cases(proof: Proof, written: ProofStep) -> list[_Case]:
     if proof.model.clocks:
         help_ += "; so is a deadline, as in `never n.now <= t`"
     raise wrong_form(written, "`never` needs an event that must happen", reason or help_)
+
+
+def _without_unread_columns(proof: Proof, case: _Case) -> _Case:
+    """Return an equivalent case in which each lookup itself binds the columns that nothing reads.
+
+    Every step must keep a case for the same `row`, but the other fields of a record may change.
+    """
+    row = case.row
+    parts = list(case.parts)
+    for number, part in enumerate(case.parts):
+        is_event = proof.fairness.events.event_of(part) is not None
+        if is_event or not (isinstance(part, Apply) and part.symbol.unique):
+            continue
+        others = case.event, *case.parts[:number], *case.parts[number + 1 :]
+        read = {variable for other in others for variable in free_variables(other)}
+        columns = part.arguments[-part.symbol.unique :]
+        unread = [one for one in row if one in columns and one not in read]
+        parts[number] = exists(unread, part)
+        row = tuple(one for one in row if one not in unread)
+    return _Case(row, tuple(parts), case.event)
 
 
 def alternatives(
