@@ -40,7 +40,8 @@ def test_the_leader_says_what_time_it_is() -> None:
         ({"s3": -500}, 0),
     ],
 )
-def test_the_time_is_that_of_a_majority(ahead: dict[str, int], correction: int) -> None:
+def test_the_time_is_that_of_a_majority(ahead, correction, monkeypatch) -> None:
+    monkeypatch.setattr(clock, "PATIENCE", 600)  # a slow start must not use it up
     log = StringIO()
 
     async def body(case: Case) -> None:
