@@ -21,6 +21,7 @@ from accordant.finite.domains.integers import is_keyed
 from accordant.finite.fast.normal_form import assume, equations, same_row
 from accordant.finite.fast.propagate import propagated
 from accordant.finite.steps.priority import HandlerPriority, event_fields, event_inputs
+from accordant.finite.steps.stored_collections import stored_collections
 from accordant.model.formulas.forms import branches, instantiate, numbered, rebuild, rename
 from accordant.model.system import Action, Assertion, Content, Ticked, Update
 from accordant.model.term import (
@@ -113,7 +114,7 @@ class Actions:
         ]
         zoned = writer.layout.zones is not None
         timed = compares(action) if zoned else set[Term]()
-        parts = conjuncts(action.guard)
+        parts = (*conjuncts(action.guard), *stored_collections(action))
         guard = conjunction(part for part in parts if part not in timed)
         guard = shared.name(guard, known=True)
         writer.definitions = shared.formulas

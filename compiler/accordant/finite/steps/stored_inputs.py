@@ -2,8 +2,8 @@
 
 A task that continues after `let row = await Db.get(key)` takes the row as an input, and assumes
 that it equals the stored answer. For a plain value that is an equation, which a join can follow.
-For an option or a set it is a quantified formula, which a join can only test. It would then try all
-values of the row's columns: 24 million for five integers with 30 values each.
+For an option, a set or a map it is a quantified formula, which a join can only test. It would then
+try all values of the row's columns: 24 million for five integers with 30 values each.
 
 This module restates those assumptions so that a join reads the inputs from the state. No step is
 lost, except that the content of an absent option gets one value. No step depends on that content.
@@ -11,11 +11,11 @@ lost, except that the content of an absent option gets one value. No step depend
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from dataclasses import dataclass
 
+from accordant.finite.steps.stored_collections import collection_equations
 from accordant.model.formulas.forms import replace
-from accordant.model.formulas.operations import empty, joined
 from accordant.model.formulas.substitute import substitute
 from accordant.model.system import Action, Content, Requested
 from accordant.model.term import (
@@ -25,7 +25,6 @@ from accordant.model.term import (
     Iff,
     Ite,
     Not,
-    Operation,
     Quantified,
     Term,
     Var,
@@ -34,7 +33,6 @@ from accordant.model.term import (
     disjunction,
     exists,
     free_variables,
-    ite,
     negation,
 )
 
@@ -75,7 +73,7 @@ def stored_inputs(action: Action, known: Collection[Var] = ()) -> StoredInputs:
             parts.append(part)
         else:
             parts.append(_with_plain_columns(part, action.trigger, open_))
-            parts.extend(_set_equations(part, open_))
+            parts.extend(collection_equations(part, open_))
     return StoredInputs(conjunction(parts), tuple(options))
 
 
@@ -134,18 +132,3 @@ def _with_plain_columns(assumed: Term, trigger: Requested, open_: Collection[Var
         and flags.get(column.then) == column.condition
     }
     return replace(assumed, plain) if plain else assumed
-
-
-def _set_equations(assumed: Term, open_: Collection[Var]) -> Iterator[Term]:
-    """Yield `s = {x | stored(x)}` if the assumption is `forall x: stored(x) iff x in s`."""
-    match assumed:
-        case Quantified(
-            kind="forall",
-            variables=bound,
-            body=Iff(
-                left=Apply() as stored,
-                right=Operation(operator="contains", arguments=(Var() as whole, *columns)),
-            ),
-        ) if whole in open_ and tuple(columns) == bound:
-            element = Operation("entry", bound, whole.sort, len(bound))
-            yield Equal(whole, joined(bound, ite(stored, element, empty(whole.sort))))
