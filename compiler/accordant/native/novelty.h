@@ -26,6 +26,8 @@
 #define GROUPS (1 << 12)                        /* of a partition at most; likewise */
 #define TREE (1 << 23)                          /* words for the tree of steps */
 #define NEVER 3                                 /* the rarity of a step that is left out; see walk.py */
+#define HELD 4                                  /* that of a step that most walks leave out */
+#define RELEASING 8                             /* one of so many walks takes those steps */
 #define PATIENCE 4                              /* see `is_exhausted` */
 #define PATIENT 5000                            /* steps that a search takes in any case */
 #define TOURNAMENT 4                            /* candidates for a group, and for a state in it */
@@ -268,6 +270,7 @@ static void walk(Walker *r) {
     go_to(&r->worker, choose());
     for (u32 f = 0; f < FUNCTIONS; f++) {
         u32 rarity = r->instance.rarity[f];
+        if (rarity == HELD) rarity = below(r, RELEASING) ? NEVER : 0;
         r->weight[f] = rarity == NEVER ? 0 : 1 << 19 >> below(r, 4) >> 2 * rarity;
     }
     if (r->alone) park(r);

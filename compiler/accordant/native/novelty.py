@@ -230,11 +230,7 @@ class Novelty(Archive):
         formulas = [(p.name, p.formula) for p in model.properties]
         formulas += [(a.name, a.formula) for action in model.actions for a in action.assertions]
         self._mentioned = [(name, symbols_of(formula)) for name, formula in formulas]
-        self._hoarding_steps = self._kinds[0]
-        if model.calls:  # it takes a fault to delay a call
-            self._hoarding_steps = Instance(
-                self.layout, self._program.actions, [*task_bits(self.layout)]
-            )
+        self._unhoarded: list[int] = []
 
     def steering(self, mentioned: Iterable[Iterable[Symbol]], rng: Random) -> Steering:
         """See `Archive`. A search that hoards makes up for that with small views and few values."""
@@ -247,12 +243,29 @@ class Novelty(Archive):
             views[optional::_FINE] = [len(self._numbers)] * _VIEWS
         focus = Focus(
             allowed=int.from_bytes(bytes(rng.choice(_FEW_VALUES) for _ in range(8)), "little"),
-            length=_TASK_LENGTH if self._hoarding_steps.groups else _HOARDING_LENGTH,
+            length=_TASK_LENGTH if self._kinds[0].groups else _HOARDING_LENGTH,
         )
+        if self.layout.model.calls:
+            self._unhoarded = self._unhoarded or rng.sample(kinds, len(kinds))
+            hoarded = self._unhoarded[:_HOARDED]
+            del self._unhoarded[:_HOARDED]
+            focus.hoarded[:] = [sum(1 << kind for kind in hoarded)] * _PARTITIONS
+            return Steering(views, _ALL, self._delaying(hoarded), focus)
         for partition in range(_PARTITIONS):
             hoarded = rng.sample(kinds, min(_HOARDED, len(kinds)))
             focus.hoarded[partition] = sum(1 << kind for kind in hoarded)
-        return Steering(views, _ALL, self._hoarding_steps, focus)
+        return Steering(views, _ALL, self._kinds[0], focus)
+
+    def _delaying(self, kinds: Collection[int]) -> Instance:
+        """Return the steps of a search that hoards some kinds of calls.
+
+        At the usual rates, a call is delayed only once the archive has all the later states without
+        it, and it lands long before the state in which it does harm.
+        """
+        layout = self.layout
+        names = {s.declared for s, n in zip(layout.cells, self._flying, strict=True) if n in kinds}
+        sites = [one for one in layout.model.calls if f"{one.service}.{one.operation}" in names]
+        return Instance(layout, self._program.actions, [*task_bits(layout)], hoarded=sites)
 
     def search(
         self, claims: Collection[str], rng: Random, steps: int, work: float

@@ -5,9 +5,10 @@ from __future__ import annotations
 import ctypes
 from array import array
 from collections import defaultdict
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Collection, Container, Iterator, Sequence
 from itertools import product
 
+from accordant.model.calls import CallSite
 from accordant.model.system import Action, Crashed, Model, Received, Recovered, Requested, Started
 from accordant.model.term import Symbol, symbols_of
 from accordant.native.layout import Layout
@@ -17,14 +18,16 @@ _READS, _RECEIVES = 1, 2
 
 _FAULT = 2
 _NEVER = 3
-"""The rarity of a fault, and of a step that novelty.h leaves out."""
+_HELD = 4
+"""The rarity of a fault, of a step that novelty.h leaves out, and of one that it mostly does."""
 
 
 class Instance(ctypes.Structure):
     """The tables for the functions of some `actions`, which are given by their numbers.
 
     `groups`: sets of bits that are frozen together. `code`: addresses for `call` in roam.c.
-    `omitted`: actions that are never taken.
+    `omitted`: actions that are never taken. `hoarded`: calls that are delayed as readily as they
+    run, and that seldom land.
     """
 
     _fields_ = (
@@ -39,16 +42,17 @@ class Instance(ctypes.Structure):
         groups: Sequence[int] = (),
         code: bytes = b"",
         omitted: Container[int] = (),
+        hoarded: Collection[CallSite] = (),
     ) -> None:
         model, cells = layout.model, sorted(layout.cells.values(), key=lambda one: one.start)
-        uses = [_uses(model, action) for action in model.actions]
+        uses = [_uses(model, action, hoarded) for action in model.actions]
         # The zone is one more symbol, after the others, and all actions read it.
         ends = array("I", (*(one.start + one.width * one.count for one in cells), 2**32 - 1))
         table = bytes(uses[number].get(one.symbol, 0) for one in cells for number in actions)
         self.words, self.functions, self.groups = layout.words, len(actions), len(groups)
         self.ends, self.uses = ends.tobytes(), table + bytes([_READS] * len(actions))
         self.rarity = bytes(
-            _NEVER if number in omitted else _rarity(model, model.actions[number])
+            _NEVER if number in omitted else _rarity(model, model.actions[number], hoarded)
             for number in actions
         )
         self.group = b"".join(bits.to_bytes(layout.words * 8, "little") for bits in groups)
@@ -82,22 +86,27 @@ def faults(model: Model) -> set[int]:
     return {n for n, action in enumerate(model.actions) if _rarity(model, action) == _FAULT}
 
 
-def _rarity(model: Model, action: Action) -> int:
+def _rarity(model: Model, action: Action, hoarded: Collection[CallSite] = ()) -> int:
     """Return 0 for a step that continues something, 1 for one that begins it, and 2 for a fault."""
     trigger = action.trigger
     if isinstance(trigger, Requested):
         if any(trigger.request in (site.runs, site.answered) for site in model.calls):
             return 0
+        if any(trigger.request == site.delayed for site in hoarded):
+            return 0
+        if any(trigger.request == site.lands for site in hoarded):
+            return _HELD
         return 1 + any(trigger.request in (site.unknown, site.delayed) for site in model.calls)
     if isinstance(trigger, Received | Started | Recovered):
         return 0
     return 1 + isinstance(trigger, Crashed)
 
 
-def _uses(model: Model, action: Action) -> dict[Symbol, int]:
+def _uses(model: Model, action: Action, hoarded: Collection[CallSite]) -> dict[Symbol, int]:
     """Return the symbols that decide whether an action has a step that changes the state."""
     terms = (action.guard, *(c.formula for c in action.contents))
     read = action.changed.union(*map(symbols_of, (*terms, *(u.value for u in action.updates))))
-    resumes = isinstance(action.trigger, Requested) and not _rarity(model, action)  # like a reply
+    # Such a step is like a reply.
+    resumes = isinstance(action.trigger, Requested) and not _rarity(model, action, hoarded)
     messages = (s for s in symbols_of(action.guard) if resumes or s.kind in ("sent", "pending"))
     return dict.fromkeys(read, _READS) | dict.fromkeys(messages, _READS | _RECEIVES)
