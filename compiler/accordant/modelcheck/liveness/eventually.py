@@ -281,7 +281,8 @@ class _LeadsTo(Survey):
 
     def conclude(self) -> Reachable | Unknown | None:
         lacking = sorted(self.explored, key=lambda scope: not self.explored[scope].lacks)
-        wider = dict.fromkeys(self._widened(scope, shiftable(self.asked)) for scope in lacking)
+        shifted = shiftable(self.asked, in_sets=True)
+        wider = dict.fromkeys(self._widened(scope, shifted) for scope in lacking)
         for scope in islice((s for s in wider if s not in self.explored), _LIVELOCKS):
             known = with_sets(self.model, scope)
             if known is None:

@@ -29,6 +29,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import chain, islice, pairwise, product
 
 from accordant.deadline import Deadline
@@ -41,8 +42,6 @@ from accordant.finite.steps.successors import extend, machine
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.unbounded import needed_sorts
 from accordant.model.formulas.forms import instantiate, lift_conditionals, negation_normal
-from accordant.model.layout import leaves
-from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model
 from accordant.model.term import (
     BOOL,
@@ -65,6 +64,7 @@ from accordant.modelcheck.liveness.fairness import GROUPS, Labelled
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.state_graph import NODE
 from accordant.modelcheck.replay import take
+from accordant.modelcheck.shifted_sets import ShiftedSets, are_computed, sees_all_sets, sets_of
 from accordant.verdict import Step
 
 _SHIFTS = 32
@@ -94,9 +94,16 @@ class Shift:
 
     moves: Mapping[Sort, Sequence[tuple[int, int]]]
     searched: frozenset[Symbol]
+    sets: ShiftedSets | None = None
+
+    def changes(self, sort: Sort) -> bool:
+        """Whether values of a sort are moved, or are sets of such values."""
+        return sort in self.moves or (self.sets is not None and sort in self.sets.sorts)
 
     def up(self, sort: Sort, index: int, times: int = 1) -> int:
         """Return the index of a value after so many shifts."""
+        if self.sets is not None and sort in self.sets.sorts:
+            return self.sets.image(sort, index, partial(self.up, times=times))
         return index + times * sum(d for cut, d in self.moves.get(sort, ()) if cut <= index)
 
     def is_moved(self, sort: Sort, index: int) -> bool:
@@ -105,6 +112,8 @@ class Shift:
 
     def down(self, sort: Sort, index: int, times: int = 1) -> int:
         """Return the index that `up` maps to this one; -1 in a gap."""
+        if self.sets is not None and sort in self.sets.sorts:
+            return self.sets.image(sort, index, partial(self.down, times=times))
         for cut, distance in self.moves.get(sort, ()):
             if index >= cut and (index := index - times * distance) < cut:
                 return -1
@@ -117,8 +126,9 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
     space, graph = instance.space, instance.space.failing(instance.row_number(row))
     pending = space.pending(instance.row_number(row)) if shifts else {}
     numbers = {space.states[state]: state for state in pending}
-    for shift in chain(shifts, (s for s in _observed(instance, row, pending) if s not in shifts)):
+    for plain in chain(shifts, (s for s in _observed(instance, row, pending) if s not in shifts)):
         deadline.check(NODE * len(numbers))
+        shift = replace(plain, sets=ShiftedSets(instance.asked.model, instance.start, plain.moves))
         rewinds = list(_rewinds(instance, shift, numbers))
         if not rewinds:
             continue
@@ -147,7 +157,7 @@ def find_livelock(instance: Instance, row: Row, deadline: Deadline) -> Livelock 
                 times, took = times + 1, 0
         path, due = instance.stem(pending, first)
         prefix = [instance.step(step) for step in path]
-        run = _Run(instance, shift, times)
+        run = _Run(instance, shift, times, cycle)
         if times and run.repeats(prefix, cycle, row):
             once = [run.shifted(step, offset) for step, offset in cycle]
             return Livelock(run.start, prefix, once, due, tuple(sort.name for sort in shift.moves))
@@ -161,9 +171,13 @@ def raised_sorts(asked: Labelled) -> list[Sort]:
     return [sort for sort in needed if sort != model.positions]
 
 
-def shiftable(asked: Labelled) -> dict[Sort, frozenset[Symbol]]:
-    """Return the sorts that steps raise and that may be shifted, each with `_searched`."""
-    ordered = (sort for sort in raised_sorts(asked) if sort in asked.model.orders)
+def shiftable(asked: Labelled, *, in_sets: bool = False) -> dict[Sort, frozenset[Symbol]]:
+    """Return the sorts that steps raise and that may be shifted, each with `_searched`.
+
+    Those that occur `in_sets` are shifted only to refute, so no verdict of "holds" rests on that.
+    """
+    raised = (sort for sort in raised_sorts(asked) if sort in asked.model.orders)
+    ordered = (sort for sort in raised if in_sets or not sets_of(asked.model, [sort]))
     return {sort: found for sort in ordered if (found := _searched(asked, sort)) is not None}
 
 
@@ -175,19 +189,23 @@ def can_shift_all(asked: Labelled) -> bool:
 def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:
     """Return the symbols that must have no leftovers; None if the sort cannot be shifted."""
     model = asked.model
+    sets = sets_of(model, [sort])
+    sorts = {sort, *sets}
     if (
         any(sort in symbol.arguments for symbol in constants(model))
-        or any(sort in leaves(d.element) for d in model.sorts_of(SetSort))
+        or not (are_computed(model, sets) and sets.keys().isdisjoint(asked.before.arguments))
         or sort in sorts_inside(model, *collection_sorts(model))
         or swept_above(model) & asked.kept
     ):
         return None
-    domain = ActiveDomain(frozenset((sort,)), empty_before_use(model), model.counters.get(sort))
+    empty = empty_before_use(model)
+    members = empty.union(one.member for one in sets.values())
+    domain = ActiveDomain(frozenset((sort,)), members, model.counters.get(sort))
     found = {timer.armed for timer in model.timers}
 
     def visit(term: Term, searched: frozenset[Var], own: Term | None) -> None:
         if isinstance(term, Quantified | Sum | Join):
-            searched |= {v for v in term.variables if v.sort == sort}
+            searched |= {v for v in term.variables if v.sort in sorts}
         elif isinstance(term, Apply) and term != own and free_variables(term) & searched:
             found.add(term.symbol)
         elif isinstance(term, And):
@@ -210,9 +228,9 @@ def _searched(asked: Labelled, sort: Sort) -> frozenset[Symbol] | None:
             elif update.symbol in asked.kept:
                 terms.append((update.value, update.formals, Apply(update.symbol, update.formals)))
         for term, formals, own in terms:
-            if _sees_unused(domain, term, action.parameters):
+            if _sees_unused(domain, term, action.parameters) or sees_all_sets(term, sets, empty):
                 return None
-            visit(term, frozenset(v for v in (*chosen, *formals) if v.sort == sort), own)
+            visit(term, frozenset(v for v in (*chosen, *formals) if v.sort in sorts), own)
     return frozenset(found)
 
 
@@ -246,7 +264,7 @@ def period(model: Model, sort: Sort, size: Callable[[Sort], int]) -> int:
 
 def _shifts(instance: Instance, row: Row) -> Iterator[Shift]:
     """Yield the shifts with at most one cut in each sort."""
-    sorts, choices = shiftable(instance.asked), []
+    sorts, choices = shiftable(instance.asked, in_sets=True), []
     for sort in sorts:
         (least, turn), size = _movable(instance, row, sort), instance.layout.size(sort)
         moves = [((c, d),) for d in (turn, 2 * turn) for c in range(least, size - d)]
@@ -261,7 +279,9 @@ def _observed(instance: Instance, row: Row, pending: Mapping[int, Edge | None]) 
 
     The ends of such a path agree in all that has no value of a shiftable sort.
     """
-    sorts, others, fields = shiftable(instance.asked), 0, list[tuple[Sort, int, int]]()
+    sorts = shiftable(instance.asked, in_sets=True)
+    others = 0
+    fields = list[tuple[Sort, int, int]]()
     for symbol, cells in instance.layout.cells.items():
         if cells.start < instance.labels.first and sorts.keys().isdisjoint(symbol.arguments):
             end, ones = cells.start + cells.width * cells.count, (1 << cells.width) - 1
@@ -343,7 +363,7 @@ def lowering(instance: Instance, shift: Shift) -> Callable[[int], int]:
                 continue
             target = cells.bit(lower)
             top &= ~(ones << target)
-            if symbol.result in shift.moves:
+            if shift.changes(symbol.result):
                 fields.append((source, target, ones, symbol.result))
             else:
                 masks[source - target] = masks.get(source - target, 0) | ones << source
@@ -398,21 +418,29 @@ def _reach(model: Model, action: Action, sorts: Collection[Sort]) -> int:
 class _Run:
     """Repetitions of a cycle that shifts `times` times, in an instance with enough values."""
 
-    def __init__(self, instance: Instance, shift: Shift, times: int) -> None:
-        self._instance, self._shift, self._times = instance, shift, times
+    def __init__(
+        self, instance: Instance, shift: Shift, times: int, cycle: Sequence[tuple[Step, int]]
+    ) -> None:
+        self._instance = instance
+        self._times = times
         model, start = instance.asked.model, instance.start
         reach = max(_reach(model, action, shift.moves) for action in model.actions)
         self._last = reach + 1
         for sort, cuts in shift.moves.items():
             distance = sum(distance for _, distance in cuts)
             start = grown(model, start, sort, ((self._last + 1) * times + reach) * distance)
-        self.start = start
+        sets = ShiftedSets(model, start, shift.moves)
+        for (step, offset), repetition in product(cycle, range(self._last + 1)):
+            values = ((variable.sort, value) for variable, value in step.arguments.items())
+            sets.add(values, partial(shift.up, times=offset + repetition * times))
+        self._shift = replace(shift, sets=sets)
+        self.start = sets.start
 
     def shifted(self, step: Step, times: int) -> Step:
         """Return a step with its arguments shifted so many times."""
         arguments = dict(step.arguments)
         for variable, value in arguments.items():
-            if variable.sort in self._shift.moves:
+            if self._shift.changes(variable.sort):
                 values = self.start.carriers[variable.sort]
                 arguments[variable] = values[
                     self._shift.up(variable.sort, values.index(value), times)
@@ -448,7 +476,7 @@ class _Run:
     def _down(self, sorts: Sequence[Sort], row: Row, times: int) -> Row | None:
         found: list[Value] = []
         for sort, value in zip(sorts, row, strict=True):
-            if sort in self._shift.moves:
+            if self._shift.changes(sort):
                 value = self._shift.down(sort, self.start.carriers[sort].index(value), times)
                 if value < 0:
                     return None
@@ -496,7 +524,7 @@ class _Run:
                 return False
             for row in _rows(states, took) - again if event.finite else ():
                 places = (
-                    self.start.carriers[s].index(v) if s in self._shift.moves else 0
+                    self.start.carriers[s].index(v) if self._shift.changes(s) else 0
                     for s, v in zip(event.columns, row, strict=True)
                 )
                 if not any(map(self._shift.is_moved, event.columns, places)):
