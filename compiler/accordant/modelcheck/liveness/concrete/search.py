@@ -30,7 +30,9 @@ from accordant.model.term import BOOL, Number, Term, children, subterms
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scope import Scope, Sizes, with_parameters, with_range
 from accordant.modelcheck.liveness.concrete.deadlines import with_deadlines, without_ticks
+from accordant.modelcheck.liveness.concrete.episodes import play_episodes
 from accordant.modelcheck.liveness.concrete.events import Event, Events, Unsuited
+from accordant.modelcheck.liveness.concrete.periods import repeats_for_ever
 from accordant.modelcheck.liveness.concrete.runs import Environment, Happen, Lose, Move, Run, Wait
 from accordant.modelcheck.liveness.concrete.tails import Instant, Tail
 from accordant.modelcheck.liveness.instances import with_sets
@@ -203,6 +205,8 @@ class ConcreteSearch:
             choices={event: rng.randrange(12) for event in dict.fromkeys(every)},
             patience=_HASTY if rng.random() < 0.6 else _INSTANTS,
         )
+        if not self._model.calls and rng.random() < 0.5:
+            return self._in_episodes(replace(walk, start=self._starts[-1], patience=_INSTANTS))
         run = self._replayed(walk)
         order = TaskOrder(self._model, rng)
         for _ in range(rng.choice(_RANDOM_STEPS)):
@@ -211,6 +215,12 @@ class ConcreteSearch:
             run.play(Lose())
         if rng.random() < _FAULTY:
             self._with_faults(walk, run)
+        return replace(walk, moves=tuple(run.moves)), run
+
+    def _in_episodes(self, walk: _Walk) -> tuple[_Walk, Run]:
+        run = self._replayed(walk)
+        tail = Tail(run, self._environment(walk), self._longest(walk), walk.patience)
+        play_episodes(run, tail, self._rng, lambda event: self._with_random_fields(run, event))
         return replace(walk, moves=tuple(run.moves)), run
 
     def _with_faults(self, walk: _Walk, run: Run) -> None:
@@ -350,6 +360,9 @@ class ConcreteSearch:
             if any(map(is_clock, subterms(self._claim.after))):  # it may have held during a tick
                 rows = [row for row in rows if row in run.anew(run.state).since]
             for row in rows[:2]:
+                reads_clocks = self._model is self._original
+                if not reads_clocks and repeats_for_ever(run, row, self._environment(walk)):
+                    return run, row
                 deadline = allowance(_CONFIRMATION)
                 with suppress(OutOfTime):
                     if avoids_for_ever(run, row, self._environment(walk), literals, deadline):
