@@ -61,6 +61,13 @@ TUNED = {
     "snapshot_installed_for_ever": Case("Server=3,Term=3,Index=2", "followers_catch_up"),
     "vshard_bug": Case("Storage=3,Bucket=1,Value=1,Sync=4,link=1"),
     "etcd_bug": Case("Member=3,Id=2,Term=3,Index=3,Place=4,link=2"),
+    "finished_shard_leased_again": Case("Worker=1,Producer=1,Shard=2,Position=2"),
+    "latch_contenders_requeue_for_ever": Case(
+        "Contender=2,Number=5,crashes=1,requests=2", "someone_leads"
+    ),
+    "dead_member_gossiped_for_ever": Case(
+        "Node=3,Version=1,Metadata=1", "dead_members_are_forgotten"
+    ),
 }
 SET_ASIDE = {
     "limiter_broken": Case("Front=1,Call=2,Count=2"),
@@ -68,11 +75,6 @@ SET_ASIDE = {
     "terms_broken": Case("Server=2,Command=2,Term=2,Index=2"),
     "raft_membership_broken_plain": Case("Server=4,Term=4,Index=2"),
     "ledger_closed_before_acknowledged_entry": Case("Bookie=2,Client=1,Entry=2,Payload=1"),
-    "finished_shard_leased_again": Case("Worker=1,Producer=1,Shard=2,Position=2"),
-    "latch_contenders_requeue_for_ever": Case("Contender=2,Number=4", "someone_leads"),
-    "dead_member_gossiped_for_ever": Case(
-        "Node=3,Version=1,Metadata=1", "dead_members_are_forgotten"
-    ),
 }
 CASES = TUNED | SET_ASIDE
 TIMES_BEST, TIMES_CHECK = 3, 15

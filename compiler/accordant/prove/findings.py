@@ -13,7 +13,7 @@ from accordant.verdict import Key, Reachable
 if TYPE_CHECKING:
     from accordant.model.system import Property
     from accordant.searches import EvaluatedSearch, Search, Survey
-    from accordant.verdict import ScenarioResult
+    from accordant.verdict import EventualityResult, ScenarioResult
 
 
 @dataclass(slots=True)
@@ -24,6 +24,8 @@ class Findings:
     """The obligations that have failed before, and so are tried first."""
     executions: tuple[Reachable, ...] = ()
     """Violations of the claims."""
+    lassos: dict[str, EventualityResult] = field(default_factory=dict)
+    """The refutations of `eventually` claims, by their names."""
     scenarios: tuple[ScenarioResult, ...] = ()
     """The verdicts of a first look."""
     search: EvaluatedSearch | Search | None = None
@@ -35,7 +37,7 @@ class Findings:
     def has_violation(self) -> bool:
         """Whether a claim is known to be false."""
         led_to = (isinstance(result.verdict, Reachable) for result in self.scenarios)
-        return bool(self.executions) or any(led_to)
+        return bool(self.executions or self.lassos) or any(led_to)
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,8 +2,9 @@
 
 Zones are slow or refuse where a service's rows hold times, so there it runs first: briefly before
 any proof is looked for, and longer before model checking. In other specs with services or
-clocks, it runs only if model checking
-has left the claim open.
+clocks, and on a stable network, it runs only if model checking has left the claim open. A claim
+on a stable network also gets a turn before inference, since hard proofs of safety can use up all
+the time before its own turn comes.
 """
 
 from __future__ import annotations
@@ -26,6 +27,9 @@ if TYPE_CHECKING:
 
 _BRIEF: Final = 0.02
 """The work of the first turn, for each action of the model."""
+
+_EARLY: Final = 2.0
+"""The work of the turn before inference."""
 
 _LONGER: Final = 3.0
 """The work of the turn before model checking."""
@@ -57,12 +61,21 @@ class ConcreteRefutation:
             confirmed(self._model, found.verdict)
         return found
 
+    def before_inference(self) -> EventualityResult | None:
+        """Return the refutation of a claim on a stable network that has no written proof."""
+        if self._claim.proof or not self._claim.stable or self._options.sizes:
+            return None
+        found = self._turn(_EARLY)
+        if found is not None:
+            confirmed(self._model, found.verdict)
+        return found
+
     def around(self, model_check: Callable[[], EventualityResult]) -> EventualityResult:
         """Return a refutation, or else the result of model checking. The caller confirms either."""
         if self._is_first and (found := self._turn(_LONGER)) is not None:
             return found
         result = model_check()
-        is_suited = has_ticks(self._model) or bool(self._model.calls)
+        is_suited = has_ticks(self._model) or bool(self._model.calls) or self._claim.stable
         is_open = isinstance(result.verdict, Unknown) and is_suited
         has_budget = not BUDGETS.keys().isdisjoint(dict(self._options.sizes))
         return (self._turn(_LAST) if is_open and not has_budget else None) or result

@@ -89,6 +89,10 @@ _LONGER: Final = 6
 _AFTER_FAILURE: Final = 30.0
 """Once an obligation has a counterexample, the proof has failed. The others share so much work."""
 
+_AFTER_LASSO: Final = 5.0
+"""The seconds for all obligations once an `eventually` is refuted. None of them need fail, and a
+hard one may run for minutes within its limit on work."""
+
 _FEW_CLAIMS: Final = 3
 """Up to so many open claims are tried as corollaries even if the patience is used up."""
 
@@ -233,7 +237,8 @@ class Induction:
         With `suspects`, the answers must go through `_results`; see `solve.SUSPECTED`.
         """
         done = 0
-        limit = Deadline(self.left) if effort == "normal" else self._limit
+        is_whole = effort == "normal" and not self.findings.lassos
+        limit = Deadline(self.left) if is_whole else self._limit
 
         def count(answer: Answer) -> None:
             nonlocal done
@@ -327,6 +332,8 @@ class Induction:
         """Return the first answers. Histories call for corollaries, and for hints."""
         advise = None
         has_violation = self.findings.has_violation
+        if self.findings.lassos:
+            self._limit = self._limit.within(_AFTER_LASSO)
         if (advisor := self.options.advisor) and lacks_hints(self.model) and not has_violation:
             model = structs.replace(self.model, axioms=(*self.model.axioms, *self.axioms))
             advise = partial(advised, model=model, advisor=advisor, seconds=self.left / 2)

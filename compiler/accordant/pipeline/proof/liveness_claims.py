@@ -145,6 +145,7 @@ class Liveness:
         from accordant.modelcheck.liveness.eventually import decide
         from accordant.modelcheck.liveness.probe import Probe
         from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
+        from accordant.pipeline.proof.rising_values import refutation
 
         refuted = [one.property.name for one in self._properties if one.status == "refuted"]
         missing = refuted or sorted(unproved_in(results))
@@ -158,7 +159,8 @@ class Liveness:
             if wanted and eventuality.name not in wanted:
                 continue
             concrete = ConcreteRefutation(self._model, eventuality, self._options, self._most[0])
-            if (stuck := concrete.before_proofs()) is not None:
+            known = self._induction.findings.lassos.get(eventuality.name)
+            if (stuck := known or concrete.before_proofs()) is not None:
                 self._observer.verdict(stuck)
                 yield stuck
                 continue
@@ -183,6 +185,9 @@ class Liveness:
                 probe = None if self._is_brief else Probe(self._options.seed)
                 first = partial(check, probe=probe)
                 checked = concrete.around(partial(self._checked, eventuality, first, check))
+                is_undecided = isinstance(checked.verdict, Unknown)
+                if is_undecided and not (self._is_brief or self._options.sizes):
+                    checked = refutation(self._model, eventuality, self._most[0]) or checked
                 result = structs.replace(checked, proof=proof)
                 confirmed(self._model, result.verdict)
                 self._observer.early(result)  # in case the time limit ends a later stage

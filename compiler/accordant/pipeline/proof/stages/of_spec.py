@@ -44,7 +44,7 @@ STAGES: Final[Mapping[Stage, Callable[[SpecState], None]]] = {
     Stage.SECOND_SEARCH: partial(searches.later_search, Stage.SECOND_SEARCH),
     Stage.FIRST_INFERENCE: guesses.first_inference,
     Stage.DEEP_SEARCH: partial(searches.later_search, Stage.DEEP_SEARCH),
-    Stage.SMALL_INSTANCES: partial(searches.later_search, Stage.SMALL_INSTANCES),
+    Stage.SMALL_INSTANCES: searches.last_search,
     Stage.VERDICTS: written.verdicts,
     Stage.QUORUM_FACTS: inference.quorum_facts,
     Stage.INFERENCE: inference.inference,

@@ -46,6 +46,25 @@ def later_search(stage: Stage, state: SpecState) -> None:
             take_turn(state, stage)
 
 
+def last_search(state: SpecState) -> None:
+    """Search the small instances, and then for a livelock on a stable network."""
+    later_search(Stage.SMALL_INSTANCES, state)
+    model = state.one.model
+    options = state.options
+    if options.only or not (options.search and options.instances and may_compile(state)):
+        return
+    with budget(state.budget.seconds(Stage.SMALL_INSTANCES)):
+        for claim in model.eventualities if searched_claims(state) else ():
+            from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
+
+            state.progress(0, 1, f"searching for a counterexample to {claim.name}")
+            search = ConcreteRefutation(model, claim, options, options.search_seconds)
+            if (found := search.before_inference()) is not None:
+                state.findings.lassos[claim.name] = found
+                state.observer.early(found)
+                return
+
+
 def take_turn(state: SpecState, stage: Stage) -> None:
     """Give the work of a stage to its engines."""
     if not (names := searched_claims(state)):
