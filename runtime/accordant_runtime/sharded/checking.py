@@ -60,8 +60,8 @@ async def check(session: Session, progress: Progress | None = None) -> list[str]
         for slot, reason in (await stuck_moves(session, usable)).items():
             problems.append(f"the move of slot {slot} is stuck: {reason}. `repair` calls it off")
     for state in states:
-        if group := state.awaited:
-            problems.append(f"the move of slot {state.slot} is stuck until {group} is back")
+        if awaited := state.awaited:
+            problems.append(f"the move of slot {state.slot} is stuck until {awaited} is back")
     return [*problems, *contradictions(layout, states)]
 
 
