@@ -108,7 +108,7 @@ def _read(part: Term, columns: Collection[Operation], found: _Entry) -> None:
         ) if row.symbol == other.symbol and row.symbol.unique:
             content = [one for one in columns if one in row.arguments[-row.symbol.unique :]]
             if len(content) == row.symbol.unique:
-                named = {
+                named: dict[Term, Var] = {
                     one: Var(f"column {one.position} of {row.symbol}", one.sort) for one in content
                 }
                 # The default of an option is none, so the columns' defaults are their blanks.
