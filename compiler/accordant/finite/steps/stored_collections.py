@@ -112,11 +112,12 @@ def _read(part: Term, columns: Collection[Operation], found: _Entry) -> None:
                     one: Var(f"column {one.position} of {row.symbol}", one.sort) for one in content
                 }
                 # The default of an option is none, so the columns' defaults are their blanks.
-                blank = (equal(variable, _default(one)) for one, variable in named.items())
+                blank = (equal(named[one], _default(one)) for one in content)
                 is_none = conjunction((negation(is_some), *blank))
-                found.conditions.append(disjunction((replace(row, {**named}), is_none)))
+                found.conditions.append(disjunction((replace(row, named), is_none)))
                 found.variables += named.values()
-                found.values.update({present: is_some, **named})
+                found.values[present] = is_some
+                found.values.update(named)
         case _:
             for column in columns:
                 if (value := _value(column, part)) is not None:
