@@ -661,8 +661,14 @@ def test_an_error_of_a_sessions_own_flush_is_left_as_it_is(database, table):
     own = sqlalchemy.exc.IntegrityError if table == "orders" else sqlalchemy.exc.DatabaseError
     with database.front(Store()) as node, orm.Session(engine) as session:
         session.add(Order(id=1, instance=TABLE))
-        with pytest.raises(own, match=table):
+
+        def submit():
             node.submit(tally().Add("k"), session)
+            if sqlalchemy.__version__.startswith("2.0."):  # only the ORM's statements flush there
+                session.flush()
+
+        with pytest.raises(own, match=table):
+            submit()
 
 
 @pytest.mark.ci

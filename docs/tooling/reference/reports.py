@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
+from inspect import cleandoc
 from typing import Any
 
 from accordant.document.schema import json_schema
@@ -25,7 +26,7 @@ def page() -> Iterator[str]:
         definition = definitions[name]
         yield f"## {name}"
         if "description" in definition:
-            yield with_links(definition["description"])
+            yield with_links(cleandoc(definition["description"]))
         if "properties" not in definition:
             yield f"It is {_type(definition)}."
             continue
@@ -43,7 +44,8 @@ def _type(schema: Mapping[str, Any]) -> str:
             name = reference.rpartition("/")[2]
             return f"[{name}](#{anchor(name)})"
         case {"anyOf": choices} | {"oneOf": choices}:
-            return " or ".join(map(_type, choices))
+            # Older versions of msgspec put null first.
+            return " or ".join(sorted(map(_type, choices), key=lambda name: name == "null"))
         case {"enum": values}:
             return " or ".join(f"`{json.dumps(value)}`" for value in values)
         case {"const": value}:

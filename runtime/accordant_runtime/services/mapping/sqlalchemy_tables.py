@@ -153,9 +153,12 @@ def _table(model: Any) -> Any:
 
 
 def _numbered(table: Any) -> Any:
-    """Before SQLAlchemy 2.0.4, this has only a private name."""
+    """Return the column that the library expects the database to number, or None."""
+    # Before SQLAlchemy 2.0.4 this has only a private name, and before 2.1 a decimal key counts.
     is_public = hasattr(table, "autoincrement_column")
-    return table.autoincrement_column if is_public else table._autoincrement_column
+    column = table.autoincrement_column if is_public else table._autoincrement_column
+    is_guessed = column is not None and column.autoincrement == "auto"
+    return None if is_guessed and isinstance(column.type, _sql.Numeric) else column
 
 
 def _kind(type_: Any) -> Kind:
