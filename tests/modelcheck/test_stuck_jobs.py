@@ -65,6 +65,10 @@ FIXES = {
     ),
     "endless_retry": ("if ok:", "if ok or jobs[job].failures >= 100:"),
     "forgotten_renewal": ("await Db.delete(job)", "await Db.delete(job) until answered"),
+    "pruned_heartbeat": (
+        "row.worker is some run and heartbeats[run] is some beat and beat + STALLED <= now",
+        "not (row.worker is some run and heartbeats[run] is some beat and now < beat + STALLED)",
+    ),
 }
 
 

@@ -308,6 +308,11 @@ class Path:
             for one in self._completed([listed], values):
                 yield from self._solved(waiting, one)
             return
+        for goal in waiting:
+            if (bindings := self._instance_bindings(goal, values)) is not None:
+                for one in bindings:
+                    yield from self._solved(waiting, {**values, **one})
+                return
         variable, span = self._span(missing, waiting, values)
         for number in span:
             yield from self._solved(waiting, {**values, variable: self._number(number)})
@@ -350,6 +355,24 @@ class Path:
             case _:
                 pass
         return None
+
+    def _instance_bindings(self, goal: Term, values: _Values) -> list[_Values] | None:
+        """Like `_bindings`, for `forall x: a implies b`. It needs `b` for any one x that has `a`.
+
+        That is how a map is read at a key that another row holds.
+        """
+        match goal:
+            case Quantified(kind="forall", variables=bound, body=Implies(left=guard, right=body)):
+                if not free_variables(guard) <= {*values, *bound}:
+                    return None
+            case _:
+                return None
+        if not (rows := self.rows(bound, guard, values, is_apart=True)):
+            return None
+        wanted = free_variables(goal) - values.keys()
+        solutions = self._solved([body], {**values, **dict(zip(bound, rows[0], strict=True))})
+        found: list[_Values] = [{v: one[v] for v in wanted if v in one} for one in solutions]
+        return found if all(found) else None
 
     def _span(
         self, variables: Sequence[Var], goals: Sequence[Term], values: _Values
