@@ -92,7 +92,7 @@ SHOWN = {
         "f > 2",
     ),
     "total": (PLAIN + "parameter f: total Node > 3 * f\n", "total Node"),
-    "assume Action.assumption": (
+    "assume Action.assumption Action.has_assume": (
         PLAIN.replace(
             "on Ping: done := true", "on Ping:\n        assume not done\n        done := true"
         ),

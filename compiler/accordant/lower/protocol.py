@@ -369,6 +369,7 @@ def _lowered(
         effects=tuple(scope.effects.lowered()),
         branches=tuple(scope.effects.branches),
         questions=tuple(scope.questions.lowered()),
+        has_assume=scope.has_assume,
     )
     if handler.when == "restart":
         disarmed = tuple(_disarmed(timer, node) for timer in timers.all)

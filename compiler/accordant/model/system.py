@@ -335,6 +335,7 @@ class Action(Placed, frozen=True):
     is_probe: bool = (
         False  # an obligation of a liveness proof: a long guard, no contents or updates
     )
+    has_assume: bool = False  # whether some of `assumption` is written in the spec
 
     @property
     def changed(self) -> frozenset[Symbol]:
@@ -404,6 +405,15 @@ class Action(Placed, frozen=True):
         """The places of what the environment has to see to."""
         given = conjuncts(self.assumption)
         return tuple(dict.fromkeys(span for part, span in self.conditions if part in given))
+
+    @property
+    def implied(self) -> tuple[Term, ...]:
+        """Conjuncts of the guard that are known to be the compiler's own assumptions.
+
+        The steps of a call have no others, since no `assume` can stand there.
+        """
+        guard = () if self.has_assume else conjuncts(self.guard)
+        return tuple(part for part in conjuncts(self.assumption) if part in guard)
 
     @property
     def skips(self) -> bool:

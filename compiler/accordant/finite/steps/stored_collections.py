@@ -3,6 +3,10 @@
 Such a step assumes, key by key, that its input is the stored argument or answer. A search can only
 test that, and a map of four rows may have 40 million values. The equations here follow from the
 guard, which also says that the input is padded, and they give its one value at once.
+
+That is only so for what the compiler assumes, which compares whole values. An `assume` in the spec
+can have the same form and leave the input open: it may be about one field of a map's records, or
+about the elements of a list.
 """
 
 from __future__ import annotations
@@ -38,14 +42,13 @@ from accordant.model.term import (
 def stored_collections(action: Action) -> Iterator[Term]:
     """Yield an equation for each set or map of an action's event that the state determines."""
     if isinstance(action.trigger, Requested):
-        guard = conjuncts(action.guard)
         inputs = [variable for one in action.trigger.fields for variable in one.variables]
-        for assumed in (part for part in conjuncts(action.assumption) if part in guard):
+        for assumed in action.implied:
             yield from collection_equations(assumed, inputs)
 
 
 def collection_equations(assumed: Term, inputs: Collection[Var]) -> Iterator[Term]:
-    """Yield the equation for one of some inputs, if an assumption gives all its entries."""
+    """Yield the equation for one of some inputs, if one of `Action.implied` gives its entries."""
     if isinstance(assumed, Quantified):
         for whole in free_variables(assumed).intersection(inputs):
             value = _value(whole, assumed)

@@ -7,6 +7,7 @@ try all values of the row's columns: 24 million for five integers with 30 values
 
 This module restates those assumptions so that a join reads the inputs from the state. No step is
 lost, except that the content of an absent option gets one value. No step depends on that content.
+An `assume` in the spec is left as it is, since its inputs need not be the columns of an option.
 """
 
 from __future__ import annotations
@@ -61,7 +62,7 @@ def stored_inputs(action: Action, known: Collection[Var] = ()) -> StoredInputs:
     fields = action.trigger.fields
     open_ = {v for field in fields for v in (field.present, *field.variables) if v is not None}
     open_.difference_update(known)
-    assumed = set(conjuncts(action.assumption))
+    assumed = set(action.implied)
     parts: list[Term] = []
     options: list[Content] = []
     for part in conjuncts(action.guard):

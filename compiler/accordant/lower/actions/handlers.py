@@ -148,6 +148,7 @@ class HandlerScope(StepScope):
             case checked.Assume(condition=condition):
                 holds = implication(path, self.formula(condition))
                 self.assume(holds, None if statement.implied else condition.span)
+                self.has_assume |= not statement.implied
             case checked.Assert(ends=True):
                 pass
             case checked.Assert(condition=condition, span=span):

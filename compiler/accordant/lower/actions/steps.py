@@ -100,6 +100,7 @@ class StepScope(Scope):
         self._checked: list[Term] = []  # what the actions for `raising` show
         self._stored: dict[Term, tuple[Var, ...]] = {}  # contents of options, by their formulas
         self._assumed: set[int] = set()  # the indices in `guard` of what code does not test
+        self.has_assume = False
         self.sets: list[Term] = []
         self.fresh: list[Var] = []
         self.above: list[Term] = []
