@@ -33,7 +33,11 @@ eventually ends when stable{provisos}: forall n: Node: not n.done leads to n.don
 
 
 def repeats(flip="100", look="200", code="if open: done := true", provisos=""):
-    model = with_deadlines(model_of(PHASES.format(**locals())))
+    return repeats_in(PHASES.format(**locals()))
+
+
+def repeats_in(text):
+    model = with_deadlines(model_of(text))
     sizes = Sizes(1, 1, ordered=2).by_name(model)
     known = with_sets(model, with_range(model, Scope(tuple(sizes.items()))))
     start = next(starts(model, known, {}, offsets=False))
@@ -62,3 +66,25 @@ def test_timers_that_stay_in_step_miss_the_goal_for_ever():
 )
 def test_a_goal_that_comes_later_is_not_missed(change):
     assert not repeats(**change)
+
+
+REFUSED = """protocol Refused
+ask ready(): bool
+request Poke
+role Node single never crashes:
+    done: bool
+    timer look after 100
+    on start: arm look
+    on {event} when ask ready(): done := true
+    on timeout look: arm look
+eventually ends when stable with fair {fair}: forall n: Node: not n.done leads to n.done
+"""
+
+
+@pytest.mark.parametrize(
+    ("event", "fair"),
+    [("timeout look", "ready"), ("request Poke", "ready, Poke")],
+    ids=["timeout", "request"],
+)
+def test_a_handler_does_not_refuse_for_ever_on_a_fair_answer(event, fair):
+    assert not repeats_in(REFUSED.format(event=event, fair=fair))

@@ -53,12 +53,17 @@ def _until_repetition(entry: Run, row: Row, environment: Environment) -> Run:
         if (key := _key(run, environment)) in seen:
             return run
         seen.add(key)
-        taken = len(run.steps)
+        steps = len(run.steps)
+        taken = len(run.taken)
         run.play(Wait(min(deadlines) - run.now))
         tail.fire_due()
-        for action in (step.action for step in run.steps[taken:]):
+        actions = [step.action for step in run.steps[steps:]]
+        for action in actions:
             if needed_sorts(events.model, action):
                 raise Unsuited(f"{action.name} takes a new value")
+        # A handler that has refused an event may accept it after another answer.
+        refusing = [rival for one in run.taken[taken:] for rival, _ in one.rivals]
+        for action in (*actions, *refusing):
             if any(question.name in events.claim.fair for question in action.questions):
                 raise Unsuited(f"{action.name} asks a fair question")
     raise Unsuited("no state repeats")
