@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from functools import wraps
 from typing import Concatenate, Final, ParamSpec, cast
@@ -13,6 +14,9 @@ _P = ParamSpec("_P")
 
 _DEEP_LINE: Final = "\n" + " " * 4 * 20
 """Python allows 20 nested loops and 100 levels of indentation. Most modules have no such line."""
+
+_INLINED: Final = re.compile(r"\b(?:all|any|tuple|list|set)\(")
+"""Newer Pythons compile a generator in such a call twice, so nested ones take exponential time."""
 
 _MESSAGE: Final = "the generated code would be nested more deeply than Python allows"
 
@@ -27,7 +31,7 @@ def within_limits(
         try:
             text = emit(protocol, *arguments, **options)
             if _DEEP_LINE in text:
-                compile(text, "module", "exec", dont_inherit=True)
+                compile(_INLINED.sub(r"_\g<0>", text), "module", "exec", dont_inherit=True)
         except RecursionError:
             raise too_deep(protocol, _MESSAGE) from None
         except SyntaxError as error:
