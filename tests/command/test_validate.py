@@ -148,7 +148,7 @@ def test_other_encodings(once, encode):
         (b"SPEC = 3\nSPEC_SHA256 = ''", "it has no string `SPEC`"),
         (b"x = 1\ndef f(:\n", "m.py:2:7: invalid Python"),
         (b"return 1\n", "m.py:1:1: invalid Python"),
-        (b"x = 1\0", "invalid Python"),
+        (b"x = 1\0", "cannot contain null bytes"),
         (b"x = " + b"-" * 100_000 + b"1", "invalid Python"),
         ("x = 1\n\n# café\n".encode("cp1252"), "not UTF-8 text (line 3, column 6)"),
         (b"# coding: none\n", "unknown encoding"),

@@ -38,6 +38,7 @@ class Parser(argparse.ArgumentParser):
 
     def __init__(self, **arguments: Any) -> None:
         super().__init__(**arguments, allow_abbrev=False)
+        self.suggest_on_error = False  # `error` does that, on every version of Python
 
     integer, count = _option(whole, "N"), _option(positive, "N")
     seconds = _option(seconds, "SECONDS")
