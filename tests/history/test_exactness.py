@@ -1,6 +1,7 @@
 """Nothing that can decide a verdict is lost between a history's file and the model."""
 
 import json
+import sys
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -114,6 +115,9 @@ def test_a_type_drops_nothing(type_, right, wrong, message):
         checked(written_and_read("edn", right, wrong), **options)
 
 
+DEEP = 700 if sys.version_info < (3, 12) else 1400  # a comprehension no longer takes a frame
+
+
 @pytest.mark.parametrize(
     ("text", "message"),
     [
@@ -125,7 +129,7 @@ def test_a_type_drops_nothing(type_, right, wrong, message):
         (written_and_read("edn", 1, "{:a 1 :a 2}"), "h:4: .* has two values"),
         (written_and_read("json", 1, "1e999999999"), "h:4: .* exponent"),
         (written_and_read("edn", 1, "[" * 200 + "]" * 200), "h:4: .* nested too deeply"),
-        (written_and_read("json", 1, "[" * 700 + "]" * 700), "nested too deeply"),
+        (written_and_read("json", 1, "[" * DEEP + "]" * DEEP), "nested too deeply"),
         (
             as_json({**e, "key": k} for e, k in zip(events("0 read -> 1"), (1, True), strict=True)),
             "h:2: the key is not",
