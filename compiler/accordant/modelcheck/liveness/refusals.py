@@ -48,7 +48,8 @@ def placed(verdict: _Other | Unknown, claim: Eventuality | Possibility) -> _Othe
     problem, _, advice = verdict.reason.partition("; ")
     usual = _PROVE if isinstance(claim, Eventuality) else _RESTATE
     fields["reason"] = f"{problem}{_place(span, claim.span)}; {advice or usual}"
-    return Unknown(**fields)
+    cause = fields.pop("cause")
+    return Unknown(**fields, cause=cause)
 
 
 def _place(span: Span | None, claim: Span | None) -> str:
