@@ -26,7 +26,7 @@ from accordant.emit.scopes import renamed
 from accordant.errors import InternalError
 from accordant.frontend import Compiled, compile_within
 from accordant.model.assumptions import statements
-from accordant.options.settings import BuildSettings
+from accordant.options.settings import BuildSettings, VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
 from accordant.pipeline.checks.validator_run import Validated, validated
 from accordant.pipeline.files.overwriting import MODULE, may_write
@@ -104,7 +104,9 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
     return results
 
 
-def _report(run: SpecRun, path: Path, module: _Module, proof: _Proof | None, check: bool) -> Build:
+def _report(
+    run: SpecRun[VerifySettings], path: Path, module: _Module, proof: _Proof | None, check: bool
+) -> Build:
     one = run.spec
     checks, late, status = module.validation.checks, module.validation.out_of_time, "written"
     if check:
@@ -218,7 +220,9 @@ class _Module:
     check: Checks | None = None
 
 
-def _checked(run: SpecRun, target: Path, proof: _Proof, *, compare: bool) -> _Module:
+def _checked(
+    run: SpecRun[VerifySettings], target: Path, proof: _Proof, *, compare: bool
+) -> _Module:
     """Check a proof independently, and make its module.
 
     To `compare` is to get the same answer with any solver: the statement on the proof check is
@@ -262,7 +266,7 @@ def _unvalidated(
     return _Module(text, Validated((Check("", "all parts", "undecided", str(error)),), True))
 
 
-def _validated(run: SpecRun, target: Path, proof: _Proof, stated: str) -> _Module:
+def _validated(run: SpecRun[VerifySettings], target: Path, proof: _Proof, stated: str) -> _Module:
     """Emit and validate a module. Only the header then changes, to say what was found.
 
     `stated` are the header's lines on the proof check.
@@ -331,7 +335,7 @@ def _without_proof(one: Compiled, target: Path, plan: Plan | None) -> _Module:
     return _Module(phase(_EMITTING, text), Validated(()))
 
 
-def _proof(run: SpecRun, plan: Plan | None) -> _Proof:
+def _proof(run: SpecRun[VerifySettings], plan: Plan | None) -> _Proof:
     """Verify a spec, and the upgrade to it if there is one."""
     from accordant.pipeline.verify import report_on
     from accordant.prove.observer import Observer
@@ -351,7 +355,7 @@ def _may_build(report: Report) -> bool:
     return report.status in BUILT or bool(report.open_claims)
 
 
-def _upgrade(run: SpecRun, plan: Plan) -> _Proof:
+def _upgrade(run: SpecRun[VerifySettings], plan: Plan) -> _Proof:
     from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
     from accordant.pipeline.verify import report_on, run_stages
     from accordant.prove.observer import Observer

@@ -31,6 +31,7 @@ from accordant.pipeline.proof.declarations import claim_names, lemmas_of
 from accordant.pipeline.proof.induction import unproved_in
 from accordant.pipeline.proof.mutant_versions import Proof
 from accordant.pipeline.proof.mutants import begin
+from accordant.pipeline.spec_run import SpecRun
 from accordant.pipeline.verify import report_on
 from accordant.prove.observer import Observer
 from accordant.syntax import parse
@@ -58,7 +59,7 @@ def coverage(path: Path, settings: CoverageSettings, call: Call) -> Coverage:
         # The units take turns, so that a run that ends early has looked at all of them.
         turns = zip_longest(*(unit.edits for unit in parts))
         edits = [edit for turn in turns for edit in turn if edit is not None]
-        report = _passed(one, settings, directory, call)
+        report = _passed(SpecRun(one, settings, call), directory)
         proof = _proof(one, report, ignored, directory, settings.search)
         results = _results(proof, edits, processes(settings.jobs), call)
     seconds = time.monotonic() - start
@@ -84,12 +85,12 @@ def _directory(settings: CoverageSettings) -> Iterator[Path]:
         yield default_directory() if settings.cache is True else settings.cache
 
 
-def _passed(one: Compiled, settings: CoverageSettings, cache: Path, call: Call) -> Report:
+def _passed(run: SpecRun[CoverageSettings], cache: Path) -> Report:
     """Return the report of `verify`, without upgrades. Raises `UsageError` unless it passes."""
-    seconds = VerifySettings.timeout if settings.timeout is None else time_left()
-    chosen = VerifySettings(timeout=seconds, jobs=settings.jobs, cache=cache)
-    report = report_on(one, chosen, None, Observer(call.advance, announce=call.warn))
-    path = one.source.path
+    seconds = VerifySettings.timeout if run.settings.timeout is None else time_left()
+    chosen = VerifySettings(timeout=seconds, jobs=run.settings.jobs, cache=cache)
+    report = report_on(run.spec, chosen, None, Observer(run.call.advance, announce=run.call.warn))
+    path = run.spec.source.path
     if report.status == "nothing claimed":
         raise UsageError(f"{path} has no claims, so any edit would pass; add a `safety` property")
     is_late = time_left() <= 0 or report.inferred.is_late

@@ -12,6 +12,7 @@ from accordant.document.proofs import ProvisionalStep, Verification
 from accordant.document.status import UNFINISHED
 from accordant.model.claims import assertions_of, names_of
 from accordant.model.system import Model
+from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Extras
 from accordant.pipeline.proof.time_limit import name_of
 from accordant.pipeline.spec_run import SpecRun, formerly
@@ -40,7 +41,7 @@ class Stream:
     """
 
     @formerly("self", "one", "settings", "call")
-    def __init__(self, run: SpecRun) -> None:
+    def __init__(self, run: SpecRun[VerifySettings]) -> None:
         one = run.spec
         call = run.call
         self.details = run.settings.details or run.settings.profile

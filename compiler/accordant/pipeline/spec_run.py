@@ -1,4 +1,4 @@
-"""What the parts of `verify` and `build` share while they work on one spec."""
+"""What the parts of a command share while they work on one spec."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import wraps
 from inspect import Parameter, Signature
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from accordant.stopwatch import Times
 
@@ -14,18 +14,19 @@ if TYPE_CHECKING:
     from accordant_common.workers.pool import WorkerPool
 
     from accordant.frontend import Compiled
-    from accordant.options.settings import VerifySettings
+    from accordant.options.settings import Settings
     from accordant.pipeline.calls import Call
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
+_Settings = TypeVar("_Settings", bound="Settings")
 
 
 @dataclass(frozen=True, slots=True)
-class SpecRun:
+class SpecRun(Generic[_Settings]):
     """The work on one spec. In an upgrade, that is the new version."""
 
     spec: Compiled
-    settings: VerifySettings
+    settings: _Settings
     call: Call
     pool: WorkerPool | None = None
     times: Times = field(default_factory=Times)

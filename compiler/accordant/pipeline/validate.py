@@ -10,12 +10,12 @@ from accordant.deadline import Account, OutOfTime, phase, time_left
 from accordant.describe.common import header
 from accordant.describe.validation import validation
 from accordant.document.modules import Validation
-from accordant.frontend import Compiled
 from accordant.options.settings import ValidateSettings
 from accordant.pipeline.calls import Call, Extras, Warnings
 from accordant.pipeline.checks.unread_parts import compare, upgrades_of
 from accordant.pipeline.checks.validator_run import Validated, validated
 from accordant.pipeline.files.module_source import ModuleSource, NotGenerated, read_module, spec_of
+from accordant.pipeline.spec_run import SpecRun
 from accordant.validation.result import Check
 
 _COMPARING = "comparing the module with a new one"
@@ -32,7 +32,7 @@ def validate(paths: Sequence[Path], settings: ValidateSettings, call: Call) -> l
     for module, one, account in zip(modules, specs, accounts, strict=True):
         call.begin(one.model.name, module.warning)
         with account.running():
-            found = _validated(module, one, settings, call)
+            found = _validated(SpecRun(one, settings, call), module)
         checks = found.checks
         verdicts = validation(checks)
         document = Validation(
@@ -47,18 +47,18 @@ def validate(paths: Sequence[Path], settings: ValidateSettings, call: Call) -> l
     return documents
 
 
-def _validated(
-    module: ModuleSource, one: Compiled, settings: ValidateSettings, call: Call
-) -> Validated:
+def _validated(run: SpecRun[ValidateSettings], module: ModuleSource) -> Validated:
     """Return the verdicts on the code, and on the parts that the validator does not read."""
     try:
-        reading = partial(upgrades_of, module, one, settings.previous, settings.timeout)
+        reading = partial(
+            upgrades_of, module, run.spec, run.settings.previous, run.settings.timeout
+        )
         upgrades = phase(_COMPARING, reading)
-        unread = phase(_COMPARING, partial(compare, module, one, upgrades))
+        unread = phase(_COMPARING, partial(compare, module, run.spec, upgrades))
     except OutOfTime as error:
         return Validated((Check("", "all parts", "undecided", str(error)),), out_of_time=True)
-    cached = settings.cache is not False
-    found = validated(module.text, one, time_left(), cached, call, upgrades or ())
+    cached = run.settings.cache is not False
+    found = validated(module.text, run.spec, time_left(), cached, run.call, upgrades or ())
     return Validated((*found.checks, *unread), found.out_of_time)
 
 

@@ -99,7 +99,9 @@ def verify_specs(
     return documents
 
 
-def _document(run: SpecRun, plan: Plan | None, stream: Stream, keep: Keep) -> Verification:
+def _document(
+    run: SpecRun[VerifySettings], plan: Plan | None, stream: Stream, keep: Keep
+) -> Verification:
     one = run.spec
     settings = run.settings
     call = run.call
@@ -255,7 +257,7 @@ def _is_settled(report: Report) -> bool:
     )
 
 
-def _save(run: SpecRun, report: Report, upgrade: Checked | None) -> None:
+def _save(run: SpecRun[VerifySettings], report: Report, upgrade: Checked | None) -> None:
     """Write each execution that was found, in the formats that the settings ask for."""
     save_executions(run.settings, run.spec, _executions(report), run.call.warn)
     if upgrade is None:

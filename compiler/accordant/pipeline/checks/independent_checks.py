@@ -51,7 +51,7 @@ class Rechecked:
 
 
 @formerly("one", "report", "upgrade", "settings", "call")
-def recheck(run: SpecRun, report: Report, upgrade: Upgrade | None) -> Rechecked:
+def recheck(run: SpecRun[VerifySettings], report: Report, upgrade: Upgrade | None) -> Rechecked:
     """Run the proof checker, and with `settings.check` the interpreter.
 
     They take the time that the enclosing `budget` has left. Raises `Contradicted`, and `OutOfTime`
@@ -95,7 +95,9 @@ def _interpreter(found: Interpreted) -> doc.Interpreter:
     )
 
 
-def _certify(run: SpecRun, report: Report, upgrade: Upgrade | None) -> tuple[Certificate, Checked]:
+def _certify(
+    run: SpecRun[VerifySettings], report: Report, upgrade: Upgrade | None
+) -> tuple[Certificate, Checked]:
     store = None if run.settings.cache is False else Store()
     until = time.monotonic() + _SHARE * time_left()
     proved = []
@@ -117,7 +119,10 @@ def _certify(run: SpecRun, report: Report, upgrade: Upgrade | None) -> tuple[Cer
 
 @formerly("document", "one", "report", "upgrade", "settings", "call")
 def with_checks(
-    run: SpecRun, document: doc.Verification, report: Report, upgrade: Upgrade | None
+    run: SpecRun[VerifySettings],
+    document: doc.Verification,
+    report: Report,
+    upgrade: Upgrade | None,
 ) -> doc.Verification:
     """Return a document with the checks that the settings ask for, and write its certificate."""
     settings = run.settings

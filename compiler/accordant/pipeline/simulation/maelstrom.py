@@ -30,6 +30,7 @@ from accordant.pipeline.calls import Call, Extras, processes
 from accordant.pipeline.files.modules import module_of, refuse_services
 from accordant.pipeline.files.overwriting import schedule_path
 from accordant.pipeline.sequential import interface_of
+from accordant.pipeline.spec_run import SpecRun
 from accordant.testing.maelstrom.run import DURATION, Plan, Run
 from accordant.testing.maelstrom.workload import Workload
 from accordant.testing.model_based.cast import TIMEOUT, Player, ending_with, implementation_of
@@ -72,7 +73,7 @@ def maelstrom(path: Path, settings: SimulateSettings, call: Call) -> runs.ModelB
             settings.play_timeout or TIMEOUT,
             partitions=settings.faults == "all",
         )
-        totals, last = _campaign(plan, settings, call)
+        totals, last = _campaign(SpecRun(one, settings, call), plan)
     except ModelError as error:
         raise UsageError(f"{one.source.path}: --maelstrom: {error}") from None
     violation, seed = last.violation, last.seed
@@ -180,8 +181,10 @@ class _Totals:
         self.lost += sum(lost for _, _, lost in run.network.log)
 
 
-def _campaign(plan: Plan, settings: SimulateSettings, call: Call) -> tuple[_Totals, Run]:
+def _campaign(spec_run: SpecRun[SimulateSettings], plan: Plan) -> tuple[_Totals, Run]:
     """Run several seeds at a time, until one does not pass. Return that one, or the last."""
+    settings = spec_run.settings
+    call = spec_run.call
     totals, active, jobs = _Totals(), list[Run](), processes(settings.jobs)
 
     def close() -> None:

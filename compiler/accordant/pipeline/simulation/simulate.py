@@ -67,22 +67,23 @@ _CHOOSING = 10.0
 def simulate(given: Path, settings: SimulateSettings, call: Call) -> runs.Run:
     """Run a generated module, or that of a spec, under faults; check every step by the model."""
     path = library.spec(str(locate(given)))
+    files = ExitStack()
+
+    def work() -> runs.Run:
+        if settings.maelstrom:
+            from accordant.pipeline.simulation.maelstrom import maelstrom
+
+            return maelstrom(path, settings, call)
+        return _simulate(path, settings, call, files)
+
     try:
-        with ExitStack() as files:
-            run = _maelstrom if settings.maelstrom else partial(_simulate, files=files)
-            work = partial(run, path, settings, call)
+        with files:
             return phase(f"simulating {path}", work, settings.timeout)
     except CheckingError as error:
         advice = "" if settings.play else ", or run without checks with --evaluate off"
         raise UsageError(f"{error}{advice}") from None
     except (LoadError, ClusterError, ConfigError, CampaignError, PlayError) as error:
         raise UsageError(str(error)) from None
-
-
-def _maelstrom(path: Path, settings: SimulateSettings, call: Call) -> runs.Run:
-    from accordant.pipeline.simulation.maelstrom import maelstrom
-
-    return maelstrom(path, settings, call)
 
 
 def _simulate(path: Path, settings: SimulateSettings, call: Call, files: ExitStack) -> runs.Run:

@@ -54,7 +54,7 @@ _ROLLING_SHARE = 0.7
 
 @formerly("plan", "settings", "pool", "call", "first", "stages")
 def check_upgrade(
-    run: SpecRun,
+    run: SpecRun[VerifySettings],
     plan: Plan,
     first: Callable[[VerifySettings, WorkerPool | None], Report],
     stages: Stages,
@@ -89,7 +89,9 @@ def _with_cache(settings: VerifySettings) -> Iterator[VerifySettings]:
         yield replace(settings, cache=Path(directory))
 
 
-def _check(run: SpecRun, checked: Checked, options: VerifyOptions, stages: Stages) -> None:
+def _check(
+    run: SpecRun[VerifySettings], checked: Checked, options: VerifyOptions, stages: Stages
+) -> None:
     plan = checked.plan
     call = run.call
     seconds = infer_seconds(run.settings)
