@@ -23,10 +23,10 @@ possible may_ring: Bell.rung
 """
 
 
-def verified(tmp_path, asserted, claim="rings"):
+def verified(tmp_path, asserted, claim="rings", **options):
     spec = tmp_path / "bell.accord"
     spec.write_text(BELL.format(asserted), "utf-8")
-    return accordant.verify(spec, only=[claim], cache=False, jobs=1)
+    return accordant.verify(spec, only=[claim], cache=False, jobs=1, **options)
 
 
 def notes(result):
@@ -39,6 +39,20 @@ def test_a_failing_assertion_fails_the_run(tmp_path, claim):
     result = verified(tmp_path, "rung", claim)
     (assertion,) = result.data["properties"]
     assert (assertion["status"], result.exit_code) == ("refuted", 1)
+
+
+@pytest.mark.parametrize("claim", ["rings", "may_ring"])
+def test_a_failing_assertion_is_reported_beside_an_undecided_claim(tmp_path, claim):
+    result = verified(tmp_path, "rung", claim, liveness_states=1)
+    (undecided,) = (*result.data["eventualities"], *result.data["possibilities"])
+    (assertion,) = result.data["properties"]
+    assert undecided["status"] == "unknown"
+    assert (assertion["status"], result.exit_code) == ("refuted", 1)
+
+
+def test_an_assertion_that_holds_leaves_a_claim_undecided(tmp_path):
+    result = verified(tmp_path, "pressed", liveness_states=1)
+    assert (result.exit_code, result.data["properties"], notes(result)) == (3, [], [])
 
 
 @pytest.mark.slow

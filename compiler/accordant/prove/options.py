@@ -65,6 +65,9 @@ class VerifyOptions:
     """The sizes and parameters that are fixed in those instances, by their names in a scope."""
     vacuity: bool = True
     """False only where the caller checks a larger system for it."""
+    left_out_assertions: bool = True
+    """Whether to check the assertions that liveness claims rely on, if `only` leaves them out.
+    False only where the caller has verdicts on all assertions."""
 
     @property
     def resources(self) -> Resources:

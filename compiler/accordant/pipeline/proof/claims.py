@@ -199,7 +199,7 @@ class _Verification:
             for one in scenarios
         )
         findings = _without_seen(findings, (*possibilities, *eventualities))
-        if covered is not None and any(r.status == "holds" for r in possibilities + eventualities):
+        if covered is not None and self._needs_assertions((*possibilities, *eventualities)):
             from accordant.pipeline.proof.raising_code import assertions_left_out
 
             left_out = assertions_left_out(induction, covered)
@@ -236,6 +236,17 @@ class _Verification:
             given=() if covered is None else self._given(answers, covered),
             abstracted=induction.abstraction is not None,
         )
+
+    def _needs_assertions(self, results: Sequence[PossibilityResult | EventualityResult]) -> bool:
+        """Whether to check the assertions that a selection of liveness claims leaves out.
+
+        A claim that holds relies on them. For an undecided one, a failing assertion saves the user
+        from raising limits in vain.
+        """
+        if not self.options.left_out_assertions:
+            return False
+        statuses = {result.status for result in results}
+        return "holds" in statuses or ("unknown" in statuses and self.left > 0)
 
     def _tell_violations(self) -> None:
         """Report the known executions ahead of their turn."""

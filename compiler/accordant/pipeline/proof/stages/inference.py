@@ -117,7 +117,13 @@ def liveness(state: SpecState) -> None:
     was_hurried = state.first_options.before_inference and state.options.policy.has_slow_stages
     if not (late and was_hurried) or report.status == "refuted" or time_left() < 2 * LEAST_SECONDS:
         return
-    chosen = replace(state.options, only=late, timeout=time_left() - LEAST_SECONDS, vacuity=False)
+    chosen = replace(
+        state.options,
+        only=late,
+        timeout=time_left() - LEAST_SECONDS,
+        vacuity=False,
+        left_out_assertions=False,
+    )
     again = decide_claims(report.model, chosen, state.observer.without_verdicts(), state.findings)
     possible = {result.possibility: result for result in again.possibilities}
     due = {result.eventuality: result for result in again.eventualities}
