@@ -21,6 +21,7 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 from accordant_common import hangups
+from accordant_common.command_line.script_folder import drop_script_folder
 from accordant_common.command_line.streams import discard, errors_deferred
 from accordant_common.errors import without_passwords
 from accordant_runtime.products.table import PRODUCTS
@@ -44,6 +45,8 @@ _COMPILING = frozenset({"check", "show", "verify", "infer", "coverage", "explore
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command; return its exit code."""
+    if arguments is None:
+        drop_script_folder()
     if arguments is None and sys.argv[1:2] == ["node"]:
         hangups.defer()  # before the imports, which take a while
     given = sys.argv[1:] if arguments is None else arguments

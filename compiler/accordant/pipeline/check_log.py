@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import runpy
-import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
@@ -23,6 +22,7 @@ from accordant_runtime.host.config import (
 )
 from accordant_runtime.roster import ClusterError
 from accordant_runtime.shared import build_cluster, decode_shared
+from accordant_runtime.user_modules import located, search_user_folders
 
 from accordant.conformance import CheckingError
 from accordant.conformance.logs import check
@@ -156,14 +156,11 @@ def _mapper(given: Mapper | str | None) -> Mapper | None:
     file, _, name = str(given).rpartition(":")
     if not file or not name.isidentifier():
         raise UsageError(f"--map: expected FILE.py:FUNCTION, not `{given}`")
-    folder = str(Path(file).resolve().parent)
-    sys.path.insert(0, folder)  # as for a script, so that it can import its neighbours
+    search_user_folders(file)
     try:
         names = runpy.run_path(file, run_name="accordant_map")
     except (Exception, SystemExit) as error:
-        raise UsageError(f"--map: cannot load {file}: {type(error).__name__}: {error}") from None
-    finally:
-        sys.path.remove(folder)
+        raise UsageError(f"--map: cannot load {file}: {located(error)}: {error}") from None
     function: Mapper | None = names.get(name)
     if not callable(function):
         own = [k for k, v in names.items() if getattr(v, "__module__", "") == "accordant_map"]

@@ -23,7 +23,7 @@ from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.host import Host, HostError, Options
 from accordant_runtime.host.lifecycle import ApplicationError, make
 from accordant_runtime.host.monitoring.logger import node_logger
-from accordant_runtime.user_modules import import_user_module
+from accordant_runtime.user_modules import import_user_module, located
 
 T = TypeVar("T")
 
@@ -47,7 +47,7 @@ def application_factory(name: str) -> Callable[[], Application]:
     try:
         found: Any = import_user_module(place)
     except Exception as error:  # whatever a user's module raises when it is imported
-        raise ConfigError(f"cannot import {place}: {type(error).__name__}: {error}") from None
+        raise ConfigError(f"cannot import {place}: {located(error, place)}: {error}") from None
     for part in attribute.split("."):
         found = getattr(found, part, None)
     if not callable(found):

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from accordant_runtime.mapreduce.errors import BadInput, JobFailed
+from accordant_runtime.user_modules import search_user_folders
 
 _MODULE: Final = "mapreduce_job"
 """The job's name as a module. It is not the file's, which may be that of another module."""
@@ -47,8 +48,7 @@ def load_job(path: Path, digest: str | None = None, *, combines: bool = False) -
     assert specification is not None
     module = sys.modules[_MODULE] = module_from_spec(specification)  # for pickle to find classes
     module.__file__ = str(path)
-    if (folder := str(path.resolve().parent)) not in sys.path:
-        sys.path.append(folder)
+    search_user_folders(path)
     try:
         exec(loader.source_to_code(source, str(path)), vars(module))
     except (Exception, SystemExit) as error:

@@ -10,6 +10,7 @@ from typing import NoReturn
 
 from accordant_common import hangups
 from accordant_common.command_line.groups import group_options
+from accordant_common.command_line.script_folder import drop_script_folder
 from accordant_common.command_line.spelling import respelled
 from accordant_common.errors import without_passwords
 
@@ -26,6 +27,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command; return its exit code, which is that of `accordant node`."""
     if arguments is None:  # else it runs inside another program
         hangups.defer()
+        drop_script_folder()
     # Python has no stream where the caller has closed one; these stay open to the end.
     sys.stdout = sys.stdout or open(os.devnull, "w")  # noqa: SIM115
     sys.stderr = sys.stderr or open(os.devnull, "w")  # noqa: SIM115

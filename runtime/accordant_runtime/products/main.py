@@ -12,6 +12,7 @@ from contextlib import nullcontext
 from typing import Final
 
 from accordant_common.command_line.parser import Parser
+from accordant_common.command_line.script_folder import drop_script_folder
 from accordant_common.command_line.spelling import respelled
 from accordant_common.command_line.streams import discard, errors_deferred
 from accordant_common.errors import AccordantError, without_passwords
@@ -33,6 +34,7 @@ def main(arguments: Sequence[str] | None = None, program: str = "accordant-runti
     sys.stderr = sys.stderr or open(os.devnull, "w")  # noqa: SIM115
     if arguments is None:
         _end_in_good_order()
+        drop_script_folder()
         arguments = sys.argv[1:]
     try:
         code = _run(_parser(program, PRODUCTS | PARTIAL, arguments).parse_args(arguments))

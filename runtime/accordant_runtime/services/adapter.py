@@ -52,7 +52,7 @@ from accordant_runtime.types import (
     UnionShape,
     within,
 )
-from accordant_runtime.user_modules import import_user_module
+from accordant_runtime.user_modules import import_user_module, located, missing_module
 from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.messages import Checker
 
@@ -113,8 +113,8 @@ async def read(reading: Reading, place: str) -> Role:
 
 def _why_not_made(error: Exception, place: object) -> str:
     if isinstance(error, ModuleNotFoundError):
-        return f"no module `{error.name}`; it must be in the current directory or on PYTHONPATH"
-    raised = f"making its adapter raised {_described(error, place)}"
+        return missing_module(error, _module_of(place))
+    raised = f"making its adapter raised {located(error, _module_of(place))}"
     if _lacks_django_settings(error):
         return (
             f"{raised}; Django has no settings: set the environment variable "
@@ -386,17 +386,18 @@ def _copy_used_by(adapter: object, module: Any) -> Any:
     return module
 
 
-def _described(error: BaseException, code: object) -> str:
-    """Return an exception's class, and its last line in the module of `code` or else in any.
+def _module_of(code: object) -> str:
+    """Return the module of an adapter, one of its methods, its factory, or the URL of that."""
+    if isinstance(code, str):
+        return code.removeprefix("python:").partition(":")[0]
+    return getattr(code.func if isinstance(code, partial) else code, "__module__", None) or ""
 
-    `code` is an adapter, one of its methods, its factory, or the URL of that.
-    """
+
+def _described(error: BaseException, code: object) -> str:
+    """Return an exception's class, and its last line in the module of `code` or else in any."""
     if isinstance(error, ModuleNotFoundError):
         return f"ModuleNotFoundError for `{error.name}`"
-    if isinstance(code, str):
-        module = code.removeprefix("python:").partition(":")[0]
-    else:
-        module = getattr(code.func if isinstance(code, partial) else code, "__module__", "")
+    module = _module_of(code)
     frames = list(traceback.walk_tb(error.__traceback__))
     own = [(frame, line) for frame, line in frames if frame.f_globals.get("__name__") == module]
     frame, line = (own or frames)[-1]

@@ -16,7 +16,7 @@ from accordant_runtime.load import load
 from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.services.declaration import declared_with
 from accordant_runtime.services.places import is_users_code
-from accordant_runtime.user_modules import import_user_module
+from accordant_runtime.user_modules import import_user_module, search_user_folders
 
 from accordant.testing.adapters.callers import LocalCallers, Reach, TooSlow
 from accordant.testing.adapters.channel import Channel
@@ -127,6 +127,7 @@ class _Watched(LocalCallers):
     async def open(self, name: str) -> None:
         if not self._is_prepared and self._setup.django is not None:
             self._is_prepared = True
+            search_user_folders()  # Django imports the settings and the models
             self._setup.django.set_up()
             import_user_module(self._setup.place.split(":")[1])
             self._setup.django.apply()

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from accordant_runtime.codec import Json
+from accordant_runtime.user_modules import import_user_module, located, search_user_folders
 
 from accordant.testing.model_based.connection import APP, HARNESS, Misbehaved, PlayError, Receive
 
@@ -101,21 +102,20 @@ def imported_factory(place: str, name: str) -> Factory:
     is_file = place.endswith(".py")
     if is_file and not os.path.isfile(place):
         raise PlayError(f"--play: there is no file {place}")
-    directory = os.path.dirname(os.path.abspath(place)) if is_file else os.getcwd()
-    sys.path.append(directory)
     try:
         if is_file:
+            search_user_folders(place)
             spec = importlib.util.spec_from_file_location(f"played_{Path(place).stem}", place)
             assert spec is not None
             assert spec.loader is not None
             module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
             spec.loader.exec_module(module)
         else:
-            module = importlib.import_module(place)
+            module = import_user_module(place)
     except (Exception, SystemExit) as error:  # the user's code may raise anything
-        raise PlayError(f"--play: cannot import {place}: {_raised(error)}") from None
-    finally:
-        sys.path.remove(directory)
+        raise PlayError(
+            f"--play: cannot import {place}: {located(error, place)}: {error}"
+        ) from None
     if not callable(make := getattr(module, name, None)):
         raise PlayError(f"--play: {place} has no class or function `{name}`")
     return Factory(make, f"{place}:{name}")

@@ -31,7 +31,7 @@ from accordant_runtime.services.spellings.compared import Compared
 from accordant_runtime.services.sql.database_urls import scheme, sqlite_file
 from accordant_runtime.services.sql.transaction import Unusable
 from accordant_runtime.services.sql_views.view_dialects import PostgreSQLViews, SQLiteViews
-from accordant_runtime.user_modules import import_user_module
+from accordant_runtime.user_modules import import_user_module, located, missing_module
 
 
 async def connect(declaration: Declaration, place: str | Tables, caller: Caller) -> Connection:
@@ -144,14 +144,13 @@ def _imported(url: str) -> Tables:
         _set_up_django()
         home: Any = import_user_module(named[1])
     except ModuleNotFoundError as error:
-        raise Misfit(
-            f"no module `{error.name}`; it must be in the current directory or on PYTHONPATH"
-        ) from None
+        raise Misfit(missing_module(error, named[1])) from None
     except Exception as error:
+        lacks_settings = "django" in sys.modules and not os.environ.get("DJANGO_SETTINGS_MODULE")
+        advice = ". With Django, set DJANGO_SETTINGS_MODULE" if lacks_settings else ""
         raise Misfit(
-            f"importing {named[1]} raised {type(error).__name__}, whose text is not shown, since "
-            "it may have a password; import the module yourself to see it. With Django, set "
-            "DJANGO_SETTINGS_MODULE"
+            f"importing {named[1]} raised {located(error, named[1])}; its text is not shown, since "
+            f"it may have a password. Import the module yourself to see it{advice}"
         ) from None
     found = reduce(lambda owner, name: getattr(owner, name, None), named[2].split("."), home)
     if not isinstance(found, Tables):

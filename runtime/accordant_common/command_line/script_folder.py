@@ -1,0 +1,16 @@
+"""Keeps the folder of an installed command off the path on which modules are found."""
+
+from __future__ import annotations
+
+import os
+import sys
+
+
+def drop_script_folder() -> None:
+    """Undo what Python does for a script: it looks for every module beside it first.
+
+    Beside a command are the scripts of other packages, such as the `models.py` of python-sat.
+    """
+    script = getattr(sys.modules.get("__main__"), "__file__", None)
+    if script and sys.path[:1] == [os.path.dirname(os.path.realpath(script))]:
+        del sys.path[0]
