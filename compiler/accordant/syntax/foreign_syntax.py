@@ -20,7 +20,8 @@ _TYPES = {
 _SEQUENTIAL = {
     "OPERATION": "write `operation f(x: T):` or `operation f(x: T): R:` and a block, or "
     "`operation f(x: T): R = …`",
-    "ASYNC": "write `async on request R(k, v) by k when …:`, or `async procedure f(x: T): R:`",
+    "ASYNC": "write `async on request R(j, k, v) by j, k when …:`, or "
+    "`async procedure f(x: T): R:`",
     "EVERY": "write the delay in milliseconds: `every 50 to 100:`",
     "TRY": "write `try:` and its block, and then `except Unknown:`",
     "EXCEPT": "write `except Unknown:`, after the block of a `try:`",
