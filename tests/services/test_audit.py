@@ -149,6 +149,15 @@ def test_a_row_that_breaks_only_a_derived_lemma_is_not_covered(tmp_path):
     assert "ships_what_was_sold" in result.junit()
 
 
+@pytest.mark.slow
+def test_a_claim_about_requests_is_unknown_and_a_copy_without_it_holds(tmp_path):
+    asked = "safety asked: forall k: Key: Db.count[k] > 0 implies requested Add(k)\n"
+    path, _, url = counted(tmp_path, COUNTING + asked)
+    result = audit(path, Db=url)
+    assert (result.properties["asked"], result.exit_code) == ("unknown", 3)
+    assert audit(spec(tmp_path, COUNTING), Db=url).status == "holds"
+
+
 @pytest.mark.ci
 def test_postgresql_is_audited_in_a_session_that_cannot_write(tmp_path):
     path = spec(tmp_path, COUNTING)

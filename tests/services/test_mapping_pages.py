@@ -4,8 +4,22 @@ from __future__ import annotations
 
 import re
 import shlex
+from contextlib import contextmanager
+from functools import partial
 
 import pytest
+import sqlalchemy as sa
+from accordant.command.main import main
+from accordant_runtime import (
+    ClientError,
+    Converted,
+    Rows,
+    Tables,
+    TaskEnded,
+    Unavailable,
+    load_module,
+    start,
+)
 
 from tests.manual import block, read, session, shell_in
 
@@ -42,3 +56,79 @@ def test_the_guide_and_the_reference_run_as_shown(tmp_path):
         shell.write("unchecked.accord", spec.replace("if stock[sku] + change >= 0: ", ""))
         printed = shell.run("accordant verify unchecked.accord || true")
         assert re.search("never_oversold +refuted", printed)
+
+
+REFUSALS = f"{GUIDE}#calls-that-the-database-refuses"
+WITH_A_FOREIGN_KEY = (
+    "CREATE TABLE orders (id integer PRIMARY KEY, customer text NOT NULL)",
+    "CREATE TABLE stock (sku text PRIMARY KEY, stock integer NOT NULL)",
+    'CREATE TABLE holds ("order" integer PRIMARY KEY REFERENCES orders, sku text NOT NULL, '
+    "quantity integer NOT NULL, status text NOT NULL)",
+    "INSERT INTO stock VALUES ('lamp', 1)",
+)
+
+
+@contextmanager
+def shop_without_orders(spec, folder):
+    """Yield a function that reserves a lamp for order 7, and one that creates that order."""
+    (folder / "stock.accord").write_text(spec)
+    assert main(["build", str(folder / "stock.accord"), "--unproved", "--output", str(folder)]) == 0
+    stock = load_module(folder / "stock.py")
+    engine = sa.create_engine(f"sqlite:///{folder}/shop.db", poolclass=sa.NullPool)
+
+    def execute(statement):
+        with engine.begin() as connection:
+            connection.exec_driver_sql(statement)
+
+    for statement in WITH_A_FOREIGN_KEY:
+        execute(statement)
+    found = sa.MetaData()
+    found.reflect(engine)
+    status = Converted("status", members={"Held": "H", "Cancelled": "C"})
+    rows = {
+        "stock": Rows(found.tables["stock"]),
+        "holds": Rows(found.tables["holds"], value={"status": status}),
+    }
+    if "orders:" in spec:
+        rows["orders"] = Rows(found.tables["orders"], value="customer")
+    with start(stock, role="Shop", services={"Store": Tables(engine, **rows)}) as shop:
+        request = stock.Reserve(7, "lamp", 1)
+        yield (
+            partial(shop.call, request, stock.Reserved, queue=True),
+            partial(execute, "INSERT INTO orders VALUES (7, 'ada')"),
+        )
+
+
+@pytest.mark.slow
+def test_a_task_that_repeats_a_refused_call_holds_its_key(tmp_path):
+    spec = block(GUIDE, "accord", "protocol Stock")
+    with shop_without_orders(spec, tmp_path) as (reserve, create_order):
+        with pytest.raises(ClientError, match="once a minute"):
+            reserve()
+        create_order()
+        with pytest.raises(Unavailable):
+            reserve(timeout=0.5)
+
+
+@pytest.mark.slow
+def test_an_operation_that_tests_the_foreign_key_answers(tmp_path):
+    first = "        if order in holds: return"
+    spec = block(GUIDE, "accord", "protocol Stock")
+    spec = spec.replace(first, block(REFUSALS, "accord", "not in orders") + first)
+    declared = "opaque Customer\nservice Store:\n    orders: map Order to option Customer\n"
+    spec = spec.replace("service Store:\n", declared)
+    with shop_without_orders(spec, tmp_path) as (reserve, create_order):
+        assert not reserve().ok
+        create_order()
+        assert reserve().ok
+
+
+@pytest.mark.slow
+def test_a_single_attempt_ends_at_a_refusal(tmp_path):
+    once = block(REFUSALS, "accord", "await").rstrip()
+    spec = block(GUIDE, "accord", "protocol Stock").replace(f"{once} until answered", once)
+    with shop_without_orders(spec, tmp_path) as (reserve, create_order):
+        with pytest.raises(TaskEnded, match="FOREIGN KEY"):
+            reserve()
+        create_order()
+        assert reserve().ok
