@@ -331,7 +331,7 @@ def test_a_round_does_not_read_a_whole_backlog_and_reaches_suspects(sqlite, tmp_
         assert [claim.request for claim in table.exchange(work)] == ["waiting", "waiting", "old"]
 
 
-def test_a_table_that_another_node_has_made_anew_is_used(sqlite, tmp_path, monkeypatch):
+def test_a_table_that_another_node_has_made_anew_is_refused(sqlite, tmp_path, monkeypatch):
     monkeypatch.setattr(submissions, "_COUNT_EVERY", 0.01)
 
     async def main():
@@ -340,11 +340,12 @@ def test_a_table_that_another_node_has_made_anew_is_used(sqlite, tmp_path, monke
             old = node.host.submissions.target
             [(create,)] = sqlite.sql(f"SELECT sql FROM sqlite_master WHERE name = '{TABLE}'")
             with sqlite.transaction() as connection:
-                create = create.replace(old.instance, "abc")
+                create = create.replace(old.instance, "a" * 16)
                 connection.executescript(f"BEGIN IMMEDIATE; DROP TABLE {TABLE}; {create}; COMMIT")
-            await until(lambda: node.host.submissions.target != old)
-            sqlite.submit(node, tally().Add("k"))
-            assert (await store.next()).key == "k"
+            with pytest.raises(HostError, match=r"its database has the instance a{16}"):
+                await asyncio.wait_for(node.wait(), PATIENCE)
+            with pytest.raises(RequestError, match="nothing was submitted"):
+                sqlite.submit(node, tally().Add("k"))
 
     asyncio.run(main())
 

@@ -42,6 +42,7 @@ from accordant_runtime.host.application import Application, NoApplication, forge
 from accordant_runtime.host.application import HostError as HostError
 from accordant_runtime.host.backups.copies import Copies
 from accordant_runtime.host.bridge import Bridge
+from accordant_runtime.host.calls.known_tables import KnownTables
 from accordant_runtime.host.calls.running_tasks import RunningTasks
 from accordant_runtime.host.calls.service_calls import ServiceCalls
 from accordant_runtime.host.calls.submissions import Submissions
@@ -342,8 +343,9 @@ class Host:
             resume(self.code, notes[PAUSED])
             self.running_tasks.resume()
         incarnation = store.incarnation + 1
-        await self.service_calls.connect(self._cluster_config, self._data, notes, owners)
-        await self.submissions.open(self.service_calls.databases())
+        tables = KnownTables(notes, options.rebind, self.logger)
+        await self.service_calls.connect(self._cluster_config, self._data, notes, owners, tables)
+        await self.submissions.open(self.service_calls.databases(), tables)
         clock = await self._open_clock(notes)
         if options.trace is not None:
             read = None if clock is None else clock.read
@@ -408,6 +410,7 @@ class Host:
             clock,
         )
         self.service_calls.note_with(steps.note)
+        tables.note_with(steps.note)
         self._staging = Staging(
             store.files, options.waiting_limit, options.message_limit, steps.staged, self.fail
         )

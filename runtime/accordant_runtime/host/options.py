@@ -57,7 +57,8 @@ class Options:
     """Accept that a service's URL now leads to a different database. This moves no data.
 
     A service's stored data has an id, called its *instance*. A node refuses to start if that id has
-    changed, and its error shows the old one. Map the service's name to that old id.
+    changed, and its error shows the old one. Map the service's name to that old id. The same goes
+    for a lost table of submitted requests or of versions, under the name that the error shows.
     """
     stop_on_older_state: bool = False
     """Stop the node if a service has gone back to an older state than the node has seen."""

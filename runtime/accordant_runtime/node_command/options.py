@@ -72,7 +72,8 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         action="append",
         metavar="NAME=INSTANCE",
         help="accept that a service's URL now leads to a different database. INSTANCE is the id of "
-        "the old data, which the node shows when it refuses to start. This moves no data "
+        "the old data, which the node shows when it refuses to start. For a lost table of "
+        "submitted requests or of versions, it also shows the NAME. This moves no data "
         "(repeatable)",
     )
     add(

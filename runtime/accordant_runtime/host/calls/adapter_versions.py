@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from accordant_runtime import threads
+from accordant_runtime.host.calls.known_tables import VERSIONS, KnownTables, TableKey
 from accordant_runtime.host.calls.service_opening import Wanted
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.host.options import Options
@@ -30,7 +31,7 @@ from accordant_runtime.services import places
 from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.group_records import common_services
-from accordant_runtime.services.identity import admit, without_settings
+from accordant_runtime.services.identity import OtherState, admit, without_settings
 from accordant_runtime.services.sql.submission_table import is_database
 from accordant_runtime.services.sql.transaction import Failure
 from accordant_runtime.services.sql.version_table import record_version, version_table
@@ -52,6 +53,7 @@ class AdapterVersions:
     others: Sequence[Wanted]
     options: Options
     directory: Path
+    tables: KnownTables
     logger: Any
 
     async def check(self) -> None:
@@ -118,17 +120,20 @@ class AdapterVersions:
     async def _record_in_table(self, adapter: Wanted, url: str) -> bool:
         """Return whether the version is recorded. Only the option `versions` demands that."""
         declaration = self._about_versions(adapter)
-        done = threads.Future[None]()
-        work = partial(record_version, declaration, url, self.directory)
+        key = TableKey(f"{VERSIONS}.{adapter.label}")
+        done = threads.Future[str]()
+        work = partial(record_version, declaration, url, self.directory, self.tables.expected(key))
         threads.start(partial(threads.settle, done, work), "versions")
         table = version_table(declaration)
         try:
-            await asyncio.wrap_future(done)
+            self.tables.use(key, await asyncio.wrap_future(done))
         except Failure as error:
             if self.options.versions is None:  # the node may have no right to create a table
                 return self._skip(adapter, f"{table}: {error}")
             problem = f"{adapter.label}: its version could not be recorded in {table}: {error}"
             raise ServiceError(problem) from None
+        except OtherState as error:
+            raise self.tables.refusal(key, error) from None
         except ServiceError as error:
             raise ServiceError(
                 f"{error}. This is recorded in the table {table}; drop that only if the system "

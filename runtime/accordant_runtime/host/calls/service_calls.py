@@ -32,6 +32,7 @@ from accordant_runtime.groups import (
 )
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.calls.adapter_versions import AdapterVersions
+from accordant_runtime.host.calls.known_tables import KnownTables, names_table
 from accordant_runtime.host.calls.large_requests import check_request
 from accordant_runtime.host.calls.seen_states import SeenStates
 from accordant_runtime.host.calls.service_groups import ServiceGroups
@@ -114,7 +115,12 @@ class ServiceCalls:
         self._saving: asyncio.TimerHandle | None = None
 
     async def connect(
-        self, config: ClusterConfig, data: Path, notes: Mapping[Any, Any], zero: Mapping[str, str]
+        self,
+        config: ClusterConfig,
+        data: Path,
+        notes: Mapping[Any, Any],
+        zero: Mapping[str, str],
+        tables: KnownTables,
     ) -> None:
         """Open the services, given the node's notes. Raises `ConfigError` and `ServiceError`."""
         host = self._host
@@ -144,17 +150,29 @@ class ServiceCalls:
         await open_services(plain, deployment, partners, self._connections, host.logger)
         await self._groups.open()
         if any(is_adapter(one.place) for one in wanted):
-            await self._check_versions(wanted, named, config, data)
+            await self._check_versions(wanted, named, config, data, tables)
         self._save_seen()
         self._log_rebinding(deployment.replaced | self._groups.replaced)
 
-    def databases(self) -> list[tuple[object, Path]]:
-        """Return the `places` of the plain services in order, with a URL for mapped tables."""
+    def databases(self) -> list[tuple[object, Path, str | None]]:
+        """Return the `places` of the plain services in order, each with its instance.
+
+        Mapped tables are given by their URL.
+        """
         found = ((name, self.places.get(name)) for name in services(self._host.module))
-        return [(database_of(name, one[0]), one[1]) for name, one in found if one is not None]
+        return [
+            (database_of(name, one[0]), one[1], self._connections[name].instance)
+            for name, one in found
+            if one is not None
+        ]
 
     async def _check_versions(
-        self, wanted: list[Wanted], named: Mapping[str, object], config: ClusterConfig, data: Path
+        self,
+        wanted: list[Wanted],
+        named: Mapping[str, object],
+        config: ClusterConfig,
+        data: Path,
+        tables: KnownTables,
     ) -> None:
         """Do for adapters what opening does for other services. It precedes the first call."""
         host = self._host
@@ -167,7 +185,7 @@ class ServiceCalls:
                 caller = Caller(host.id, host.logger, directory)
                 others.append(Wanted(self._declare(name, self._agreed), place, caller, None))
         directory = host.working_directory or Path.cwd()
-        await AdapterVersions(wanted, others, host.options, directory, host.logger).check()
+        await AdapterVersions(wanted, others, host.options, directory, tables, host.logger).check()
 
     def _wanted(
         self, label: str, place: object, directory: Path, stand_in: Path | None = None
@@ -197,7 +215,8 @@ class ServiceCalls:
             new = self._connections[name].instance if name in self._connections else None
             if new != old and (name in replaced or self._used.get(INSTANCE + name) == old):
                 logger.warning("service rebound", service=name, old=old, new=new)
-            else:  # what was given is not shown, since it may be a URL with a password
+            elif not names_table(name):
+                # What was given is not shown, since it may be a URL with a password.
                 advice = "remove the option, unless its instance or the service's URL is wrong"
                 logger.warning("nothing to rebind", service=name, advice=advice)
 

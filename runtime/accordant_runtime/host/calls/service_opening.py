@@ -20,6 +20,7 @@ from accordant_common.command_line.spelling import spelled
 from accordant_runtime.calls import Calls, services
 from accordant_runtime.contract import Module
 from accordant_runtime.groups import by_label, group_of, grouped_services, service_of, wrong_label
+from accordant_runtime.host.calls.known_tables import names_table
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.options import Options
 from accordant_runtime.host.security.tls import is_loopback
@@ -91,7 +92,8 @@ def check_names(module: Module, config: ClusterConfig, options: Options) -> None
         isinstance(instance, str) for instance in options.rebind.values()
     ):
         raise ConfigError('rebind: give each instance by its service, as in {"Table": "adapter"}')
-    labels = [*given_places(module, options), *config.services, *options.rebind]
+    rebound = [name for name in options.rebind if not names_table(name)]
+    labels = [*given_places(module, options), *config.services, *rebound]
     if problem := wrong_label(module, labels):
         raise ConfigError(problem)
 

@@ -25,9 +25,11 @@ from accordant_runtime import threads
 from accordant_runtime.calls import client_requests
 from accordant_runtime.contract import Message
 from accordant_runtime.host.application import HostError
+from accordant_runtime.host.calls.known_tables import SUBMISSIONS, KnownTables, TableKey
 from accordant_runtime.host.calls.tasks import Origin
 from accordant_runtime.host.config import ConfigError
 from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.services.identity import OtherState
 from accordant_runtime.services.sql.submission_format import SubmissionCodec
 from accordant_runtime.services.sql.submission_table import (
     Claim,
@@ -86,6 +88,8 @@ class Submissions:
     table cannot be used at present.
     """
 
+    _tables: KnownTables
+
     def __init__(self, host: Any) -> None:
         self.target: Target | None = None
         self.problem: str | None = None
@@ -93,6 +97,7 @@ class Submissions:
         self.codec = SubmissionCodec(host.module)
         self._host = host
         self._name = owned_table_name(host.module.PROTOCOL, host.role, "requests")
+        self._key = TableKey(SUBMISSIONS)
         self._thread: _TableThread | None = None
         self._loop_task: asyncio.Task[None] | None = None
         self._attempts: dict[Claim, _Attempt] = {}
@@ -108,11 +113,13 @@ class Submissions:
 
     # --- life ---
 
-    async def open(self, places: list[tuple[object, Path]]) -> None:
-        """Open the table, given the places of the role's services with their directories.
+    async def open(
+        self, places: list[tuple[object, Path, str | None]], tables: KnownTables
+    ) -> None:
+        """Open the table, given the places, directories and instances of the role's services.
 
-        A table that was not asked for does not stop the start. Raises `ConfigError` and
-        `ServiceError`.
+        A table that was not asked for stops the start only if it has been lost. Raises
+        `ConfigError` and `ServiceError`.
         """
         host = self._host
         chosen = host.options.submissions
@@ -121,18 +128,21 @@ class Submissions:
         if chosen is not True:
             if not is_database(chosen):  # it is not shown, since it may have a password
                 raise ConfigError("submissions: give the URL of a SQLite or PostgreSQL database")
-            places = [(chosen, host.working_directory or Path.cwd())]
-        for place, directory in places:
+            places = [(chosen, host.working_directory or Path.cwd(), None)]
+        self._tables = tables
+        for place, directory, service in places:
             if is_database(place):
+                self._key = TableKey(SUBMISSIONS, beside=service)
+                known = tables.expected(self._key)
                 self._thread = _TableThread(
-                    partial(SubmissionTable, self._name, str(place), directory)
+                    partial(SubmissionTable, self._name, str(place), directory, known)
                 )
                 break
         else:
             return
         host.registry.register(self)
         try:
-            self.target = await self._thread.run(SubmissionTable.open)
+            await self._open_table(self._thread)
         except Failure as error:
             if chosen is not True:
                 raise ServiceError(f"the table of submitted requests: {error}") from None
@@ -157,7 +167,7 @@ class Submissions:
             return
         self._wake.set()
         try:
-            with suppress(Failure, TimeoutError):  # then the claims expire
+            with suppress(Failure, OtherState, TimeoutError):  # then the claims expire
                 async with asyncio.timeout(_LAST_ROUND):
                     if self._loop_task is not None:
                         await self._loop_task
@@ -176,6 +186,15 @@ class Submissions:
         return claims
 
     # --- the table ---
+
+    async def _open_table(self, thread: _TableThread) -> None:
+        """Raises `Failure`, and `ServiceError` if the table that this node has used is lost."""
+        try:
+            target: Target = await thread.run(SubmissionTable.open)
+        except OtherState as error:
+            raise self._tables.refusal(self._key, error) from None
+        self.target = target
+        self._tables.use(self._key, target.instance)
 
     async def _serve(self, thread: _TableThread) -> None:
         pause = POLL
@@ -196,7 +215,7 @@ class Submissions:
 
     async def _round(self, thread: _TableThread) -> None:
         if self.problem is not None:
-            self.target = await thread.run(SubmissionTable.open)
+            await self._open_table(thread)
         now = monotonic()
         wanted, skipped = self._room(now)
         if self._host.turns.closed or (skipped and now < self._earliest_skip):
@@ -223,8 +242,8 @@ class Submissions:
         return wanted, sorted(full)
 
     async def _count(self, thread: _TableThread) -> None:
-        """Count the rows, and notice a table that another node has created anew."""
-        self.target = await thread.run(SubmissionTable.open)
+        """Count the rows, and notice a table that has been replaced."""
+        await self._open_table(thread)
         began = monotonic()
         self.counts = await thread.run(SubmissionTable.count)
         self._next_count = began + _COUNT_EVERY

@@ -122,7 +122,7 @@ def of_service(
     own tables have no constraints that a call could violate, so there that is an error of the file.
     """
     try:
-        if caller.instance is not None and not _exists(sqlite_file(place, caller.directory)):
+        if caller.instance is not None and not has_file(place, caller.directory):
             admit(declaration, None, caller.instance)  # refuses, before the file is created
         return open_database(place, caller.directory, is_mapped=is_mapped)
     except Unusable as error:
@@ -181,7 +181,9 @@ def open_database(url: str, directory: Path, *, is_mapped: bool = False) -> Data
         raise _unusable(path, error) from None
 
 
-def _exists(path: Path) -> bool:
+def has_file(url: str, directory: Path) -> bool:
+    """Whether the file at a URL exists. Raises `Unusable`."""
+    path = sqlite_file(url, directory)
     try:
         return path.exists()
     except OSError as error:

@@ -23,6 +23,7 @@ from pathlib import Path
 from secrets import token_hex
 from typing import Final, NamedTuple, TypeVar
 
+from accordant_runtime.services.identity import OtherState
 from accordant_runtime.services.sql.database_urls import scheme
 from accordant_runtime.services.sql.outcomes import Committed, Draft, commit
 from accordant_runtime.services.sql.tables import digest
@@ -156,13 +157,21 @@ def is_database(place: object) -> bool:
 
 
 class SubmissionTable:
-    """A table in the database at a URL, for one thread. Its methods raise `Failure`."""
+    """A table in the database at a URL, for one thread. Its methods raise `Failure`.
 
-    def __init__(self, name: str, url: str, directory: Path) -> None:
+    Once its instance is `known`, from an earlier run or from `open`, it is never created again.
+    Opening a database that lacks that instance raises `OtherState`.
+    """
+
+    def __init__(self, name: str, url: str, directory: Path, known: str | None = None) -> None:
+        self._name = name
+        self._known = known
         self._database: Database
         if scheme(url) == "sqlite":
             from accordant_runtime.services.engines import sqlite
 
+            if not sqlite.has_file(url, directory):
+                self._check(None)  # before the file is created
             self._database = sqlite.open_database(url, directory)
             self._dialect = _SQLITE
         else:
@@ -170,15 +179,25 @@ class SubmissionTable:
 
             self._database = postgresql.open_database(url, [name])
             self._dialect = _POSTGRESQL
-        self._name = name
         self._table = f'{self._dialect.prefix}"{name}"'
 
     def open(self) -> Target:
-        """Create the table unless it exists, and return how to insert into it."""
-        instance = self._instance() or self._transaction(self._create)
+        """Create the table unless it exists or is known, and return how to insert into it."""
+        found = self._instance()
+        self._check(found)
+        instance = found or self._transaction(self._create)
         [(schema,)] = self._query(self._dialect.schema)
         quoted = schema.replace('"', '""')
+        self._known = instance
         return Target(f'"{quoted}"."{self._name}"', instance)
+
+    def _check(self, found: str | None) -> None:
+        if self._known not in (None, found):
+            has = "no such table" if found is None else f"the instance {found}"
+            raise OtherState(
+                f"submitted requests: this node has used the instance {self._known} of the table "
+                f"{self._name}, in which requests may have waited, but its database has {has}"
+            )
 
     def _instance(self) -> str | None:
         for (default,) in self._query(self._dialect.instance, self._name):
