@@ -111,6 +111,7 @@ CLAIMS = {
         "docs/backend/own-tables.md": "console python=6",
         "docs/reference/runtime/mapped-tables.md": "python=1",
     },
+    "tests/services/test_restore_page.py": {"docs/operators/restore.md#postgresql": "sh=3"},
     "tests/services/test_raft.py": {
         "docs/reference/runtime/raft-services.md": "python=1 sh=1",
         "docs/operators/restore.md#services-on-raft": "sh=1",

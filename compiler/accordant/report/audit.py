@@ -17,7 +17,8 @@ _COLLECTED: Final = 1000
 
 _VERDICTS: Final = {
     "holds": "the safety proof applies from these rows",
-    "violation": "the rows break a claim; correct them, and the code that wrote them",
+    "violation": "the rows break a claim; correct them, and the code that wrote them. After a "
+    "restore, first check that all tables and databases are from the same moment",
     "not covered": "no claim was seen to fail, but the proof does not apply to these rows, so one "
     "may fail later; correct them, or change the spec to allow them",
 }
