@@ -20,9 +20,9 @@ VERSIONS: Final = "versions"
 _NOTE: Final = "table "
 
 
-def names_table(name: str) -> bool:
+def names_table(name: object) -> bool:
     """Whether a name in the option `rebind` is that of a table."""
-    return name == SUBMISSIONS or name.startswith(f"{VERSIONS}.")
+    return isinstance(name, str) and (name == SUBMISSIONS or name.startswith(f"{VERSIONS}."))
 
 
 class TableKey(NamedTuple):
