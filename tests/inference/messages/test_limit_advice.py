@@ -7,9 +7,15 @@ infer.
 from pathlib import Path
 
 import pytest
+from accordant.describe.proofs.failure import failure_of
 from accordant.describe.spellings import blind_spots
 from accordant.describe.spellings.advice import obstacles, spelling_advice
 from accordant.inference import shapes
+from accordant.inference.find import Found
+from accordant.pipeline.proof import unfinished
+from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
+from accordant.prove.lemmas.declaration import Declaration
+from accordant.prove.observer import Observer
 
 from tests.compiling import compile_text
 from tests.inference.derived.test_derived import derived, is_proved
@@ -201,6 +207,43 @@ def test_the_advised_bound_completes_the_proof():
     assert not is_proved(derived(RATES))
     assert is_proved(derived(bounded))
     assert advice_on(bounded) == ()
+
+
+def test_the_advised_invariant_with_before_completes_the_proof():
+    (advice,) = advice_on(ORDER)
+    assert "an `invariant` can use both" in advice
+    reason = "invariant prepaid: Shop.regular implies output Paid before output Shipped\n"
+    assert not is_proved(derived(ORDER))
+    assert is_proved(derived(ORDER + reason))
+
+
+PARTLY_PROVED = f"""{ORDER}
+definition prepaid: output Paid before output Shipped
+invariant was_paid: prepaid implies output Paid
+safety unpaid: output Closed implies Shop.paid
+"""
+
+
+def test_a_definition_is_named_only_if_an_open_claim_uses_it():
+    protocol = compile_text(PARTLY_PROVED).protocol
+    (advice,) = spelling_advice(protocol, {"was_paid"})
+    assert advice.startswith(f"In line {line_of(PARTLY_PROVED, 'definition')}, ")
+    assert spelling_advice(protocol, {"unpaid"}) == ()
+
+
+@pytest.mark.parametrize("has_time", [True, False], ids=["proved again", "no time for that"])
+def test_a_report_names_no_line_of_a_proved_claim(has_time, monkeypatch):
+    if not has_time:
+        monkeypatch.setattr(unfinished, "_ATTEMPT_SECONDS", 0.0)
+    one = compile_text(PARTLY_PROVED)
+    options = VerifyOptions(timeout=3000, search=False, instances=False, vacuity=False)
+    report = decide_claims(one.model, options)
+    assert [r.property.name for r in report.properties if r.status == "proved"] == ["was_paid"]
+    lemma = Declaration("helper", "invariant helper:\n    true\n")
+    found = Found((lemma,), False, "time ran out", out_of_time=True)
+    report = unfinished.with_some_proved(one, found, report, options, Observer())
+    advice = failure_of(report, "a.accord").advice
+    assert f"In line {line_of(PARTLY_PROVED, 'safety in_order')}, " in advice
 
 
 def test_the_advised_ghost_lets_inference_complete_the_proof():

@@ -95,9 +95,9 @@ def missing_ghosts(protocol: Protocol) -> Iterator[Spelling]:
     negations = (node for node in nodes if isinstance(node, checked.Not))
     denied = [part for node in negations for part in walk.conjuncts(node.operand)]
     advice = (
-        "inference finds no lemmas with `before` or `repeated`, and adds no ghost for them. If the "
-        "proof needs one, let the step of the later event note in a `ghost` whether the earlier "
-        "one has happened, and state the claim about that ghost."
+        "inference finds no lemmas with `before` or `repeated`. If the proof needs one, write it "
+        "yourself: an `invariant` can use both. Or let the step of the later event note in a "
+        "`ghost` whether the earlier one has happened, and state the claim about that ghost."
     )
     for node in nodes:
         if isinstance(node, checked.Recalled) and (len(node.events) > 1 or node not in denied):

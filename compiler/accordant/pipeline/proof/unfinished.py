@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -239,14 +239,17 @@ def unfinished(
     attempt: Report,
     options: VerifyOptions,
     progress: Progress,
+    proved: Collection[str] = (),
 ) -> Inferred:
     """Return what is reported of a search that did not complete the proof.
 
-    Its notes omit the derived lemmas, which a report lists by themselves.
+    Its notes omit the derived lemmas, which a report lists by themselves. The claims that were
+    `proved` before the search get no advice, even if the `attempt` has not proved them again.
     """
     found = worth_stating(one, found, options.seed, progress)
     own = tuple(lemma for lemma in found.invariants if not lemma.derived)
     likely = (Property("invariant", "a likely lemma", formula) for formula in found.likely)
+    failing = {result.property.name for result in attempt.properties if result.fails}
     return Inferred(
         notes=unfinished_notes(one, replace(found, open=None, invariants=own)),
         reason=found.reason or "the prover gave up",
@@ -259,7 +262,7 @@ def unfinished(
         nearly=named(_to_paste(one, found)),
         exhausted=found.exhausted,
         facts=named(missing_facts_of(one, found.invariants, attempt, options)),
-        spellings=spelling_advice(one.protocol),
+        spellings=spelling_advice(one.protocol, failing.difference(proved)),
     )
 
 
@@ -273,7 +276,8 @@ def with_some_proved(
     open_ = [r.property.name for r in report.properties if r.status == "unknown"]
     chosen = replace(options, only=(*open_, *(d.name for d in claims(found.invariants))))
     attempt = attempt_with(one, found, chosen, observer)
-    inferred = unfinished(one, found, attempt, options, progress)
+    proved = [r.property.name for r in report.properties if r.status == "proved"]
+    inferred = unfinished(one, found, attempt, options, progress, proved)
     report = structs.replace(report, inferred=inferred)
     again = {r.property.name: r for r in attempt.properties if r.property.name in open_}
     if all(name in again and again[name].status == "proved" for name in open_):
