@@ -115,6 +115,34 @@ def test_nested_values_are_sent_and_survive_a_kill(accordant: Runner, tmp_path: 
     accordant(beside_its_spec(DATA, tmp_path), body, nodes=2, constants=CONSTANTS)
 
 
+RENAMED = """protocol Renamed
+request Write(value: bool)
+role Node:
+    stored: bool
+    on request Write(value): stored := value
+"""
+
+
+@pytest.mark.slow
+def test_a_request_may_have_the_name_of_its_class(tmp_path: Path) -> None:
+    spec = tmp_path / "renamed.accord"
+    spec.write_text(RENAMED)
+    data = tmp_path / "data"
+
+    async def body() -> None:
+        async with Cluster(module_path(spec), 1, data=data) as cluster:
+            server = ControlServer(cluster)
+            await server.open()
+            for name, value in ("Write_", True), ("Write", False):
+                await asyncio.to_thread(order, data, Command("request", ["n1"], {name: [value]}))
+                assert (await cluster.variables("n1"))["stored"] is value
+            with pytest.raises(ClusterFailure, match=r"called `Write__`; there are: Write$"):
+                await asyncio.to_thread(order, data, Command("request", ["n1"], {"Write__": []}))
+            await server.close()
+
+    asyncio.run(body())
+
+
 def test_requests_from_the_command_line(tmp_path: Path) -> None:
     async def body() -> None:
         async with Cluster(module_path(DATA), 1, data=tmp_path, constants=CONSTANTS) as cluster:

@@ -21,6 +21,7 @@ from accordant_runtime.cluster.cluster import Cluster
 from accordant_runtime.cluster.driver import NodeDown, WentDown
 from accordant_runtime.cluster.errors import ClusterFailure, Unanswered
 from accordant_runtime.codec import Codec, CodecError
+from accordant_runtime.contract import Message, Module
 from accordant_runtime.payload_boundary import boundary_of
 
 SOCKET: Final = "control.sock"
@@ -149,7 +150,7 @@ class ControlServer:
             case "request":
                 (node,) = map(cluster.node, command.nodes)
                 module = cluster.module
-                request = Codec(module).decode_message(client_requests(module), command.request)
+                request = _decode_request(module, command.request)
                 return asdict(await cluster.outcome(node, boundary_of(module).unpack(request)))
             case "kill" | "stop" | "restart" | "pause" | "resume":
                 act = cluster.shut_down if command.do == "stop" else getattr(cluster, command.do)
@@ -167,6 +168,15 @@ class ControlServer:
             case _:
                 raise ClusterFailure(f"a cluster cannot `{command.do}`")
         return None
+
+
+def _decode_request(module: Module, data: Mapping[str, Any]) -> Message:
+    """Return a request that is named as in the spec, or by its class, as outputs are printed."""
+    requests = client_requests(module)
+    names = {class_.__name__: name for name, class_ in requests.items()}
+    names |= {name: name for name in requests}
+    as_in_spec = {names.get(name, name): fields for name, fields in data.items()}
+    return Codec(module).decode_message(requests, as_in_spec)
 
 
 def order(directory: Path, command: Command) -> Any:
