@@ -85,18 +85,18 @@ def test_the_scripts_of_another_command_are_not_searched(project: Path) -> None:
     assert sysconfig.get_path("scripts") not in import_user_module("entry").path
 
 
-def test_the_current_folder_hides_what_is_installed_but_not_pythons_own(
+def test_the_current_folder_hides_neither_what_is_installed_nor_pythons_own(
     project: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     installed = project.with_name("site-packages")
     installed.mkdir()
     (installed / "neighbour.py").write_text("")
-    sys.path += [str(installed), str(project)]  # the order in a process that we have started
+    sys.path.append(str(installed))
     monkeypatch.delitem(sys.modules, "colorsys", raising=False)
     (project / "entry.py").write_text("import colorsys, neighbour\n")
     (project / "neighbour.py").write_text("")
     (project / "colorsys.py").write_text("raise LookupError\n")
-    assert import_user_module("entry").neighbour.__file__ == str(project / "neighbour.py")
+    assert import_user_module("entry").neighbour.__file__ == str(installed / "neighbour.py")
 
 
 def test_a_module_that_has_failed_fails_again(project: Path) -> None:

@@ -19,8 +19,8 @@ from accordant_common import PACKAGES
 def search_user_folders(file: str | os.PathLike[str] | None = None) -> None:
     """Let imports find the modules beside a file of the user's, and those of the current folder.
 
-    They come before installed packages, as with `python -m`. But they come after Python's own
-    modules, many of which we import only when needed: a `random.py` must not take their place.
+    They come last. We import many modules only when they are needed, and a `random.py` or a
+    `redis.py` of the user's must not take their place.
     """
     # Another command, such as pytest or gunicorn, may have put its folder on the path.
     scripts = {
@@ -31,13 +31,8 @@ def search_user_folders(file: str | os.PathLike[str] | None = None) -> None:
     folders = [] if file is None else [os.path.dirname(os.path.realpath(file))]
     with suppress(FileNotFoundError):  # the current folder may have been deleted
         folders.append(os.getcwd())
-    end = max((i + 1 for i, entry in enumerate(path) if _is_standard(entry)), default=len(path))
     # One assignment, since other threads may be importing.
-    sys.path[:] = dict.fromkeys([*path[:end], *folders, *path[end:]])
-
-
-def _is_standard(folder: str) -> bool:
-    return folder == sysconfig.get_path("stdlib") or os.path.basename(folder) == "lib-dynload"
+    sys.path[:] = dict.fromkeys([*path, *folders])
 
 
 def import_user_module(place: str) -> ModuleType:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import runpy
+import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
@@ -156,11 +157,15 @@ def _mapper(given: Mapper | str | None) -> Mapper | None:
     file, _, name = str(given).rpartition(":")
     if not file or not name.isidentifier():
         raise UsageError(f"--map: expected FILE.py:FUNCTION, not `{given}`")
-    search_user_folders(file)
+    search_user_folders()
+    folder = str(Path(file).resolve().parent)
+    sys.path.insert(0, folder)  # as for a script, so that it can import its neighbours
     try:
         names = runpy.run_path(file, run_name="accordant_map")
     except (Exception, SystemExit) as error:
         raise UsageError(f"--map: cannot load {file}: {located(error)}: {error}") from None
+    finally:
+        sys.path.remove(folder)
     function: Mapper | None = names.get(name)
     if not callable(function):
         own = [k for k, v in names.items() if getattr(v, "__module__", "") == "accordant_map"]

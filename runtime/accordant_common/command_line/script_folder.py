@@ -10,7 +10,10 @@ def drop_script_folder() -> None:
     """Undo what Python does for a script: it looks for every module beside it first.
 
     Beside a command are the scripts of other packages, such as the `models.py` of python-sat.
+    A program of the user's that calls a command's `main` keeps its folder.
     """
     script = getattr(sys.modules.get("__main__"), "__file__", None)
-    if script and sys.path[:1] == [os.path.dirname(os.path.realpath(script))]:
+    if not script or script.endswith(".py"):
+        return
+    if sys.path[:1] == [os.path.dirname(os.path.realpath(script))]:
         del sys.path[0]
