@@ -106,7 +106,7 @@ def is_stuck(spec: Spec, module, client: Client, seed: int) -> bool:
             if (number := next(numbers)) < client.most:
                 phase.value = client.values(module, number, clock())
                 request = module.Go(phase.value) if spec.has_field else module.Go()
-                take(phase._allowed(Request("n", request)))
+                take(phase.allowed(Request("n", request)))
 
     take(phase.next())
     send(client.burst)

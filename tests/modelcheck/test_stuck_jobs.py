@@ -1,11 +1,14 @@
 """Refuting `eventually` with concrete times: what is found, and what must not be confirmed."""
 
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import accordant
 import pytest
+from accordant.conformance import Monitor
 from accordant.deadline import allowance, budget
+from accordant.errors import UsageError
 from accordant.finite.steps.successors import machine
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.instances.initial_states import starts
@@ -13,11 +16,18 @@ from accordant.modelcheck.instances.scope import Scope, Sizes
 from accordant.modelcheck.liveness.concrete.events import Events
 from accordant.modelcheck.liveness.concrete.recurrence import avoids_for_ever
 from accordant.modelcheck.liveness.concrete.runs import Environment, Happen, Run
-from accordant.modelcheck.liveness.concrete.search import ConcreteSearch
 from accordant.modelcheck.liveness.eventually import decide
 from accordant.modelcheck.liveness.instances import with_sets
+from accordant.pipeline.files.modules import module_of
+from accordant.pipeline.proof import stuck_runs
+from accordant.pipeline.proof.stuck_runs import StuckRuns
+from accordant.testing.liveness.hasty import HastyRun
+from accordant_runtime.membership import make_cluster
+from accordant_runtime.schedule import Stabilization
+from accordant_runtime.simulation.simulator import simulate
+from accordant_runtime.step import Timeout
 
-from tests.compiling import model_of
+from tests.compiling import compile_text, model_of
 
 SPECS = Path(__file__).with_name("stuck")
 
@@ -31,8 +41,9 @@ def text_of(name, *edits):
 
 
 def searched(text, work, seed=0):
-    model = model_of(text)
-    search = ConcreteSearch(model, model.eventualities[0], seed)
+    spec = compile_text(text)
+    model = spec.model
+    search = StuckRuns(spec.protocol, model, model.eventualities[0], seed)
     return confirmed(model, search.refutation(work))
 
 
@@ -51,31 +62,89 @@ def case(name, seed):
     [case(path.stem, seed) for path in sorted(SPECS.glob("*.accord")) for seed in range(3)],
 )
 def test_a_stuck_job_is_found(name, seed):
-    found = searched(text_of(name), 4, seed)
+    found = searched(text_of(name), 8, seed)
     assert found is not None
     assert found.endless.again < len(found.trace.steps)
 
 
+ANSWERED_DELETE = ("await Db.delete(job)", "await Db.delete(job) until answered")
 FIXES = {
-    "last_attempt": (" and jobs[job].attempts < MAX_ATTEMPTS by", " by"),
-    "stalled_child": (
-        "MAX_STALLS:\n                jobs[job].status := Failed\n",
-        "MAX_STALLS:\n                jobs[job].status := Failed\n"
-        "                move_parent(job, Failed)\n",
-    ),
-    "endless_retry": ("if ok:", "if ok or jobs[job].failures >= 100:"),
-    "forgotten_renewal": ("await Db.delete(job)", "await Db.delete(job) until answered"),
-    "pruned_heartbeat": (
-        "row.worker is some run and heartbeats[run] is some beat and beat + STALLED <= now",
-        "not (row.worker is some run and heartbeats[run] is some beat and now < beat + STALLED)",
-    ),
+    "last_attempt": [(" and jobs[job].attempts < MAX_ATTEMPTS by", " by")],
+    "stalled_child": [
+        (
+            "MAX_STALLS:\n                jobs[job].status := Failed\n",
+            "MAX_STALLS:\n                jobs[job].status := Failed\n"
+            "                move_parent(job, Failed)\n",
+        )
+    ],
+    "endless_retry": [("if ok:", "if ok or jobs[job].failures >= 100:")],
+    "forgotten_renewal": [
+        ANSWERED_DELETE,
+        ("role Worker:\n", "role Worker:\n    held: option Job\n"),
+        (
+            "answered\n        arm renew(job)",
+            "answered\n        if held = some job: arm renew(job)",
+        ),
+        (
+            "if next is some job:\n            arm",
+            "held := next\n        if next is some job:\n            arm",
+        ),
+        ("disarm renew(job)", "disarm renew(job)\n            held := none"),
+    ],
+    "pruned_heartbeat": [
+        (
+            "row.worker is some run and heartbeats[run] is some beat and beat + STALLED <= now",
+            "not (row.worker is some run and heartbeats[run] is some beat "
+            "and now < beat + STALLED)",
+        )
+    ],
 }
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", FIXES)
 def test_a_repaired_queue_is_not_refuted(name):
-    assert searched(text_of(name, FIXES[name]), 3) is None
+    assert searched(text_of(name, *FIXES[name]), 5) is None
+
+
+@pytest.mark.slow
+def test_a_renewal_that_outlasts_its_job_is_found():
+    """It is under way while the job ends, and then arms its timer again."""
+    assert searched(text_of("forgotten_renewal", ANSWERED_DELETE), 8) is not None
+
+
+@pytest.mark.ci
+def test_a_violation_of_safety_does_not_hide_a_stuck_job():
+    text = text_of("lost_result") + "safety never: false\n"
+    assert searched(text, 8) is not None
+
+
+def test_a_spec_whose_code_cannot_be_made_is_left_to_the_model_checker(monkeypatch):
+    def refuse(protocol):
+        raise UsageError("too large")
+
+    monkeypatch.setattr(stuck_runs, "module_of", refuse)
+    assert searched(text_of("lost_result"), 8) is None
+
+
+def test_each_phase_times_the_running_timers_anew():
+    spec = compile_text(WAITS.format("    every 100: count += 1", "", "n.done"))
+    module = module_of(spec.protocol)
+    begun = simulate(module, make_cluster(module), 0, steps=0, record=True).schedule
+    schedule = replace(begun, stable=Stabilization("ends", 0, 1, 0))
+    run = HastyRun(module, Monitor(spec.model), schedule)
+
+    def prefix():
+        first = run.interlude()
+        while first.now < 1000:
+            yield first.next()
+        second = run.interlude()
+        while not isinstance(step := second.next(), Timeout):
+            yield step
+        yield step
+
+    run.play(prefix())
+    assert 1000 <= run.steps[-1].time <= 1100
 
 
 @pytest.mark.ci
@@ -97,14 +166,14 @@ def test_the_report_shows_the_row_of_the_stuck_job():
 
 
 def test_nested_writes_to_a_record_do_not_try_all_integers():
-    model = model_of(text_of("stalled_child", FIXES["stalled_child"]))
+    model = model_of(text_of("stalled_child", *FIXES["stalled_child"]))
     finish = next(a for a in model.actions if a.name == "Redis.finish_of_worker_runs")
     assert " in sorted(" not in machine(model).updates(finish).source
 
 
 @pytest.mark.slow
 def test_a_graph_with_wide_rows_obeys_the_time_limit():
-    model = model_of(text_of("last_attempt", FIXES["last_attempt"]))
+    model = model_of(text_of("last_attempt", *FIXES["last_attempt"]))
     with budget(20):
         verdict = decide(model, model.eventualities[0], 600).verdict
     assert verdict.out_of_time
@@ -132,7 +201,7 @@ eventually ends when stable{}: forall n: Node: n.begun leads to {}
 """
 
 
-def is_confirmed(code, provisos="", goal="n.done"):
+def is_confirmed(code, provisos="", goal="n.done", literals=(10, 100)):
     lines = "\n".join(f"    {line}" for line in code.splitlines())
     model = model_of(WAITS.format(lines, provisos, goal))
     (claim,) = model.eventualities
@@ -143,7 +212,7 @@ def is_confirmed(code, provisos="", goal="n.done"):
     run.settle(environment, ())
     (node,) = run.state.carriers[claim.variables[0].sort]
     assert run.play(Happen(events.requests[0], (node,)))
-    return avoids_for_ever(run, (node,), environment, [10, 100], allowance(20))
+    return avoids_for_ever(run, (node,), environment, literals, allowance(20))
 
 
 HEARTBEAT = "every {}: since := now\ntimer check after 7001 to 7001\non start: arm check\n"
@@ -205,6 +274,10 @@ def test_an_endless_wait_is_confirmed(name):
 @pytest.mark.parametrize("name", ENDING)
 def test_a_wait_that_ends_is_not_confirmed(name):
     assert not is_confirmed(*ENDING[name])
+
+
+def test_the_bound_of_a_counter_is_not_widened_to_a_duration():
+    assert is_confirmed(*ENDLESS["growing_counter"], literals=[1000])
 
 
 def test_a_state_with_very_many_numbers_is_not_given_to_the_solver():

@@ -62,10 +62,10 @@ class Possible:
 
 
 class PossibleRequests:
-    """A `RandomWorkload` without the requests that are not possible."""
+    """A `RandomWorkload` with these `options`, without the requests that are not possible."""
 
-    def __init__(self, module: Module, cluster: Any, model: Model) -> None:
-        self._requests = RandomWorkload(module, cluster)
+    def __init__(self, module: Module, cluster: Any, model: Model, **options: Any) -> None:
+        self._requests = RandomWorkload(module, cluster, **options)
         self._possible = Possible(module, cluster, model)
 
     def next(self, random: Random) -> Arrival | None:

@@ -5,15 +5,23 @@ All of it is hints or confirmed counterexamples. Nothing here can make a claim c
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from accordant.verdict import Key, Reachable
 
 if TYPE_CHECKING:
-    from accordant.model.system import Property
+    from accordant.model.system import Eventuality, Model, Property
     from accordant.searches import EvaluatedSearch, Search, Survey
     from accordant.verdict import EventualityResult, ScenarioResult
+
+
+class StuckSearch(Protocol):
+    """A search for a counterexample to one `eventually`, which can be continued."""
+
+    def refutation(self, work: float) -> Reachable | None:
+        """Go on for so much work; return a confirmed counterexample if one is found."""
 
 
 @dataclass(slots=True)
@@ -32,6 +40,8 @@ class Findings:
     """The search that has looked for violations, which later ones of the same model continue."""
     paused: dict[str, Survey] = field(default_factory=dict)
     """The liveness checks that a first look has left unfinished, which later ones continue."""
+    simulation: Callable[[Model, Eventuality, int, Mapping[str, int]], StuckSearch] | None = None
+    """What begins a search in the spec's generated code, given a seed and the fixed sizes."""
 
     @property
     def has_violation(self) -> bool:

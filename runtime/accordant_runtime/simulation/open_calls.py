@@ -101,7 +101,7 @@ class OpenCalls:
         if (found := self.tables.requests.get(type(step.request))) is None:
             return None
         site, kind = found
-        if Request(step.node, step.request) in self.late or self._about(step) is not None:
+        if Request(step.node, step.request) in self.late or self.about(step) is not None:
             return None
         state = {"lands": "is delayed", "unknown": "is awaited", "answered": "has this answer"}
         return f"no such call of {site.service}.{site.operation} {state.get(kind, 'is open')}"
@@ -114,7 +114,8 @@ class OpenCalls:
                     return replace(step, request=other.request)
         return None
 
-    def _about(self, step: Request) -> Awaited | None:
+    def about(self, step: Request) -> Awaited | None:
+        """Return the awaited call that can take a step."""
         plain, identity = Request(step.node, step.request), _identity(step)
         calls = self.awaited.values()
         return next((one for one in calls if plain in self.steps(one, identity)), None)
@@ -131,7 +132,7 @@ class OpenCalls:
         if kind == "lands":
             del self.late[Request(step.node, step.request)]
             return
-        self._present = one = self._about(step)
+        self._present = one = self.about(step)
         assert one is not None
         if kind == "delayed":
             one.delayed = True

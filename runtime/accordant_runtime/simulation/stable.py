@@ -253,6 +253,8 @@ class StablePhase:
         ]
         self._absent = {*self.stopped, *fairness.silent}
         self.lost = self._lose(schedule.stable.loss)
+        for timer in player.timers.values():
+            timer.due = None  # an earlier phase had its own time
         for step in schedule.steps:
             self._note(step)
 
@@ -303,6 +305,12 @@ class StablePhase:
         """Whether every node that has to take steps has started or recovered."""
         return self._absent.issuperset(self._player.awaited)
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether only timers are left: no node has to start, and no message or call is owed."""
+        callers = {one.call.caller for one in self._player.calls.awaited.values()}
+        return self.all_up and not self._player.undelivered and callers <= self._absent
+
     def _startup(self) -> Step | None:
         player = self._player
         for node in player.nodes.values():
@@ -310,7 +318,7 @@ class StablePhase:
                 continue
             if not node.up:
                 return Restart(node.id)
-            if node.id in player.awaited and (step := self._allowed(player.awaited[node.id])):
+            if node.id in player.awaited and (step := self.allowed(player.awaited[node.id])):
                 return step
         return None
 
@@ -330,7 +338,7 @@ class StablePhase:
         left = list(player.undelivered)
         while left:
             ticket = left.pop(self._random.randrange(len(left)))
-            if step := self._allowed(player.undelivered[ticket]):
+            if step := self.allowed(player.undelivered[ticket]):
                 return step
         self.blocked.update(player.undelivered)
         return None
@@ -375,14 +383,14 @@ class StablePhase:
             )
             if not self._steady and self._types.calls.picks(type(usual.request)):
                 usual = replace(usual, pick=self._random.randrange(PICKS))
-            if step := self._allowed(usual):
+            if step := self.allowed(usual):
                 return step
             self.blocked.add(self._calls[one.call].ticket)
         return None
 
     def _request(self) -> Handled | None:
         while self._requests:
-            if step := self._allowed(self._requests.pop()):
+            if step := self.allowed(self._requests.pop()):
                 return step
         return None
 
@@ -404,7 +412,7 @@ class StablePhase:
                 break
             if real > self._time.real and (tick := self._wait_until(real)).clocks:
                 return tick
-            if step := self._allowed(Timeout(node, content)):
+            if step := self.allowed(Timeout(node, content)):
                 return step
             self.blocked.add(timers[node, content].ticket)
         if call is None:
@@ -428,7 +436,7 @@ class StablePhase:
             delay = max(delay, player.deadlines[node, content] - player.clocks[node] // NANOSECONDS)
         return self._time.local(node) + delay * NANOSECONDS, share
 
-    def _allowed(self, event: Handled) -> Handled | None:
+    def allowed(self, event: Handled) -> Handled | None:
         """Return an event with its `now` and answers to all questions, if it can happen."""
         stamped = self._player.stamped(event)
         assert isinstance(stamped, type(event))

@@ -1,4 +1,4 @@
-"""When the search with concrete times gets its turns at an `eventually`.
+"""When the search for stuck runs gets its turns at an `eventually`.
 
 Zones are slow or refuse where a service's rows hold times, so there it runs first: briefly before
 any proof is looked for, and longer before model checking. In other specs with services or
@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from accordant.finite.domains.clock_taint import has_ticks
 from accordant.model.system import Eventuality, Model
@@ -19,22 +19,20 @@ from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.instances.scope import BUDGETS
 from accordant.modelcheck.liveness.observed import observed_terms
 from accordant.modelcheck.untimed import untimed
+from accordant.prove.findings import Findings, StuckSearch
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import EventualityResult, Unknown
 
-if TYPE_CHECKING:
-    from accordant.modelcheck.liveness.concrete.search import ConcreteSearch
-
-_BRIEF: Final = 0.02
+_BRIEF: Final = 0.08
 """The work of the first turn, for each action of the model."""
 
-_EARLY: Final = 2.0
+_EARLY: Final = 4.0
 """The work of the turn before inference."""
 
-_LONGER: Final = 3.0
+_LONGER: Final = 5.0
 """The work of the turn before model checking."""
 
-_LAST: Final = 8.0
+_LAST: Final = 12.0
 """The work of the turn after it."""
 
 _SHARE: Final = 0.25
@@ -42,11 +40,20 @@ _SHARE: Final = 0.25
 
 
 class ConcreteRefutation:
-    """The turns for one claim, whose model check may take so much `work`."""
+    """The turns for one claim, whose model check may take so much `work`.
+
+    A model that comes without its code has no `simulation` in its findings, and gets no turns.
+    """
 
     def __init__(
-        self, model: Model, claim: Eventuality, options: VerifyOptions, work: float
+        self,
+        findings: Findings,
+        model: Model,
+        claim: Eventuality,
+        options: VerifyOptions,
+        work: float,
     ) -> None:
+        self._simulation = findings.simulation
         self._model = model
         self._claim = claim
         self._options = options
@@ -88,12 +95,14 @@ class ConcreteRefutation:
         return untimed(model, observed_terms(model, self._claim), armed=False) is None
 
     @cached_property
-    def _search(self) -> ConcreteSearch:
-        from accordant.modelcheck.liveness.concrete.search import ConcreteSearch
-
+    def _search(self) -> StuckSearch | None:
         options = self._options
-        return ConcreteSearch(self._model, self._claim, options.seed, dict(options.sizes))
+        if self._simulation is None:
+            return None
+        return self._simulation(self._model, self._claim, options.seed, dict(options.sizes))
 
     def _turn(self, work: float) -> EventualityResult | None:
+        if self._search is None:
+            return None
         found = self._search.refutation(min(work, self._most))
         return None if found is None else EventualityResult(self._claim, found)

@@ -158,8 +158,11 @@ class Liveness:
         for eventuality in self._model.eventualities:
             if wanted and eventuality.name not in wanted:
                 continue
-            concrete = ConcreteRefutation(self._model, eventuality, self._options, self._most[0])
-            known = self._induction.findings.lassos.get(eventuality.name)
+            findings = self._induction.findings
+            concrete = ConcreteRefutation(
+                findings, self._model, eventuality, self._options, self._most[0]
+            )
+            known = findings.lassos.get(eventuality.name)
             if (stuck := known or concrete.before_proofs()) is not None:
                 self._observer.verdict(stuck)
                 yield stuck

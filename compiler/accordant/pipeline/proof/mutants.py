@@ -50,6 +50,7 @@ from accordant.pipeline.proof.liveness_claims import Liveness
 from accordant.pipeline.proof.liveness_proof import is_ever_due
 from accordant.pipeline.proof.mutant_versions import Proof, Version
 from accordant.pipeline.proof.other_lemmas import proved_again
+from accordant.pipeline.proof.spec_findings import findings_of
 from accordant.pipeline.proof.stages.last_run import continuing
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.pipeline.proof.time_limit import name_of
@@ -317,7 +318,7 @@ class _Mutant:
         if claims or model.possibilities:
             options = VerifyOptions(timeout=inf, search_seconds=_INSTANCES)
             unproved = replace(model, eventualities=claims)
-            induction = Induction(unproved, options)
+            induction = Induction(unproved, options, findings=findings_of(self._edited.plain))
             known = () if proved is None else (*model.properties, *assertions_of(model))
             liveness = Liveness(induction, [PropertyResult(one, "proved", None) for one in known])
             results = chain(liveness.possibilities(), liveness.eventualities((), is_whole=True))

@@ -214,7 +214,7 @@ class StableRun:
         self._follow(None)
         for count in range(1, self.stable.steps + 1):
             waited, rounds, before = phase.now - last_time, phase.rounds, goals.open
-            if (step := phase.next()) is None:
+            if (step := self._next()) is None:
                 if model.clocks is None or waited >= largest:
                     self._follow(None)
                     certain = self.monitor.unsure == self._unsure
@@ -249,6 +249,9 @@ class StableRun:
                 certain &= self._enabled_requests() <= requested
                 return "cycling" if certain else "undecided"
         return "met" if not goals.open and not always else "undecided"
+
+    def _next(self) -> Entry | None:
+        return self.phase.next()
 
     def _enabled_requests(self) -> set[Row]:
         """Return the fair requests that a running node would accept now."""

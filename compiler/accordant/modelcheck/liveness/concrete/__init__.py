@@ -1,6 +1,6 @@
-"""Refutes an `eventually` with concrete times, which need no zones and no bounds on integers.
+"""Confirms with concrete times that a run is stuck, without zones or bounds on integers.
 
-`search` walks to deep states and lets the faults end. If the goal then stays away, `recurrence` has
-Z3 show that it does so for ever. Only that confirmation has to be right for a verdict; its argument
-is in that module. Finding nothing says nothing.
+The simulator proposes the run; see `pipeline/proof/stuck_runs.py`. `lassos` repeats it in the
+model, and `recurrence` has Z3 show that the goal stays away for ever. Only that confirmation
+has to be right for a verdict; its argument is in that module. Finding nothing says nothing.
 """

@@ -121,7 +121,6 @@ class Events:
         self.of_action: dict[str, Event] = {}
         self.calls: dict[Symbol, dict[Value, dict[str, Event]]] = {}
         self.sites: dict[Event, CallSite] = {}
-        self.outcomes: dict[Event, str] = {}
         delayed = {site: flag for site, flag, _ in delays(model)}
         self.flags = {site: (_answered(model, site), delayed.get(site)) for site in model.calls}
         self._takers: dict[str, tuple[Action, ...]] = {}
@@ -202,7 +201,6 @@ class Events:
         outcomes = self.calls.setdefault(step.awaits.symbol, {}).setdefault(step.site.label, {})
         outcomes[step.outcome] = event
         self.sites[event] = step.site
-        self.outcomes[event] = step.outcome
         return event
 
     def _add_channels(self, actions: list[Action]) -> None:

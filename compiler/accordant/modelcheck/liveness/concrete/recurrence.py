@@ -260,7 +260,10 @@ class _Proof:
             if (difference := _difference(pair, numbers)) > most:
                 region.widenings[pair] = region.widenings.get(pair, 0) + 1
                 above = bisect_left(self._thresholds, difference)
-                if above == len(self._thresholds) or region.widenings[pair] >= _WIDENINGS:
+                # Only a run from the bound could move it again, and none has so great a value.
+                is_ordered = any(place is not None and sorts[place] != INT for place in pair)
+                last = bisect_left(self._thresholds, _ORDERED // 2 if is_ordered else inf)
+                if above >= last or region.widenings[pair] >= _WIDENINGS:
                     del region.bounds[pair]
                 else:
                     region.bounds[pair] = self._thresholds[above]

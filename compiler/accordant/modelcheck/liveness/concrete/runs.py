@@ -44,7 +44,7 @@ _STEP: Final = 1.2e-4
 
 
 class Happen(NamedTuple):
-    """An event. `choice` selects among its steps; `answers` are to fair questions, by their keys.
+    """An event. `choice` selects among its steps; `answers` are to questions, by their keys.
 
     It names no fresh value and no time, so that it can be repeated in a shorter execution.
     """
@@ -81,14 +81,12 @@ class Environment:
     """What decides in a round where the model does not.
 
     `excused` has those names after `without` that take no step. `choices` has the `choice` for each
-    event. `answer` gives the answer to a fair question. `fault` may return the outcome by which a
-    call's next step is replaced, or `crash`.
+    event. `answer` gives the answer to a fair question.
     """
 
     excused: Collection[str]
     choices: Mapping[Event, int]
     answer: Callable[[Sequence[Value]], Value]
-    fault: Callable[[Event], str | None] = lambda _: None
 
 
 class Taken(NamedTuple):
@@ -389,13 +387,6 @@ class Run:
                 for flag in self.events.flags[site]
             )
             event = outcomes["unknown" if is_delayed else "answered" if has_run else "runs"]
-            fault = environment.fault(event)
-            crash = self.events.crashes.get(Sort(site.role))
-            if fault == "crash" and crash is not None and self.play(Happen(crash, row[:1])):
-                return True
-            instead = None if fault is None else outcomes.get(fault)
-            if instead is not None and self.play(self.happening(instead, row, environment)):
-                return True
             if not self.play(self.happening(event, row, environment)):
                 raise Unsuited("a call cannot go on")
             return True

@@ -1,4 +1,4 @@
-"""Fair rounds that skip idle time, to see quickly whether a goal comes once the faults end.
+"""Fair rounds that skip idle time, and take a run to the states that may repeat for ever.
 
 A timer is *idle* if its last round has changed nothing. Time passes until the next deadline of a
 timer that is not idle, so heartbeats stay punctual while polls are skipped. If all are idle, time

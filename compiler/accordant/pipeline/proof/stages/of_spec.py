@@ -20,6 +20,7 @@ from accordant.model.claims import selects_all
 from accordant.model.system import Model
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.linearizable import with_objects
+from accordant.pipeline.proof.spec_findings import findings_of
 from accordant.pipeline.proof.stages import (
     guesses,
     inference,
@@ -30,7 +31,6 @@ from accordant.pipeline.proof.stages import (
 )
 from accordant.pipeline.proof.stages.budget import Budget
 from accordant.pipeline.proof.stages.state import SpecState, Verdicts, run
-from accordant.prove.findings import Findings
 from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
 from accordant.verdict import TIME_RAN_OUT, Inferred, Obligation, Report
@@ -69,7 +69,7 @@ def first_state(
         options=own,
         observer=observer,
         budget=budget,
-        findings=Findings(suspects=last_run.failed_obligations(one, options.cache)),
+        findings=findings_of(one, last_run.failed_obligations(one, options.cache)),
         one=one,
         uses_inferred=budget.allows_inferred,
         verdicts=Verdicts(observer, waits=budget.allows_inferred),

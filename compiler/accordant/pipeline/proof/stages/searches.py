@@ -58,7 +58,9 @@ def last_search(state: SpecState) -> None:
             from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
 
             state.progress(0, 1, f"searching for a counterexample to {claim.name}")
-            search = ConcreteRefutation(model, claim, options, options.search_seconds)
+            search = ConcreteRefutation(
+                state.findings, model, claim, options, options.search_seconds
+            )
             if (found := search.before_inference()) is not None:
                 state.findings.lassos[claim.name] = found
                 state.observer.early(found)

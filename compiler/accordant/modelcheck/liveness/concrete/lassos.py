@@ -1,16 +1,14 @@
-"""The search for a state from which a goal never comes, and its report as a lasso.
+"""Turns a simulated run that seems to be stuck into a confirmed, short lasso.
 
-A walk has three parts. The first takes random steps in the order of `task_order`, which finds
-races. The second takes rounds in which some calls keep failing, which uses up attempts. The third
-takes fair rounds (see `tails`). If the goal is still owed then, `recurrence` decides.
+The model takes the run's steps (see `following`), and then fair rounds (see `tails`). If the goal
+is still owed, `recurrence` decides.
 
 The reported loop is an excerpt of the execution that `recurrence` has shown to exist.
 """
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from random import Random
@@ -18,20 +16,25 @@ from typing import Final, NamedTuple
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, OutOfTime, allowance, working_on
+from accordant.deadline import Deadline, OutOfTime, allowance
 from accordant.finite.domains.clock_taint import has_ticks
-from accordant.finite.domains.collections import size_of
 from accordant.finite.evaluate import carrier
 from accordant.finite.steps.successors import initial_structure
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.clocks import is_clock, rounded
-from accordant.model.system import Eventuality, Model, Received, Ticked, TimedOut
+from accordant.model.sorts import OpaqueSort
+from accordant.model.system import Eventuality, Model, Ticked
 from accordant.model.term import BOOL, Number, Term, children, subterms
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scope import Scope, Sizes, with_parameters, with_range
 from accordant.modelcheck.liveness.concrete.deadlines import with_deadlines, without_ticks
-from accordant.modelcheck.liveness.concrete.episodes import play_episodes
 from accordant.modelcheck.liveness.concrete.events import Event, Events, Unsuited
+from accordant.modelcheck.liveness.concrete.following import (
+    CHOICES,
+    Follower,
+    SimulatedStep,
+    settings_of,
+)
 from accordant.modelcheck.liveness.concrete.periods import repeats_for_ever
 from accordant.modelcheck.liveness.concrete.runs import Environment, Happen, Lose, Move, Run, Wait
 from accordant.modelcheck.liveness.concrete.tails import Instant, Tail
@@ -39,34 +42,10 @@ from accordant.modelcheck.liveness.instances import with_sets
 from accordant.modelcheck.liveness.lasso import violation
 from accordant.modelcheck.replay import replay
 from accordant.modelcheck.shrinking import shrunk
-from accordant.modelcheck.task_order import TaskOrder
 from accordant.verdict import Endless, Reachable
 
 _INSTANCES: Final = ((1, 1), (1, 2), (2, 1), (2, 2), (1, 3), (2, 3), (3, 2))
 """The nodes of each role and the values of each opaque type."""
-
-_RANDOM_STEPS: Final = (2, 4, 4, 8, 12, 20, 40, 80)
-_FAULTY_INSTANTS: Final = (1, 2, 4, 8, 8, 16, 16, 64)
-_FAULT_RATES: Final = (1.0, 1.0, 1.0, 0.5, 0.2)
-"""A walk takes one of each."""
-
-_FAULTY: Final = 0.85
-"""The share of the walks that have rounds with faults."""
-
-_AIMED: Final = 0.6
-"""The share of those in which a call fails only just after a service has stored something.
-
-That leaves work half done, whereas a fault in a round that has done nothing only delays it.
-"""
-
-_FAILING: Final = 0.2
-_FAILING_IF_AIMED: Final = 0.8
-"""The probability that a step of a call is among those that keep failing in a walk."""
-
-_DISTINCT: Final = 0.75
-"""The probability that the fields of a request get different values, where there are enough."""
-
-_FAULTS: Final = ("crash", "crash", "unknown", "delayed")
 
 _INSTANTS: Final = 60
 """A tail that has not reached the goal after so many instants is a candidate."""
@@ -77,11 +56,11 @@ _GLANCE: Final = 16
 _HASTY: Final = 4
 """The patience of most tails. The others never let a heartbeat be late."""
 
-_STALE: Final = 150
-"""A turn ends after so many walks in a row that have ended in known kinds of states."""
-
 _CONFIRMATION, _SHORTENING = 3.0, 1.0
 """The most work for one recurrent set, and for removing moves."""
+
+_ENVIRONMENTS: Final = 3
+"""How often the choices of the fair rounds are drawn, until they miss the goal as the run did."""
 
 _TRIES: Final = 2
 """How often one kind of state is given to the solver."""
@@ -110,47 +89,27 @@ class _Checkpoint(NamedTuple):
     shape: Hashable
 
 
-class ConcreteSearch:
-    """The search for one claim, which can be continued. `sizes` are those that the user has set."""
+class Lassos:
+    """The counterexamples to one claim. `sizes` are those that the user has set."""
 
     def __init__(
-        self, model: Model, claim: Eventuality, seed: int = 0, sizes: Mapping[str, int] = {}
+        self, model: Model, claim: Eventuality, rng: Random, sizes: Mapping[str, int] = {}
     ) -> None:
         self._original = model
         self._model = model if has_ticks(model) else with_deadlines(model)
         self._claim = claim
-        self._rng = Random(seed)
+        self._rng = rng
         self._sizes = sizes
-        self._stale = 0
-        self._stale_in: Counter[Scope] = Counter()
-        self._seen: set[Hashable] = set()
         self._tries: dict[Hashable, int] = {}
         self._starts: list[_Start] = []
-        self._is_prepared = False
 
-    def refutation(self, work: float) -> Reachable | None:
-        """Go on for so much work; return a confirmed counterexample if one is found."""
-        deadline = allowance(work)
-        self._stale = 0
-        working_on("fair rounds with concrete times")
-        with suppress(OutOfTime):
-            self._prepare(deadline)
-            while self._starts and self._stale < _STALE and deadline.remaining > 0:
-                self._stale += 1
-                with suppress(Unsuited):
-                    if (found := self._attempt()) is not None:
-                        return found
-        return None
-
-    def _prepare(self, deadline: Deadline) -> None:
-        if self._is_prepared:
-            return
-        self._is_prepared = True
+    def instances(self, deadline: Deadline) -> list[Scope]:
+        """Return those in which runs are of use; none if nothing could be confirmed."""
         model = self._model
         try:
             self._events = Events(model, self._claim)
         except Unsuited:
-            return
+            return []
         self._literals = sorted(_literals(model, self._claim))
         for nodes, values in _INSTANCES:
             sizes = Sizes(nodes, values, ordered=2, fresh=1, call=1).by_name(model, self._sizes)
@@ -164,13 +123,43 @@ class ConcreteSearch:
                 self._starts += (_Start(scope, state) for state in list(first)[:4])
         if self._starts:
             self._empty = Run(self._events, self._starts[0].state, {})
+        return [*dict.fromkeys(one.scope for one in self._starts)]
 
-    # --- walks ------------------------------------------------------------------------------------
+    def values_in(self, scope: Scope) -> int:
+        """Return the most values that an instance has of a type which clients can use."""
+        hidden = {*self._events.used, self._model.call_sort}
+        opaque = (one.sort for one in self._model.sorts_of(OpaqueSort) if one.sort not in hidden)
+        return max((scope.size(sort.name) for sort in opaque), default=1)
 
-    def _attempt(self) -> Reachable | None:
-        walk, run = self._walk()
-        if not (tail := self._tail(walk, run)):
-            return None
+    def after(
+        self, scope: Scope, steps: Sequence[SimulatedStep], excused: Collection[str]
+    ) -> Reachable | None:
+        """Return a lasso that begins like a run. `excused`: see `Environment`."""
+        rng = self._rng
+        events = self._events
+        start = rng.choice([one for one in self._starts if one.scope == scope])
+        settings = settings_of(self._model, steps)
+        run = self._empty.anew(start.state, settings)
+        every = [*events.of_action.values(), *(one.event for one in events.channels.values())]
+        may_idle = frozenset(self._claim.without).difference(self._model.services)
+        with suppress(Unsuited):
+            Follower(run, rng).follow(steps)
+            if run.flying:
+                run.play(Lose())
+            for _ in range(_ENVIRONMENTS):
+                walk = _Walk(
+                    start,
+                    settings,
+                    tuple(run.moves),
+                    may_idle.intersection(excused),
+                    choices={event: rng.randrange(CHOICES) for event in dict.fromkeys(every)},
+                    patience=_HASTY if rng.random() < 0.6 else _INSTANTS,
+                )
+                if tail := self._tail(walk, run.fork()):
+                    return self._attempt(walk, tail)
+        return None
+
+    def _attempt(self, walk: _Walk, tail: list[_Checkpoint]) -> Reachable | None:
         kind = tail[-1].shape, walk.excused, walk.patience
         self._tries[kind] = self._tries.get(kind, 0) + 1
         if self._tries[kind] > _TRIES:
@@ -187,131 +176,6 @@ class ConcreteSearch:
             walk = short
             entry, row = found
         return self._lasso(walk, entry, row)
-
-    def _walk(self) -> tuple[_Walk, Run]:
-        rng = self._rng
-        events = self._events
-        # Small instances soon have nothing new to show, and then leave the work to larger ones.
-        weights = [1 / (1 + self._stale_in[one.scope]) for one in self._starts]
-        (start,) = rng.choices(self._starts, weights)
-        self._stale_in[start.scope] += 1
-        may_idle = (name for name in self._claim.without if name not in self._model.services)
-        every = [*events.of_action.values(), *(one.event for one in events.channels.values())]
-        walk = _Walk(
-            start,
-            self._settings(),
-            moves=(),
-            excused=frozenset(name for name in may_idle if rng.random() < 0.7),
-            choices={event: rng.randrange(12) for event in dict.fromkeys(every)},
-            patience=_HASTY if rng.random() < 0.6 else _INSTANTS,
-        )
-        if not self._model.calls and rng.random() < 0.5:
-            return self._in_episodes(replace(walk, start=self._starts[-1], patience=_INSTANTS))
-        run = self._replayed(walk)
-        order = TaskOrder(self._model, rng)
-        for _ in range(rng.choice(_RANDOM_STEPS)):
-            any(run.play(move) for move in self._random_moves(run, order))
-        if run.flying and rng.random() < 0.5:
-            run.play(Lose())
-        if rng.random() < _FAULTY:
-            self._with_faults(walk, run)
-        return replace(walk, moves=tuple(run.moves)), run
-
-    def _in_episodes(self, walk: _Walk) -> tuple[_Walk, Run]:
-        run = self._replayed(walk)
-        tail = Tail(run, self._environment(walk), self._longest(walk), walk.patience)
-        play_episodes(run, tail, self._rng, lambda event: self._with_random_fields(run, event))
-        return replace(walk, moves=tuple(run.moves)), run
-
-    def _with_faults(self, walk: _Walk, run: Run) -> None:
-        """Take rounds in which the same calls keep failing, while a goal is owed."""
-        rng = self._rng
-        events = self._events
-        if events.requests and not run.owed():
-            run.play(self._with_random_fields(run, rng.choice(events.requests)))
-        failing: dict[Event, str | None] = {}
-        is_aimed = rng.random() < _AIMED
-        rate = rng.choice(_FAULT_RATES)
-        faults = 0
-        stored = self._stored(run)
-
-        def fault(event: Event) -> str | None:
-            nonlocal faults, stored
-            before = stored
-            stored = self._stored(run)
-            if event not in failing:
-                is_chosen = rng.random() < (_FAILING_IF_AIMED if is_aimed else _FAILING)
-                failing[event] = rng.choice(_FAULTS) if is_chosen else None
-            if is_aimed and stored == before:
-                return None
-            if failing[event] is None or rng.random() >= rate or faults > len(run.moves) // 3 + 2:
-                return None
-            faults += 1
-            return failing[event]
-
-        environment = Environment((), walk.choices, rng.choice, fault)
-        tail = Tail(run, environment, self._longest(walk), walk.patience)
-        for _ in tail.instants(rng.choice(_FAULTY_INSTANTS)):
-            if not run.owed() and rng.random() < 0.5:
-                break
-
-    def _stored(self, run: Run) -> list[object]:
-        """Return what the services hold."""
-        state = run.state
-        own = (one for one in self._events.kept if one.holder in self._model.services)
-        return [state.relations[s] if s.result == BOOL else state.functions[s] for s in own]
-
-    def _settings(self) -> dict[str, int]:
-        """Return one value of each setting. A timer always has its least delay."""
-        defaults = dict(self._model.setting_defaults)
-        tuned = {end for timer in self._model.timers for end in timer.tuned or ()}
-        return {
-            name: low
-            if name in tuned
-            else self._rng.choice((defaults.get(name, low), low, min(low + 1, high)))
-            for name, (low, high) in self._model.settings
-        }
-
-    def _random_moves(self, run: Run, order: TaskOrder) -> Iterator[Move]:
-        rng = self._rng
-        events = self._events
-        if not run.since and not any(run.awaited()) and events.requests and rng.random() < 0.5:
-            yield self._with_random_fields(run, rng.choice(events.requests))
-        for action in order.actions(run.state):
-            event = events.of_action.get(action.name)
-            rows: Sequence[Row]
-            if isinstance(action.trigger, Ticked):
-                yield Wait(rng.choice([1, *(value + 1 for value in self._literals if value > 1)]))
-                continue
-            if isinstance(action.trigger, Received):
-                if not run.flying:
-                    continue
-                history, row = rng.choice(run.flying)
-                event = events.channels[history].event
-                rows = [row]
-            elif event is None:
-                continue
-            elif isinstance(action.trigger, TimedOut):
-                rows = [one.row for one in run.armed() if one.timer.event is event]
-            elif event in events.sites:
-                rows = [row for outcomes, row in run.awaited() if event in outcomes.values()]
-            else:
-                yield self._with_random_fields(run, event)
-                continue
-            if rows:
-                yield Happen(event, rng.choice(rows), rng.randrange(12))
-
-    def _with_random_fields(self, run: Run, event: Event) -> Happen:
-        rng = self._rng
-        is_distinct = rng.random() < _DISTINCT
-        row: list[Value] = []
-        for sort in event.sorts:
-            values = carrier(run.state, sort)
-            value = values[rng.randrange(size_of(values))]
-            if is_distinct and isinstance(value, str) and value in row:
-                value = rng.choice([one for one in values if one not in row] or [value])
-            row.append(value)
-        return Happen(event, tuple(row), rng.randrange(12))
 
     def _replayed(self, walk: _Walk) -> Run:
         """Return the execution of those moves of a walk that are possible."""
@@ -339,14 +203,9 @@ class ConcreteSearch:
         tail = Tail(run, self._environment(walk), self._longest(walk), walk.patience)
         found = []
         for instant in tail.instants(most):
-            shape = tail.shape()
-            if shape not in self._seen:
-                self._seen.add(shape)
-                self._stale = 0
-                self._stale_in[walk.start.scope] = 0
             if not run.owed():
                 return []
-            found.append(_Checkpoint(run.fork(), instant, shape))
+            found.append(_Checkpoint(run.fork(), instant, tail.shape()))
         middle = len(found[(len(found) - 1) // 2].run.steps)
         return found if any(run.since[row] <= middle for row in run.owed()) else []
 
