@@ -119,6 +119,16 @@ def test_a_violation_of_safety_does_not_hide_a_stuck_job():
     assert searched(text, 8) is not None
 
 
+@pytest.mark.parametrize(
+    ("constant", "condition"),
+    [("flag: bool", "flag"), ("flag: bool", "not flag"), ("active: set Node", "self in active")],
+)
+def test_a_wait_is_found_whichever_value_of_a_shared_constant_it_needs(constant, condition):
+    code = f"    every 100:\n        if {condition}: done := true"
+    text = WAITS.format(code, "", "n.done").replace("role Node", f"const {constant}\nrole Node")
+    assert searched(text, 1) is not None
+
+
 def test_a_spec_whose_code_cannot_be_made_is_left_to_the_model_checker(monkeypatch):
     def refuse(protocol):
         raise UsageError("too large")

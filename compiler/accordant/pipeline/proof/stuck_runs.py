@@ -11,12 +11,14 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from random import Random
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from accordant_common.errors import AccordantError
+from accordant_runtime.constants import Constants, draw_cluster
 from accordant_runtime.contract import Module
-from accordant_runtime.membership import make_cluster, nodes
+from accordant_runtime.membership import ClusterError, make_cluster, nodes
 from accordant_runtime.schedule import Stabilization
+from accordant_runtime.shared import shared_constants
 from accordant_runtime.simulation.simulator import simulate
 from msgspec import structs
 
@@ -105,12 +107,20 @@ class StuckRuns:
         given = {**dict(scope.sizes), **dict(scope.parameters)}
         cluster = make_cluster(module, {n: given[n] for n in module.CLUSTER_FIELDS if n in given})
         seed = rng.getrandbits(32)
+        cluster, constants = _with_constants(module, cluster, seed)
         values = self._lassos.values_in(scope)
         requests = PossibleRequests(module, cluster, self._model, pool=values, drift=0)
         observer = self._monitor if self._monitor.assumes else None
         steps = rng.choice(_RANDOM_STEPS)
         begun = simulate(
-            module, cluster, seed, steps=steps, workload=requests, observer=observer, record=True
+            module,
+            cluster,
+            seed,
+            steps=steps,
+            constants=constants,
+            workload=requests,
+            observer=observer,
+            record=True,
         )
         most = _PHASE * len(nodes(module, cluster))
         stable = Stabilization(self._claim.name, seed, most, loss=rng.choice((0, 1)))
@@ -126,3 +136,14 @@ class StuckRuns:
         if fairness.unrecovered:
             excused.add("recover")
         return self._lassos.after(scope, run.steps, excused)
+
+
+def _with_constants(module: Module, cluster: Any, seed: int) -> tuple[Any, Constants]:
+    """Return a cluster and the constants of its nodes. Every other seed draws the shared ones.
+
+    A claim is about all their values, and `make_cluster` always gives the same.
+    """
+    if seed % 2 and (shared := shared_constants(module)):
+        with suppress(ClusterError):  # no values were found that meet the assumptions
+            return draw_cluster(module, cluster, {}, Random(f"{seed}:shared"), shared)
+    return cluster, {}
