@@ -98,7 +98,7 @@ class Follower:
     def _value(self, sort: Sort, simulated: Hashable) -> Value:
         """Return what stands for a simulated value. Names stay distinct while there are enough."""
         if sort in (BOOL, INT) or sort in self._run.events.model.enums:
-            return cast(Value, simulated)
+            return simulated
         known = self._own[sort]
         if simulated not in known:
             values = carrier(self._run.state, sort)
