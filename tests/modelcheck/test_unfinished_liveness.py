@@ -93,7 +93,9 @@ def test_an_instance_in_which_the_claim_cannot_fail_has_not_held(tmp_path, monke
     late_with(monkeypatch, 2)
     _, found = verified(tmp_path, ECHO + claim)
     assert found["instances"] == []
-    assert found["reason"].endswith("raise --search and --timeout")
+    assert found["reason"].startswith("out of time with 2 Node")
+    assert "held" not in found["reason"]
+    assert "Node=1" not in found["next"]
 
 
 def test_nothing_has_held_if_a_pass_would_need_a_proof(tmp_path, monkeypatch):
