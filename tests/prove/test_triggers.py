@@ -2,7 +2,9 @@
 
 import weakref
 
+import pytest
 import z3
+from accordant.deadline import Deadline, OutOfTime
 from accordant.model.term import (
     BOOL,
     TRUE,
@@ -51,6 +53,12 @@ def answer(form: Form, *formulas: Term) -> object:
 def test_a_fact_without_an_atom_to_match_is_used() -> None:
     for form in FORMS:
         assert answer(form, MEET, ALL_BAD, NONE_BAD) == z3.unsat, form
+
+
+def test_no_clause_is_encoded_after_the_deadline() -> None:
+    matching = Matching(Translator({}), {}, frozenset())
+    with pytest.raises(OutOfTime):
+        matching.formula(MEET, "forward", "late", Deadline(0))
 
 
 def test_what_is_consistent_is_not_contradicted() -> None:

@@ -31,6 +31,7 @@ from typing import Any, Literal, assert_never
 
 import z3
 
+from accordant.deadline import Deadline
 from accordant.model.formulas.forms import instantiate, one_point
 from accordant.model.term import (
     BOOL,
@@ -103,10 +104,17 @@ class Matching:
         self._made = 0  # functions and atoms that are new
         self._witnesses: set[Symbol] = set()
 
-    def formula(self, term: Term, form: Form, label: str) -> Any:
-        """Return what Z3 is given for a formula. `label` makes its new names unique."""
+    def formula(self, term: Term, form: Form, label: str, deadline: Deadline | None = None) -> Any:
+        """Return what Z3 is given for a formula. `label` makes its new names unique.
+
+        Raises `OutOfTime` at the deadline: a step with nested loops can have minutes of clauses.
+        """
         self._label, self._made = label, 0
-        clauses = [self._patterned(c, form == "forward") for c in self._clauses(term)]
+        clauses = []
+        for clause in self._clauses(term):
+            if deadline is not None:
+                deadline.check()
+            clauses.append(self._patterned(clause, form == "forward"))
         return z3.And(clauses, self.translator.context)  # of none as well, for what is true anyway
 
     def constant(self, variable: Var) -> Any | None:

@@ -20,7 +20,7 @@ from typing import Any, Final, Literal, NamedTuple
 
 import z3
 
-from accordant.deadline import spend
+from accordant.deadline import Deadline, OutOfTime, spend
 from accordant.model.term import (
     BOOL,
     INT,
@@ -184,8 +184,13 @@ class Engines:
             laws = [h for h in hypotheses if h.digest not in self._seen]  # encoded already
             self._summing.update(h.digest for h in laws if has_sums(h.formula))
             self._seen.update(h.digest for h in laws)
-        engine = self._instantiate if attempt.is_model_based else self._check
-        outcome = engine(task, formulas, hypotheses, attempt, seconds)
+        if attempt.is_model_based:
+            outcome = self._instantiate(task, formulas, hypotheses, attempt, seconds)
+        else:
+            try:
+                outcome = self._check(task, formulas, hypotheses, attempt, seconds)
+            except OutOfTime:
+                return Outcome("unknown", why="timeout")
         return outcome._replace(core=outcome.core - self.collections.law_digests)
 
     def _directly(
@@ -207,8 +212,9 @@ class Engines:
         attempt: Attempt,
         seconds: float,
     ) -> Outcome:
-        """Give the quantified formulas to Z3."""
+        """Give the quantified formulas to Z3; raise `OutOfTime` if they take too long to encode."""
         form = _FORMS.get(attempt.engine)
+        deadline = Deadline(seconds)
         translator = self._matching.translator
         solver = z3.SimpleSolver(ctx=z3.Context())
         solver.set("timeout", max(1, int(seconds * 1000)))
@@ -225,7 +231,7 @@ class Engines:
         for number, formula in enumerate(formulas):
             key = (formula, number, form)
             if key not in self._own:
-                self._own[key] = self._formula(formula, form, str(number))
+                self._own[key] = self._formula(formula, form, str(number), deadline)
             assume(solver, self._own[key])
         if form is not None:
             for fact in self._notice(formulas):
@@ -237,7 +243,7 @@ class Engines:
                 formula = hypothesis.formula
                 if digest in self._summing:
                     formula = abstracted(with_witnesses(formula))
-                known = self._formula(formula, form, digest)
+                known = self._formula(formula, form, digest, deadline)
                 self._translated[digest, form] = known
             assume(solver, known, digest)
         if attempt.total:
@@ -250,7 +256,9 @@ class Engines:
                 if form is not None:
                     total += [translator.term(noticed(row.arguments[-1])) for row in rows]
                 if attempt.opened and symbol.mutable and len(symbol.arguments) == 2:
-                    total.append(self._formula(_total(symbol), form, total_digest(symbol)))
+                    total.append(
+                        self._formula(_total(symbol), form, total_digest(symbol), deadline)
+                    )
                 assume(solver, z3.And(total), total_digest(symbol))
         answer = self._ask(solver)
         spend(0.01 + 2.5e-7 * solver.statistics().get_key_value("rlimit count"))
@@ -314,13 +322,13 @@ class Engines:
         del listening
         return answer
 
-    def _formula(self, formula: Term, form: Form | None, label: str) -> Any:
+    def _formula(self, formula: Term, form: Form | None, label: str, deadline: Deadline) -> Any:
         spend(_TRANSLATION_WORK * size_of(formula))
         if self._counts is not None:
             self._matching.translator.label = label
         if form is None:
             return self._matching.translator.term(formula)
-        return self._matching.formula(formula, form, label)
+        return self._matching.formula(formula, form, label, deadline)
 
     def _notice(self, formulas: Iterable[Term]) -> Iterator[Any]:
         """Yield that the constants are noticed."""
