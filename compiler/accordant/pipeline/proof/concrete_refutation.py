@@ -27,7 +27,10 @@ _BRIEF: Final = 0.08
 """The work of the first turn, for each action of the model."""
 
 _EARLY: Final = 4.0
-"""The work of the turn before inference."""
+"""The work of the turn before inference, in a spec with services."""
+
+_EARLY_IN_A_CLUSTER: Final = 12.0
+"""The same in other specs, where a livelock needs one order of many timers and few runs have it."""
 
 _LONGER: Final = 5.0
 """The work of the turn before model checking."""
@@ -72,7 +75,7 @@ class ConcreteRefutation:
         """Return the refutation of a claim on a stable network that has no written proof."""
         if self._claim.proof or not self._claim.stable or self._options.sizes:
             return None
-        found = self._turn(_EARLY)
+        found = self._turn(_EARLY if self._model.calls else _EARLY_IN_A_CLUSTER)
         if found is not None:
             confirmed(self._model, found.verdict)
         return found

@@ -53,14 +53,14 @@ def last_search(state: SpecState) -> None:
     options = state.options
     if options.only or not (options.search and options.instances and may_compile(state)):
         return
+    # With the same seed, the claim's own turns would repeat these runs.
+    early = replace(options, seed=options.seed + 1)
     with budget(state.budget.seconds(Stage.SMALL_INSTANCES)):
         for claim in model.eventualities if searched_claims(state) else ():
             from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
 
             state.progress(0, 1, f"searching for a counterexample to {claim.name}")
-            search = ConcreteRefutation(
-                state.findings, model, claim, options, options.search_seconds
-            )
+            search = ConcreteRefutation(state.findings, model, claim, early, options.search_seconds)
             if (found := search.before_inference()) is not None:
                 state.findings.lassos[claim.name] = found
                 state.observer.early(found)
