@@ -123,7 +123,7 @@ def test_a_write_to_a_group_that_is_down_has_no_effect(store):
         server.stop()
         message = store("--timeout 5 put ada 2", 3)
         assert message.startswith("unknown: cannot reach the group a")
-        assert message.endswith("it had no effect")
+        assert "; it had no effect" in message  # a line of progress may follow
         assert "a: 1 slots, unreachable" in store("status")
         server.start()
         assert store("get ada") == "1"

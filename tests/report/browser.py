@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from html import unescape
 from pathlib import Path
 from typing import Any
@@ -78,6 +78,10 @@ def _command(folder: Path) -> list[str]:
     return [BROWSER, *QUIET, *root, f"--user-data-dir={folder / 'browser'}"]
 
 
+class Navigated(Exception):
+    """The tab has left the page before it could answer."""
+
+
 class Tab:
     """A tab that is driven through the DevTools protocol, so pages keep their own policy."""
 
@@ -98,6 +102,8 @@ class Tab:
                 self.unread += more
             message, _, self.unread = self.unread.partition(b"\0")
             if (answer := json.loads(message)).get("id") == self.sent:
+                if "navigated" in answer.get("error", {}).get("message", ""):
+                    raise Navigated
                 assert "error" not in answer, answer
                 return answer["result"]
 
@@ -117,7 +123,10 @@ class Tab:
 
     def wait(self, condition: str) -> None:
         end = time.monotonic() + 120
-        while not self.value(f"Boolean({condition})"):
+        while True:
+            with suppress(Navigated):  # ask the page to which it has redirected
+                if self.value(f"Boolean({condition})"):
+                    return
             assert time.monotonic() < end, condition
             time.sleep(0.02)
 
