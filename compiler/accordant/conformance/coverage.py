@@ -39,10 +39,6 @@ class Coverage:
         self.ignored += other.ignored
         self.put_off += other.put_off
 
-    def handled(self, model: Model) -> int:
-        """Return how many steps handlers took; crashes and forged messages are none."""
-        return sum(self.taken[action.name] for action in handlers(model))
-
     def assumptions(self) -> dict[int, int]:
         """Return by line how often an event was put off to keep what the spec assumes there."""
         found = Counter[int]()

@@ -196,10 +196,6 @@ class Solver:
             spend(1e-7 * len(self._true))
         return self._true
 
-    def close(self) -> None:
-        """Free the solver's memory."""
-        self._solver.delete()
-
 
 @dataclass(frozen=True, slots=True)
 class Assignment:

@@ -52,20 +52,13 @@ class Requests:
             isinstance(shape, NodeShape) for shape in inside(self._types.of_class(type(request)))
         )
 
-    def size(self, request: Message, limit: int = LARGEST) -> int:
-        """Return how many bytes a request has.
-
-        Raises `RequestError` if it is none, holds a value that its type has no room for, or has
-        more than `limit`.
-        """
-        return self.normalize(request, limit)[1]
-
     def normalize(
         self, request: Message, limit: int = LARGEST, *, packed: bool = False
     ) -> tuple[Message, int]:
-        """Return the request with exactly the declared types, and its size; see `size`.
+        """Return the request with exactly the declared types, and how many bytes it has.
 
-        Its payloads are packed, unless they are `packed` already.
+        Its payloads are packed, unless they are `packed` already. Raises `RequestError` if it is
+        no request, holds a value that its type has no room for, or has more bytes than `limit`.
         """
         if type(request) not in self._checkers:
             request = adopted(request, self._module)

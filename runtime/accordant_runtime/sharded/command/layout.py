@@ -34,11 +34,6 @@ class Layout(msgspec.Struct, forbid_unknown_fields=True):
     leaving: set[str] = set()
     is_ready: bool = False
 
-    @property
-    def staying(self) -> list[str]:
-        """The groups that should have slots."""
-        return [group for group in self.groups if group not in self.leaving]
-
 
 def new_layout(directory: str | None = None, slots: int | None = None) -> Layout:
     """Return the layout of a store that has no groups yet."""
