@@ -7,15 +7,18 @@ from random import Random
 from typing import Never
 
 import pytest
+from accordant.deadline import meter
 from accordant.finite.evaluate import carrier
 from accordant.finite.fast.indexes import Indexes
 from accordant.finite.steps.stepping import Change, Guard, Updates
 from accordant.finite.structure import Row, Structure
 from accordant.model.system import Update
 from accordant.model.term import (
+    TRUE,
     Apply,
     Equal,
     Not,
+    Sort,
     Symbol,
     Var,
     conjunction,
@@ -24,6 +27,7 @@ from accordant.model.term import (
 )
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from tests.finite.random_actions import (
     apply_by_definition,
@@ -173,3 +177,14 @@ def test_what_does_not_change_is_the_same_object() -> None:
     after = updates(structure, ("n0",))
     assert after.relations is structure.relations
     assert updates(after, ("n0",)) is after
+
+
+@pytest.mark.parametrize(("size", "counts"), [(10, False), (5_000, True)])
+def test_a_guard_counts_a_long_loop_as_work(size, counts):
+    """Otherwise a search overruns its budget on the thousands of sets of a wide record."""
+    value = Var("value", Sort("Sets"))
+    action = replace(random_action(Random(0)), parameters=(value,), guard=TRUE, contents=())
+    guard = Guard(action, (), Indexes(), {})
+    before = meter().done
+    assert len(guard(Structure({value.sort: tuple(range(size))}, {}, {}), ())) == size
+    assert (meter().done > before) == counts

@@ -182,6 +182,7 @@ class Program:
         self.lines: list[str] = []
         self.namespace: dict[str, object] = {"NOTHING": (), "ONCE": (None,)}
         self.idle: dict[Var, Var] = {}  # variables that matter only where another one is true
+        self.scanned: set[Var] = set()  # variables that take every value of their carrier
         self.integers = Candidates(self, self._planner.computed)
         self.yields = False  # whether the leaves of `collect` make the function a generator
         self._indexes = indexes
@@ -508,6 +509,7 @@ class Program:
                         elements = self.integers.of(variable, terms, search.bound, read)
                     else:
                         elements = self.carrier(variable.sort)
+                        self.scanned.add(variable)
                     if self.idle.get(variable) in search.bound:
                         flag = self.name(self.idle[variable])
                         elements = f"({elements} if {flag} else {elements}[:1])"

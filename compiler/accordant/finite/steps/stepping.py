@@ -15,6 +15,7 @@ from typing import Any
 
 from msgspec import Struct, field
 
+from accordant.deadline import spend
 from accordant.finite.domains.integers import OTHER, canonical, inputs, is_keyed, lookup
 from accordant.finite.evaluate import carrier
 from accordant.finite.fast.compiled import Determined, Program
@@ -47,6 +48,12 @@ _NONE: frozenset[Row] = frozenset()
 
 _MANY_OPTIONS = 4
 """From this many columns in the optional fields of an event on, an absent one gets one value."""
+
+_FEW_VALUES = 500
+"""Searches count a fixed amount of work for a guard, which covers a loop over so many values."""
+
+_VALUE_WORK = 4e-7
+"""The work of trying one value in a longer loop, as over the sets of a wide record."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -281,9 +288,15 @@ class Guard:
         )
         program.lines.append("return found")
         self.source, self._function = program.build()
+        scanned = program.scanned.difference(program.idle)
+        self._scanned = [p.sort for p in action.parameters if p in scanned and p.sort != BOOL]
 
     def __call__(self, structure: Structure, values: Iterable[Value]) -> list[Row]:
         """Return the assignments that satisfy the guard."""
+        for sort in self._scanned:
+            elements = structure.carriers[sort]
+            if isinstance(elements, tuple) and len(elements) > _FEW_VALUES:
+                spend(_VALUE_WORK * len(elements))
         found: list[Row] = self._function(structure, *values)
         if len(found) > 1:
             keys = [
