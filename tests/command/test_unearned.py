@@ -205,15 +205,22 @@ def test_the_next_command_finds_the_bug():
 HOLDS = {
     "a parameter that does not matter": PARAMETER.replace("n = 1:", "n >= 1:"),
     "a counter that runs out only late": TOKENS,
-    "the fixed dialing": spec("dial_fixed"),
 }
 
 
-@pytest.mark.slow_cases("*")
-@pytest.mark.default_cases("a *")
 @pytest.mark.parametrize("name", HOLDS)
 def test_a_right_liveness_property_holds(name):
     code, claim = claim_of(HOLDS[name])
+    assert (code, claim["status"]) == (0, "holds"), claim["reason"]
+
+
+@pytest.mark.slow
+def test_a_right_spec_with_a_dead_handler_passes_only_in_a_chosen_instance():
+    """Every `Close` arrives after the `Open` that replaces its connection."""
+    code, claim = claim_of(spec("dial_fixed"))
+    assert (code, claim["status"]) == (3, "unknown")
+    assert "Peer.on_close (line 36) never ran" in claim["reason"]
+    code, claim = claim_of(spec("dial_fixed"), "--size=Peer=3,Serial=3")
     assert (code, claim["status"]) == (0, "holds"), claim["reason"]
 
 
