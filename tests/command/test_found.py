@@ -10,7 +10,6 @@ from accordant.deadline import OutOfTime
 from accordant.frontend import compile_file
 from accordant.inference.counterexample_sources import General
 from accordant.inference.search.loop import Search
-from accordant.model.system import Possibility
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.declarations import keep, remembered
 from accordant.pipeline.verify import run_stages
@@ -93,7 +92,7 @@ def test_liveness_gets_only_a_first_look_before_inference(
 ) -> None:
     given: list[float] = []
 
-    def decide(model: object, claim: Possibility, seconds: float, *_: object) -> PossibilityResult:
+    def decide(model, claim, seconds, *limits, **options):
         given.append(seconds)
         return PossibilityResult(claim, Unknown(f"look {len(given)}"))
 
