@@ -256,7 +256,7 @@ def test_the_verdicts_are_printed_even_if_a_solver_does_not_stop(proofs):
     script = (
         "import signal, sys, time, accordant.modelcheck.liveness.possible as possible\n"
         "from accordant.command.main import main\n"
-        "def stuck(*_):\n"
+        "def stuck(*_, **__):\n"
         "    signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGURG})\n"
         "    print('stuck', file=sys.stderr, flush=True)\n"
         "    time.sleep(600)\n"
