@@ -149,6 +149,22 @@ def test_a_line_without_its_last_token_gives_one_diagnostic_at_most(text: str, s
         assert len(found) <= 1, (code, found)
 
 
+@pytest.mark.parametrize(("head", "line"), [("try", 4), ("except", 6), ("except Unknown", 6)])
+def test_a_try_that_lacks_a_colon_is_told_so(head, line):
+    source = [
+        "protocol P",
+        "role Node:",
+        "    every 100:",
+        "        try:",
+        "            await Db.get()",
+        "        except Unknown:",
+        "            pass",
+        "",
+    ]
+    source[line - 1] = f"        {head}"
+    assert errors("\n".join(source)) == [("E004", line)]
+
+
 def test_the_tree_has_everything_but_the_mistaken() -> None:
     text = """\
 protocol Partial

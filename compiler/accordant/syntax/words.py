@@ -173,8 +173,8 @@ def is_name_here(tokens: Sequence[Token], index: int) -> bool:
         return (
             not named or follower.type in _LINKS | _INFIXES or follower.line != tokens[index].line
         )
-    if word in {"TRY", "EXCEPT"}:
-        return follower.type not in {"COLON", "NAME"}
+    if word in {"TRY", "EXCEPT"}:  # alone on its line, it lacks its colon
+        return follower.type not in {"COLON", "NAME", "_NEWLINE"}
     if word in _CONTROL:
         head = takewhile(lambda kind: kind != "COLON", _rest_of_line(tokens, index))
         declared = _calls_procedure(tokens, index)
