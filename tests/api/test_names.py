@@ -57,7 +57,9 @@ def test_a_log_is_searched_as_long_as_by_default():
     assert settings.LogSettings.search == ATTEMPTS
 
 
-def test_a_former_path_is_the_same_module():
+def test_a_former_path_is_the_same_module(monkeypatch):
+    for name in "explore", "infer":  # the imports put callable packages there; later tests look
+        monkeypatch.setattr(accordant, name, getattr(accordant, name))
     for former, present in MOVED.items():
         assert import_module(former) is import_module(present)
         assert import_module(former).__spec__.name == present
