@@ -191,5 +191,5 @@ def test_a_large_counter_and_a_wide_map_cost_only_their_rows():
     code.last = 10**15
     wide, large = verdicts(model, module, code)
     rows = [("Db.grid", ("k7", "n8")), ("Db.count", ("k7",)), ("Db.names", ("n8",))]
-    assert [list(offence) for offence in wide.offences] == [rows]
+    assert [list(offence.rows) for offence in wide.offences] == [rows]
     assert large.status == "broken"

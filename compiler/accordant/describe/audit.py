@@ -76,6 +76,7 @@ def _property(claim: Property, findings: Findings) -> AuditedProperty:
         kind = "lemma"
         formula = formula or " ".join(show_term(claim.formula).split())
     broken: Literal["violated", "not covered"] = "violated" if kind == "safety" else "not covered"
+    examples = verdict.offences[:_EXAMPLES]
     return AuditedProperty(
         name=claim.name,
         kind=kind,
@@ -85,7 +86,8 @@ def _property(claim: Property, findings: Findings) -> AuditedProperty:
         reason=f"it {verdict.reason}" if verdict.status == "unknown" else None,
         offences=len(verdict.offences),
         examples=[
-            [AuditedRow(row.variable, list(row.keys)) for row in offence]
-            for offence in verdict.offences[:_EXAMPLES]
+            [AuditedRow(row.variable, list(row.keys)) for row in offence.rows]
+            for offence in examples
         ],
+        values=[dict(offence.values) for offence in examples],
     )

@@ -24,6 +24,8 @@ class AuditedProperty(Record, frozen=True):
     - `reason` says why the status is `unknown`.
     - `offences` counts the counterexamples. The search for them ends at 1,000 per clause.
       `examples` lists up to 100, each as the rows that it consists of.
+    - `values` has an entry for each example: the text of the property's variables that select rows
+      without being their keys, such as the account whose sum is wrong.
     """
 
     name: str
@@ -34,6 +36,7 @@ class AuditedProperty(Record, frozen=True):
     reason: str | None
     offences: int
     examples: list[list[AuditedRow]]
+    values: list[dict[str, str]]
 
 
 class Audit(Document, frozen=True, kw_only=True, tag="audit"):

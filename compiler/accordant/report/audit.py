@@ -66,8 +66,9 @@ def _details(one: AuditedProperty) -> Iterator[str]:
         yield f"a lemma of the proof: {one.formula}"
     if one.reason is not None:
         yield one.reason
-    for example in one.examples[:_SHOWN]:
-        yield printable(f"at {', '.join(map(_row, example))}")
+    for rows, values in zip(one.examples[:_SHOWN], one.values, strict=False):
+        selected = ", ".join(f"{name} = {value:.200}" for name, value in values.items())
+        yield printable(f"at {', '.join(map(_row, rows))}{selected and f' for {selected}'}")
     if one.offences > _SHOWN:
         least = "at least " if one.offences >= _COLLECTED else ""
         yield f"and {least}{one.offences - _SHOWN:,} more"

@@ -45,10 +45,15 @@ class Reading:
 
     `provisional` serves for names and types until `declared` has returned the real declaration.
     Relative paths start from `directory`.
+
+    A reader adds to `problems` why the state that it returns may not be the one that matters, with
+    advice. No audit passes then. It adds to `assumptions` what the user has declared instead.
     """
 
     def __init__(self, module: Module, name: str, directory: Path = Path()) -> None:
         self.directory = directory
+        self.problems: list[str] = []
+        self.assumptions: list[str] = []
         nodes = {module.CLUSTER_FIELDS[role]: (role,) for role in module.ROLES}
         self.provisional = Declaration(module, name, SimpleNamespace(**nodes))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from itertools import islice
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from accordant_runtime.integers import show
 from accordant_runtime.payloads import unpack
@@ -15,7 +15,18 @@ from accordant.conformance.audit.clauses import Clause
 from accordant.conformance.audit.tables import Tables
 from accordant.finite.structure import Row, Value
 from accordant.model.layout import flat_text, leaves
-from accordant.model.term import Apply, Element, Number, Term, Var, subterms
+from accordant.model.term import (
+    Apply,
+    Element,
+    Join,
+    Number,
+    Quantified,
+    Sum,
+    Term,
+    Var,
+    free_variables,
+    subterms,
+)
 
 MOST: Final = 1000
 """How many counterexamples a search collects."""
@@ -28,12 +39,18 @@ class NamedRow(NamedTuple):
     keys: tuple[str, ...]
 
 
-Offence: TypeAlias = tuple[NamedRow, ...]
-"""Rows that together break a clause."""
+class Offence(NamedTuple):
+    """`rows` that together break a clause, and the `values` of variables that select them."""
+
+    rows: tuple[NamedRow, ...]
+    values: tuple[tuple[str, str], ...]
 
 
 class RowNames:
-    """Names the rows that a clause reads, given values for the `variables` in their keys."""
+    """Names the rows that a clause reads, given values for its `variables`.
+
+    Those are the keys of the rows, and the variables that select rows in a sum or a quantifier.
+    """
 
     def __init__(self, tables: Tables, clause: Clause) -> None:
         self._tables = tables
@@ -49,12 +66,18 @@ class RowNames:
             if all(k in clause.variables or type(k) in (Element, Number) for k in self._keys(read))
         ]
         keys = (key for read in self._reads for key in self._keys(read))
-        self.variables = tuple(dict.fromkeys(key for key in keys if isinstance(key, Var)))
+        in_keys = tuple(dict.fromkeys(key for key in keys if isinstance(key, Var)))
+        binders = (t for t in subterms(clause.body) if isinstance(t, Quantified | Sum | Join))
+        inside = {variable for binder in binders for variable in free_variables(binder)}
+        self._selectors = [v for v in clause.variables if v in inside and v not in in_keys]
+        self.variables = (*in_keys, *self._selectors)
 
     def offence(self, values: Row) -> Offence:
         """Return the rows, or the variables if the clause is about no particular row."""
         known = dict(zip(self.variables, values, strict=True))
-        return tuple(dict.fromkeys(self._row(read, known) for read in self._reads)) or self._whole
+        rows = tuple(dict.fromkeys(self._row(read, known) for read in self._reads))
+        selected = tuple((one.name, _column(one, known)) for one in self._selectors)
+        return Offence(rows or self._whole, selected)
 
     def _keys(self, read: Apply) -> tuple[Term, ...]:
         table = self._tables.of[read.symbol]

@@ -75,7 +75,7 @@ def _evaluate(
     rows = ServiceRows(model, module, places, call.advance)
     findings.rows = rows.counts
     start = start_of(rows, given, time.time_ns() // 1_000_000)
-    findings.conditions = list(conditions(start))
+    findings.conditions = [*conditions(start), *rows.assumptions]
     judge = Judge(start)
     clauses: dict[str, list[Verdict]] = {}
     for done, claim in enumerate(model.properties):

@@ -35,8 +35,8 @@ class ServiceRows:
     """The rows at the `given` places, each from a snapshot of its own.
 
     `counts` has the number of rows by label, and `recorded` the services whose outputs were read.
-    `constants` are those that the places have recorded, if any. Raises `ServiceError`, `Unknown`,
-    `UsageError` and `OutOfTime`.
+    `constants` are those that the places have recorded, if any, and `assumptions` those of their
+    readers. Raises `ServiceError`, `Unknown`, `UsageError` and `OutOfTime`.
     """
 
     def __init__(
@@ -51,6 +51,7 @@ class ServiceRows:
         self._spellings = Spellings()
         self.tables = Tables(model, module, wanted, {}, self._spellings)
         self.counts: dict[str, int] = {}
+        self.assumptions: list[str] = []
         self.recorded: set[str] = set()
         self.constants: Constants | None = None
         for done, (label, place) in enumerate(given.items()):
@@ -64,6 +65,9 @@ class ServiceRows:
     def _read(self, reading: Reading, place: Any) -> None:
         code: Any = _awaited(places.read(reading, place))
         service = reading.provisional
+        if reading.problems:
+            raise UsageError(f"{service.label}: {reading.problems[0]}")
+        self.assumptions += reading.assumptions
         if service.is_bucket and not places.is_adapter(place):
             rows = with_keys(service, rows_of(service.module, code))
             code = Declaration(service.module, service.label, code.cluster).code(rows)

@@ -150,8 +150,10 @@ def _details(name: str, verdict: Verdict, invariant: Invariant | None) -> str:
     lemma = f", the lemma `{text}`," if text else ""
     if not verdict.offences:
         return f" {name}{lemma} fails among the stored values."
-    rows = (row.variable + "".join(f"[{key}]" for key in row.keys) for row in verdict.offences[0])
-    return f" {name}{lemma} fails at {', '.join(rows):.400}."
+    first = verdict.offences[0]
+    rows = (row.variable + "".join(f"[{key}]" for key in row.keys) for row in first.rows)
+    values = (f"{variable} = {value}" for variable, value in first.values)
+    return f" {name}{lemma} fails at {', '.join((*rows, *values)):.400}."
 
 
 def _start(model: Model, module: Module, nodes: Mapping[NodeId, Preview]) -> Start:

@@ -31,6 +31,7 @@ from accordant_runtime.services.engines.overlaps import Way
 from accordant_runtime.services.indexing.index_rows import IndexRows
 from accordant_runtime.services.indexing.indexes import Indexes, Searcher
 from accordant_runtime.services.lazy_variables import Loader
+from accordant_runtime.services.mapping import null_keys
 from accordant_runtime.services.mapping.changes import RowChanges
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.contention import Contention
@@ -187,7 +188,7 @@ class _Transactions(DatabaseConnection):
     def _with_mapping(self, before: Identity | None, after: Identity) -> Identity:
         try:
             if not self._variables:
-                self._prepare()
+                self._prepare(is_first_start=before is None)
             if before is not None:
                 self._check_history(before, after)
         except Misfit as error:
@@ -205,7 +206,7 @@ class _Transactions(DatabaseConnection):
             after, format=max(after.format, MAPPED_FORMAT), mapped=mapped
         )
 
-    def _prepare(self) -> None:
+    def _prepare(self, *, is_first_start: bool) -> None:
         declaration = self._declaration
         variables = self._fit()
         self._usage = usage_of(declaration)
@@ -218,6 +219,12 @@ class _Transactions(DatabaseConnection):
         checked = set[Column]()
         for one in self._translators.values():
             one.check_forms(checked)
+        for name in sorted({scan.variable for scan in self._usage.scans} & variables.keys()):
+            if problem := null_keys.unintended(variables[name]):
+                if is_first_start:
+                    raise Misfit(problem)
+                # A row that other code has written must not keep a running system from restarting.
+                self._logger.warning("rows have no key", service=declaration.name, advice=problem)
         self._entries = {name: Table(declaration, name, None) for name in variables}
         self._variables = variables
 

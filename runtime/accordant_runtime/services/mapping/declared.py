@@ -39,6 +39,8 @@ class Rows:
 
     For a record, it is a dict with the columns of those fields whose names differ from the model's.
     """
+    skip_null_keys: bool = False
+    """Rows with NULL in their key are meant to be no part of the variable."""
 
 
 class Tables:

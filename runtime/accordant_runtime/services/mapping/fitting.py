@@ -173,7 +173,7 @@ class _Fitter:
                 f"both it and `{others[0]}` would decide which rows {stored.name} has; make them "
                 "one map to a record, or give this one a column that can be NULL"
             )
-        variable = Variable(name, table, keys, value, is_owner)
+        variable = Variable(name, table, keys, value, is_owner, rows.skip_null_keys)
         table.variables.append(variable)
         _plan_inserts(table, model)
         return variable

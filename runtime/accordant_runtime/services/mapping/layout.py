@@ -3,7 +3,7 @@
 All variables in a table have the same key, so each has one entry per row. At most one of them is
 the table's *owner*: a set, or a map to an option that has no NULL to stand for `none`. It has an
 element or a value exactly if the row exists. For any other, a missing row has the initial value. A
-row with NULL in its key belongs to no variable.
+row with NULL in its key belongs to no variable; null_keys.py sees that this is intended.
 """
 
 from __future__ import annotations
@@ -84,6 +84,7 @@ class Variable:
     keys: Sequence[Part]
     value: Part | None
     is_owner: bool
+    skips_null_keys: bool
     initial: Any = Unstated.VALUE
 
     def row_id(self, keys: Keys) -> RowId:

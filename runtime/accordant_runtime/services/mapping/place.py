@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
 from functools import reduce
 from importlib import import_module
@@ -17,11 +17,12 @@ from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines import sqlite as sqlite_engine
-from accordant_runtime.services.mapping import sqlite
+from accordant_runtime.services.mapping import null_keys, sqlite
 from accordant_runtime.services.mapping.connection import MappedConnection
 from accordant_runtime.services.mapping.declared import SCHEME, Rows, Tables
 from accordant_runtime.services.mapping.dialect import Dialect
 from accordant_runtime.services.mapping.fitting import fit
+from accordant_runtime.services.mapping.layout import Variable
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.sessions import ApplicationSession, application_session
@@ -66,7 +67,7 @@ async def read(reading: Reading, place: str | Tables) -> Role:
         async with _snapshot(reading, tables, library) as (snapshot, dialect):
             if not snapshot.is_used:
                 variables = fit(reading.provisional, tables.variables, library, dialect, {})
-                values = read_variables(reading.provisional, variables)
+                values = _values(reading, variables)
                 return _with_values(_initial_code(reading.provisional), values)
             declaration, identity = reading.declared(reading.stored_identity(snapshot.select))
             # The module may be the previous version, which lacks some of the variables.
@@ -77,12 +78,19 @@ async def read(reading: Reading, place: str | Tables) -> Role:
                 raise Misfit(f"its nodes have mapped {names}; give what they were given")
             compared = Compared(declaration.module, [declaration.name])
             spellings = compared.spellings(compared.held_by(declaration.code()))
-            values = read_variables(
-                declaration, fit(declaration, given, library, dialect, spellings)
-            )
+            values = _values(reading, fit(declaration, given, library, dialect, spellings))
             return _with_values(
                 reading.of_variables(snapshot.select, declaration, identity), values
             )
+
+
+def _values(reading: Reading, variables: Mapping[str, Variable]) -> dict[str, Any]:
+    for variable in variables.values():
+        if variable.skips_null_keys:
+            reading.assumptions.append(null_keys.assumption(variable))
+        elif problem := null_keys.unintended(variable):
+            reading.problems.append(problem)
+    return read_variables(reading.provisional, variables)
 
 
 def url_of(service: str, place: str | Tables) -> str:
