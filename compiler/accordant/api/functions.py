@@ -451,6 +451,7 @@ def audit(
     *,
     parameters: Mapping[str, int] | str | None = None,
     constants: PathLike | None = None,
+    pauses: bool = True,
     timeout: float = AuditSettings.timeout,
     jobs: int | None = None,
     cache: bool | PathLike = True,

@@ -43,7 +43,7 @@ _OWN: Final = {
     "infer": {COMMON: "--write --timeout --seed"},
     "validate": {COMMON: "--spec --timeout"},
     "check-proof": {COMMON: "--spec --smtlib --timeout"},
-    "audit": {COMMON: "--parameters --constants --timeout"},
+    "audit": {COMMON: "--parameters --constants --no-pauses --timeout"},
     "check-trace": {
         COMMON: "--spec --timeout",
         "traces of Accordant's nodes": "--module --properties --safety-only --service",

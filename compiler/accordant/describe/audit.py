@@ -10,6 +10,7 @@ from accordant.conformance.audit.verdicts import Verdict
 from accordant.describe import common
 from accordant.document.audit import Audit, AuditedProperty, AuditedRow
 from accordant.model.system import Model, Property
+from accordant.model.term import Symbol, symbols_of
 from accordant.model.text import show_term
 
 _EXAMPLES: Final = 100
@@ -17,7 +18,10 @@ _EXAMPLES: Final = 100
 
 @dataclass(slots=True)
 class Findings:
-    """What an audit has found. `unreadable` says why it has no verdicts, if it has none."""
+    """What an audit has found. `unreadable` says why it has no verdicts, if it has none.
+
+    `paused` is the state of nodes that is unknown only because a pause keeps it.
+    """
 
     model: Model
     proof: str
@@ -26,6 +30,7 @@ class Findings:
     conditions: list[str] = field(default_factory=list)
     verdicts: dict[str, Verdict] = field(default_factory=dict)
     unreadable: str | None = None
+    paused: set[Symbol] = field(default_factory=set)
 
 
 def audit_document(path: str, findings: Findings, seconds: float) -> Audit:
@@ -58,12 +63,27 @@ def _status(findings: Findings, statuses: set[str]) -> tuple[str, str | None]:
             "the spec is not proved, so its whole invariant is not known; run `accordant verify`"
         )
     if "unknown" in statuses:
-        return "unknown", "some of the invariant could not be decided on these rows"
+        return (
+            "unknown",
+            f"some of the invariant could not be decided on these rows{_advice(findings)}",
+        )
     if "holds" not in statuses:
         return "nothing checked", "no claim or lemma is about these rows alone"
     if not any(findings.rows.values()):
         return "nothing checked", "there are no rows; if that is right, the proof applies"
     return "holds", None
+
+
+def _advice(findings: Findings) -> str:
+    undecided = (
+        one for one in findings.model.properties if findings.verdicts[one.name].status == "unknown"
+    )
+    if all(findings.paused.isdisjoint(symbols_of(one.formula)) for one in undecided):
+        return ""
+    return (
+        ". A graceful restart can keep all variables of a node; if the nodes will start as after a "
+        "crash, pass --no-pauses"
+    )
 
 
 def _property(claim: Property, findings: Findings) -> AuditedProperty:

@@ -485,6 +485,11 @@ class AuditSettings(Settings):
     constants: Path | None = option(
         FILE, "a TOML file with a table `[constants]`, if no service has recorded the constants"
     )
+    pauses: bool = option(
+        FLAG,
+        "assume that the nodes will start as after a crash, which resets their volatile variables",
+        True,
+    )
     timeout: float = option(SECONDS, TIME_LIMIT, 3600.0)
     jobs: int | None = _jobs()
     cache: bool | Path = _cache()

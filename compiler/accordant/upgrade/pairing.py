@@ -20,7 +20,7 @@ from typing import Final, Literal, TypeVar
 from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics
-from accordant.emit.code.effects import durability
+from accordant.emit.code.effects import durability, is_stored
 from accordant.typecheck.tree import checked, terms, types
 from accordant.upgrade.extension import Extension, events_of, field_default, top_level_names
 from accordant.upgrade.renaming import Translation, owner_of
@@ -51,16 +51,6 @@ class Pair:
     def shared(self) -> bool:
         """Whether both versions use one variable."""
         return self.old is self.new
-
-
-def is_stored(protocol: checked.Protocol, variable: checked.Variable) -> bool:
-    """Whether a variable survives the restart of its node. Those of tasks never do."""
-    for task in protocol.tasks:
-        own = (*task.variables, *task.ghosts) if owner_of(variable) == task.role else ()
-        if variable.name in (own if variable.role else task.mailbox):
-            return False
-    roles = (role for role in protocol.roles if role.type == variable.role)
-    return variable.kind != "volatile" or durability(protocol, next(roles)).whole
 
 
 def periodic(protocol: checked.Protocol, role: str) -> tuple[checked.Timer, ...]:

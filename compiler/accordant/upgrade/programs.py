@@ -18,12 +18,12 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Span
-from accordant.emit.code.effects import durability
+from accordant.emit.code.effects import durability, is_stored
 from accordant.syntax import tree
 from accordant.typecheck.tree import checked, terms, types, walk
 from accordant.typecheck.tree.checked import Expression, Statement
 from accordant.upgrade import texts
-from accordant.upgrade.pairing import Pair, Pairing, Place, is_stored, periodic, variables_of
+from accordant.upgrade.pairing import Pair, Pairing, Place, periodic, variables_of
 from accordant.upgrade.renaming import OTHER, Translation, owner_of
 from accordant.upgrade.result import Direction, Move, incompatible
 from accordant.upgrade.texts import Block, Spec

@@ -10,6 +10,7 @@ from itertools import count
 from msgspec.structs import replace
 
 from accordant.diagnostics import Code, Diagnostics, Source, Span
+from accordant.emit.code.effects import is_stored
 from accordant.frontend import Compiled
 from accordant.syntax import parse, tree
 from accordant.typecheck.code.loops import resolve_loops
@@ -26,7 +27,7 @@ from accordant.typecheck.values.expressions import Expressions
 from accordant.typecheck.values.extremes import check_extremes
 from accordant.upgrade.extension import named_types
 from accordant.upgrade.outlines import stripped, without_outlines
-from accordant.upgrade.pairing import Place, is_stored, state_variable
+from accordant.upgrade.pairing import Place, state_variable
 from accordant.upgrade.renaming import OTHER, owner_of
 
 Block = tuple[checked.Statement, ...]

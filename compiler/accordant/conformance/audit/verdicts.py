@@ -6,8 +6,8 @@ conjunction holds there. So the induction may as well begin in any other state i
 The audit's *start state* is this one:
 
 - The variables that were read have their rows. So do a service's outputs, if they were recorded.
-- The *unread* variables are stored where the audit has not looked, and may have any value. A clause
-  that depends on one is unknown, so no pass depends on them.
+- The *unread* variables may survive a restart where the audit has not looked, and so may have any
+  value. A clause that depends on one is unknown, so no pass depends on them.
 - A service's clock has the time of the audit. A later time is reached by a step of the model.
 - Everything else has its initial value. So no task runs, no call or message is under way, the nodes
   are new, and the histories and ghosts know nothing of what happened earlier.

@@ -88,6 +88,26 @@ def durability(protocol: checked.Protocol, role: checked.Role) -> Durability:
     return Durability(role.state_durable or pauses, pauses)
 
 
+def is_stored(protocol: checked.Protocol, variable: checked.Variable) -> bool:
+    """Whether a variable survives every restart of its node, even a crash of the process.
+
+    The state of tasks is not counted. A graceful restart may keep all other variables too
+    (accordant_runtime/host/restarts.py).
+    """
+    if is_of_task(protocol, variable):
+        return False
+    roles = (role for role in protocol.roles if role.type == variable.role)
+    return variable.kind != "volatile" or durability(protocol, next(roles)).keeps(variable)
+
+
+def is_of_task(protocol: checked.Protocol, variable: checked.Variable) -> bool:
+    """Whether a variable is part of the state of a task, or of its calls."""
+    if variable.role is None:
+        return any(variable.name in task.mailbox for task in protocol.tasks)
+    tasks = (task for task in protocol.tasks if task.role == variable.role.name)
+    return any(variable.name in (*task.variables, *task.ghosts) for task in tasks)
+
+
 def given_up(protocol: checked.Protocol) -> frozenset[Type]:
     """Return the roles of whose nodes a step assumes that they are down."""
     return frozenset(

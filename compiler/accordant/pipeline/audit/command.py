@@ -32,7 +32,7 @@ from accordant.model.term import Symbol
 from accordant.options.kinds import sizes_of
 from accordant.options.settings import AuditSettings, VerifySettings
 from accordant.pipeline.audit.service_rows import ServiceRows
-from accordant.pipeline.audit.start_state import conditions, start_of
+from accordant.pipeline.audit.start_state import conditions, start_of, surviving
 from accordant.pipeline.calls import Call, Extras
 from accordant.pipeline.files.modules import module_of
 from accordant.pipeline.proof.whole_invariant import whole_invariant
@@ -56,7 +56,7 @@ def audit(
         invariant = whole_invariant(one, proof, call.advance)
         findings = Findings(invariant.model, invariant.status, invariant.lemmas)
         try:
-            _evaluate(findings, module, places, constants, call)
+            _evaluate(findings, one, module, places, constants, call, pauses=settings.pauses)
         except (ConfigError, ServiceError) as error:
             raise UsageError(without_passwords(str(error))) from None
         except Unknown as error:
@@ -69,13 +69,22 @@ def audit(
 
 
 def _evaluate(
-    findings: Findings, module: Module, places: Mapping[str, Any], given: Constants, call: Call
+    findings: Findings,
+    spec: Compiled,
+    module: Module,
+    places: Mapping[str, Any],
+    given: Constants,
+    call: Call,
+    *,
+    pauses: bool,
 ) -> None:
     model = findings.model
     rows = ServiceRows(model, module, places, call.advance)
     findings.rows = rows.counts
-    start = start_of(rows, given, time.time_ns() // 1_000_000)
-    findings.conditions = [*conditions(start), *rows.assumptions]
+    kept = surviving(spec.protocol, model, pauses=pauses)
+    findings.paused = kept - surviving(spec.protocol, model, pauses=False)
+    start = start_of(rows, kept, given, time.time_ns() // 1_000_000)
+    findings.conditions = [*conditions(start, pauses=pauses), *rows.assumptions]
     judge = Judge(start)
     clauses: dict[str, list[Verdict]] = {}
     for done, claim in enumerate(model.properties):
