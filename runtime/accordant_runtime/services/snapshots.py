@@ -6,10 +6,10 @@ Each kind of place has a function `read`, which gets a `Reading`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from accordant_runtime.codec import CodecError
 from accordant_runtime.contract import Module, NodeId, Role, Write
@@ -22,7 +22,7 @@ from accordant_runtime.services.identity import (
     check_unmapped,
     parse_identity,
 )
-from accordant_runtime.services.sql.tables import table_name, tables_of
+from accordant_runtime.services.sql.tables import Keys, Table, table_name, tables_of
 from accordant_runtime.services.sql.transaction import Result, Statement
 
 UNREADABLE: Final = (CodecError, ValueError, TypeError)
@@ -103,14 +103,22 @@ class Reading:
         """Return the state in the tables of the variables."""
         # Decoding comes last, since a server ends a transaction that is idle for long.
         tables = tables_of(declaration, identity).values()
-        stored = {table: select(table.name, "key, value", "1 = 1") for table in tables}
+        stored = {table: self.fetched(select, table) for table in tables}
         writes: list[Write] = []
         for table in tables:
             try:
-                decoded = (table.decode(*row) for row in stored.pop(table))
+                decoded = self.decoded(table, stored.pop(table))
                 writes += (declaration.module.Write(table.variable, *row) for row in decoded)
             except UNREADABLE as error:
                 raise ServiceError(
                     f"{declaration.name}: a row of {table.name} is damaged ({error}); restore it"
                 ) from None
         return declaration.code(writes)
+
+    def fetched(self, select: Select, table: Table) -> Result:
+        """Return the rows of a variable's table, for `decoded`."""
+        return select(table.name, "key, value", "1 = 1")
+
+    def decoded(self, table: Table, rows: Result) -> Iterator[tuple[Keys, Any]]:
+        """Yield the keys and the value of each row. Raises one of `UNREADABLE`."""
+        return (table.decode(*row) for row in rows)

@@ -14,9 +14,9 @@ from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.host.upgrades.service_overrides import with_keys
 from accordant_runtime.services import places
 from accordant_runtime.services.adapter import connect
+from accordant_runtime.services.checked_reading import CheckedReading
 from accordant_runtime.services.connection import Caller
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.services.spellings.compared import Compared
 from accordant_runtime.versions import rows_of
 
@@ -56,14 +56,14 @@ class ServiceRows:
         self.constants: Constants | None = None
         for done, (label, place) in enumerate(given.items()):
             advance(done, len(given), f"reading {label}")
-            reading = Reading(module, label)
+            reading = CheckedReading(module, label)
             limited(None, partial(self._read, reading, place))
             # The outputs of one group are not all outputs of its service.
             if label == service_of(label) and self.tables.histories_of(label):
                 self._read_outputs(reading, place)
 
-    def _read(self, reading: Reading, place: Any) -> None:
-        code: Any = _awaited(places.read(reading, place))
+    def _read(self, reading: CheckedReading, place: Any) -> None:
+        code: Any = _awaited(reading.read(place))
         service = reading.provisional
         if reading.problems:
             raise UsageError(f"{service.label}: {reading.problems[0]}")
@@ -98,14 +98,14 @@ class ServiceRows:
             )
         self.constants = found
 
-    def _read_outputs(self, reading: Reading, place: Any) -> None:
+    def _read_outputs(self, reading: CheckedReading, place: Any) -> None:
         outputs = _awaited(_recorded_outputs(reading, place)) if places.is_adapter(place) else None
         if outputs is not None:
             self.tables.add_outputs(reading.provisional.name, outputs)
             self.recorded.add(reading.provisional.name)
 
 
-async def _recorded_outputs(reading: Reading, place: object) -> list[Message] | None:
+async def _recorded_outputs(reading: CheckedReading, place: object) -> list[Message] | None:
     caller = Caller("reader", node_logger("reader", "error"))
     adapter = await connect(reading.provisional, place, caller)
     try:

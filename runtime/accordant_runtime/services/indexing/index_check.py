@@ -20,7 +20,7 @@ from accordant_runtime.services.snapshots import UNREADABLE, Reading, Select
 from accordant_runtime.services.sql.database import DatabaseConnection
 from accordant_runtime.services.sql.submission_table import is_database
 from accordant_runtime.services.sql.table_names import table_names
-from accordant_runtime.services.sql.tables import by_variable, tables_of
+from accordant_runtime.services.sql.tables import by_variable, loads, tables_of
 from accordant_runtime.services.sql.transaction import Database, Result
 from accordant_runtime.services.stored_identity import Identity
 from accordant_runtime.versions import rows_of
@@ -39,14 +39,14 @@ async def check(module: Module, service: str, place: str) -> Checked | None:
 
     Raises `ServiceError`, and `Unknown` if they have yet to be built.
     """
-    reading = _IndexReading(module, service)
+    reading = IndexReading(module, service)
     _require_database(service, place)
-    try:
-        await places.read(reading, place)
-    except ServiceError as error:
-        if reading.table is None or reading.table not in str(error):
-            raise
-        raise ServiceError(f"{error}. If that table is lost, use --rebuild") from None
+    await reading.read(place)
+    if not reading.are_built:
+        raise Unknown(
+            f"the indexes of {reading.provisional.name} are not built yet; wait for a node that "
+            "builds them, or use --rebuild"
+        )
     return reading.checked
 
 
@@ -73,26 +73,41 @@ def _require_database(service: str, place: str) -> None:
         )
 
 
-class _IndexReading(Reading):
-    """Reads the indexes along with the state, and leaves the result in `checked`."""
+class IndexReading(Reading):
+    """Reads the indexes along with the state, and leaves the result in `checked`.
+
+    Unless they `are_built`, that covers only the entries which no node is going to build.
+    """
 
     checked: Checked | None = None
-    table: str | None = None
+    are_built = True
+    _table: str | None = None
+
+    async def read(self, place: Any) -> Role:
+        """Return the state at a place. Raises like `places.read`."""
+        try:
+            return await places.read(self, place)
+        except ServiceError as error:
+            if self._table is None or self._table not in str(error):
+                raise
+            raise ServiceError(
+                f"{error}. If that table is lost, use --rebuild of `accordant indexes`"
+            ) from None
 
     def of_variables(self, select: Select, declaration: Declaration, identity: Identity) -> Role:
-        indexes = Indexes(declaration, stored_name(declaration))
-        if not indexes:
-            return declaration.code()
-        table = self.table = table_names(declaration, prefixed=identity.is_prefixed).indexes
-        start, stop = beginning_with(indexes.name)
-        is_listed = indexes.name in identity.listed_indexes
-        own = f"id >= '{start}' AND id < '{stop}'"
-        stored = select(table, "id, key, value", own) if is_listed else []
-        if not is_listed or any(index_rows.is_building(row) for row in _work(indexes, stored)):
-            raise Unknown(
-                f"the indexes of {declaration.name} are not built yet; wait for a node that "
-                "builds them, or use --rebuild"
+        """Return the state in the tables of the variables, and compare the indexes with it."""
+        indexes = Indexes(declaration, stored_name(declaration), identity.mapped_variables)
+        if identity.listed_indexes.keys() - {indexes.name}:
+            self.assumptions.append(
+                f"the indexes of other versions of {declaration.label} are right"
             )
+        if indexes.name not in identity.listed_indexes:
+            self.are_built = not indexes
+            return super().of_variables(select, declaration, identity)
+        table = self._table = table_names(declaration, prefixed=identity.is_prefixed).indexes
+        start, stop = beginning_with(indexes.name)
+        stored = select(table, "id, key, value", f"id >= '{start}' AND id < '{stop}'")
+        self.are_built = not any(map(index_rows.is_building, _work(indexes, stored)))
         code = super().of_variables(select, declaration, identity)
         tables = by_variable(declaration, tables_of(declaration, identity))
         layout = Layout(cast(Database, None), table, indexes, tables)  # it runs no statement
@@ -113,13 +128,26 @@ def _compared(declaration: Declaration, code: Role, layout: Layout, stored: Resu
         setattr(code, code.VARIABLES["keys"], {keys[0] for _, keys in rows})
     memory = MemoryIndexes(declaration, code, rows, name=indexes.name)
     wrong = 0
+    work = _work(indexes, stored)
     try:
-        written = index_rows.written_changes(layout.tables, _work(indexes, stored))
+        writes = [row for row in work if not index_rows.is_building(row)]
+        written = index_rows.written_changes(layout.tables, writes)
+        starts = dict(cast(Any, loads(row[2])) for row in work if index_rows.is_building(row))
     except (*UNREADABLE, KeyError):
         written = []
+        starts = {}
         wrong += 1
-    pending = {layout.entry_id(index, row) for index, row in memory.affected_by(written)}
-    expected = {layout.entry_id(index, entry.row): entry for index, entry in memory.entries()}
+    kept = {index.number for index in indexes}  # memory also has those of mapped variables
+    affected = (one for one in memory.affected_by(written) if one[0].number in kept)
+    pending = {layout.entry_id(index, row) for index, row in affected}
+    expected = {}
+    for index, entry in memory.entries():
+        if index.number in kept:
+            at = layout.entry_id(index, entry.row)
+            expected[at] = entry
+            start = starts.get(index.source)
+            if start is not None and layout.tables[index.source].id(entry.row) >= start:
+                pending.add(at)
     found = {}
     counts = Counter[str]()
     for index in indexes:

@@ -32,6 +32,11 @@ _BATCH: Final = 500
 _CACHED: Final = 10_000
 
 
+def scan_mark(compared: Compared) -> str:
+    """Return the digest under which a scan is noted. An upgrade may compare further types."""
+    return "scanned-" + sha256(" ".join(sorted(compared.names)).encode()).hexdigest()
+
+
 class NoRegister(Exception):
     """Some servers of a place are too old to keep a register."""
 
@@ -184,8 +189,7 @@ class ServiceSpellings:
 
     async def _scan(self) -> None:
         compared = self._compared
-        # An upgrade of the spec may compare further types.
-        mark = "scanned-" + sha256(" ".join(sorted(compared.names)).encode()).hexdigest()
+        mark = scan_mark(compared)
         constants = compared.spellings(compared.held_by(self._declaration.code()))
         entries = await self._register(constants | {mark: []}, are_stored=True)
         if entries[mark] and not self._must_scan:

@@ -3,15 +3,23 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Final
+from typing import Final, cast
 
 from accordant_runtime.codec import CodecError
 from accordant_runtime.services.spellings.compared import Spellings, Typed, merged
 from accordant_runtime.services.sql.tables import Table, dumps, loads
-from accordant_runtime.services.sql.transaction import Changes, Database, statement
+from accordant_runtime.services.sql.transaction import Changes, Database, Result, statement
 
-_PREFIX: Final = "spelling "
+PREFIX: Final = "spelling "
+ALL: Final = f"id >= '{PREFIX}' AND id < '{PREFIX}~'"
+"""The condition for the rows of the register."""
+
 _PAGE: Final = 500
+
+
+def entries_in(rows: Result) -> Spellings:
+    """Return the entries in rows that begin with the columns `id` and `value`."""
+    return {row[0].removeprefix(PREFIX): cast(list[str], loads(row[1])) for row in rows}
 
 
 def register(
@@ -25,17 +33,17 @@ def register(
         [
             statement(database, "setup", own),
             statement(database, "alone", own),
-            statement(database, "rows", own, [_PREFIX + digest for digest in offers]),
+            statement(database, "rows", own, [PREFIX + digest for digest in offers]),
         ]
     )
-    stored = {id.removeprefix(_PREFIX): loads(value) for id, value, _ in rows}
+    stored = entries_in(rows)
     entries: Spellings = {}
     changes: Changes = {own: {}}
     for digest, offered in offers.items():
         before = stored.get(digest, [])
         entries[digest] = merged(before, offered, are_stored=are_stored)
         if entries[digest] != before:
-            changes[own][_PREFIX + digest] = "null", dumps(entries[digest])
+            changes[own][PREFIX + digest] = "null", dumps(entries[digest])
     return entries, changes
 
 
