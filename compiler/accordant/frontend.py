@@ -15,6 +15,8 @@ from accordant.diagnostics.too_deep import too_deep
 from accordant.errors import InternalError, UsageError
 from accordant.lower.payloads import abstract
 from accordant.lower.protocol import lower
+from accordant.lower.state.shapes import Shapes
+from accordant.model.layout import Flat
 from accordant.model.system import Model
 from accordant.model.validate import validate
 from accordant.syntax import digest, load, parse
@@ -133,6 +135,17 @@ def demanding(one: Compiled, names: Collection[str]) -> Compiled:
         line, start, end = lines[word.line - 1], word.column - 1, word.end_column - 1
         lines[word.line - 1] = line[:start].ljust(end) + line[end:]
     return compile_source(Source(one.source.path, "\n".join(lines)), one.protocol.imports)
+
+
+def bound_shapes(source: Source) -> list[tuple[checked.Binding, Flat]]:
+    """Return the names that a spec binds, each with the shape of its columns in the model.
+
+    Raises `SpecError`.
+    """
+    one = compile_source(source)
+    shapes = Shapes(one.model.sorts)
+    bindings = (node for node in checked.walk(one.protocol) if isinstance(node, checked.Binding))
+    return [(binding, shapes.of(binding.type)) for binding in bindings]
 
 
 def is_built_from(module: Module, compiled: Compiled) -> bool:

@@ -285,3 +285,15 @@ def test_a_simulation_names_faults_and_counts_steps_as_the_terminal_does() -> No
     assert shrunk is not None
     assert part()["summary"].endswith(f"{shrunk[0]} before the network becomes stable.")
     assert "crashes within a step" in part()["remarks"][1]
+
+
+def test_a_refuted_spec_counts_claims_and_blames_no_true_one() -> None:
+    fixed = (ROOT / "examples" / "payment.accord").read_text()
+    Path("payment.accord").write_text(fixed.replace("        if order in charged: return\n", ""))
+    run("verify", "payment.accord", "--jobs", "1", "--report", "report.html")
+    (part,) = read()["parts"]
+    assert part["figures"] == {"claims": "2", "refuted": "1", "not proved": "1"}
+    (shown,) = part["executions"]
+    assert "twice: in step 2, and again in step 3" in shown["because"][-1]
+    assert "timed out, although it ran" in shown["steps"][1]["event"]
+    assert {name for one in part["spec"]["regions"] for name in one["broken"]} == {"charged_once"}

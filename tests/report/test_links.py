@@ -82,3 +82,49 @@ def test_the_note_names_the_loss_that_keeps_the_goal_from_being_reached(tmp_path
     assert [one["text"].split(";")[0] for one in found["excluded_by"]] == [
         "the Ask that was sent in step 1 is lost"
     ]
+
+
+INCIDENTAL = """\
+protocol Incidental
+request Go
+message Note(flag: bool)
+role Sender single never crashes:
+    done: bool
+    on request Go when not done:
+        done := true
+        SENDS
+role Receiver single never crashes:
+    seen: set bool
+    bad: bool
+    on Note(flag):
+        if flag and false not in seen: bad := true
+        seen += flag
+OTHER
+safety fine: not Receiver.bad
+"""
+IN_ORDER = "send Note(false) to Receiver\n        send Note(true) to Receiver"
+SLOW_BUG = """\
+    count: int
+    on request Go:
+        count += 1
+        if count = 3: bad := true"""
+
+
+@pytest.mark.parametrize(
+    ("sends", "other", "network", "expected"),
+    [
+        (IN_ORDER, "", "", ["fifo"]),
+        (IN_ORDER, "", "network at most once, reliable  # a comment", ["fifo"]),
+        (IN_ORDER, SLOW_BUG, "", []),
+        ("for flag in {false, true}: send Note(flag) to Receiver", "", "", []),
+    ],
+    ids=["helps", "helps beside reliable", "a longer bug remains", "a loop has no order"],
+)
+def test_fifo_is_suggested_only_if_a_search_under_it_finds_nothing(
+    tmp_path, sends, other, network, expected
+):
+    path = tmp_path / "incidental.accord"
+    path.write_text(INCIDENTAL.replace("SENDS", sends).replace("OTHER", other) + network)
+    (found,) = accordant.verify(path, jobs=1).data["properties"]
+    assert (found["status"], len(found["execution"]["steps"])) == ("refuted", 2)
+    assert [one["declaration"] for one in found["excluded_by"]] == expected

@@ -85,11 +85,15 @@ def test_a_sum_does_not_begin_on_rows_without_a_key(url):
         ("forall a: Account: TOTAL.account = a) >= 0", "Store.entries for a = bob"),
         (
             "forall r: Ref, a: Account, n: int: Store.entries[r] = some Entry(a, n) implies "
-            "TOTAL.amount <= n and Store.entries[e].account = a) >= 0",
+            "n >= 0 or TOTAL.amount = n and Store.entries[e].account = a) > 0",
             "Store.entries[s] for a = bob, n = -500",
         ),
+        (
+            "forall p: option Account: p is some a implies TOTAL.account = a) >= 0",
+            "Store.entries for p = some bob",
+        ),
     ],
-    ids=["account", "integer"],
+    ids=["account", "integer", "option"],
 )
 def test_a_violated_sum_names_what_it_is_about(claim, shown, tmp_path):
     total = "sum(Store.entries[e].amount for e in Store.entries where Store.entries[e]"
@@ -101,7 +105,7 @@ def test_a_violated_sum_names_what_it_is_about(claim, shown, tmp_path):
     result = audit(path, Store=place)
     assert f"violated\n    at {shown}\n" in result.text
     [values] = result.data["properties"][0]["values"]
-    assert "bob" in values.values()
+    assert any(value.endswith("bob") for value in values.values())
 
 
 # --- what survives a restart ---

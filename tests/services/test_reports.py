@@ -75,7 +75,7 @@ scenario late:
     out = verified(tmp_path, capsys, text, "--only", "late")
     assert [step.partition(": ")[2] for step in steps(out)] == [
         "on request Open",
-        "line 19: await Valve.set_open(true) → unknown, and it may still run",
+        "line 19: await Valve.set_open(true) → timed out, and it may still run",
         "line 21: await Valve.set_open(false)",
         "late effect of Valve.set_open(true), called by Operator in line 19 (step 2)",
     ]
@@ -105,7 +105,7 @@ safety never: Worker.pair is none
     out = capsys.readouterr().out
     assert "Log.add([7]) → [7]" in out
     assert "Log.entries = [7]" in out
-    assert ".pair = ([7, 8], 1)" in out
+    assert ".pair = some ([7, 8], 1)" in out
 
 
 def test_all_formats_have_the_same_steps(tmp_path, capsys):
@@ -151,14 +151,14 @@ def test_an_outcome_joins_its_call_only_if_the_order_stays_true():
 
 
 def test_an_unknown_outcome_says_what_became_of_the_call():
-    assert calls("a unknown") == [(0, "→ unknown, and it never runs")]
-    assert calls("a runs", "a unknown") == [(0, 1, "→ unknown, although it ran")]
-    assert calls("a runs", "a crash", "a unknown")[2] == (2, "→ unknown, and it never runs")
+    assert calls("a unknown") == [(0, "→ timed out, and it never runs")]
+    assert calls("a runs", "a unknown") == [(0, 1, "→ timed out, although it ran")]
+    assert calls("a runs", "a crash", "a unknown")[2] == (2, "→ timed out, and it never runs")
     assert calls("a delayed", "b step", "a unknown") == [
         (1, None),
-        (0, 2, "→ unknown, and it may still run"),
+        (0, 2, "→ timed out, and it may still run"),
     ]
-    assert calls("a delayed", "a lands", "a unknown") == [(0, 1, 2, "→ unknown, although it ran")]
+    assert calls("a delayed", "a lands", "a unknown") == [(0, 1, 2, "→ timed out, although it ran")]
     assert calls("a delayed", "a crash", "a lands") == [
         (0, "is delayed"),
         (1, None),
@@ -204,7 +204,7 @@ def test_an_answer_with_an_output_keeps_its_place():
 def test_a_lasso_counts_the_steps_that_are_shown(tmp_path, capsys):
     claim = "eventually done when stable: requested Go leads to output Done\n"
     out = verified(tmp_path, capsys, LOCK + claim)
-    assert "await Lock.acquire() → unknown, although it returned true" in out
+    assert "await Lock.acquire() → timed out, although it returned true" in out
     assert "line 15: await sleep(10, 20) ends" in out
     assert re.search(rf"steps \d+ to {len(steps(out))} repeat", out)
 

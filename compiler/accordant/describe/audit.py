@@ -8,6 +8,8 @@ from typing import Final, Literal
 
 from accordant.conformance.audit.verdicts import Verdict
 from accordant.describe import common
+from accordant.describe.counterexamples.variables import written_instance
+from accordant.describe.proofs.graph import claim_text
 from accordant.document.audit import Audit, AuditedProperty, AuditedRow
 from accordant.model.system import Model, Property
 from accordant.model.term import Symbol, symbols_of
@@ -96,6 +98,7 @@ def _property(claim: Property, findings: Findings) -> AuditedProperty:
         kind = "lemma"
         formula = formula or " ".join(show_term(claim.formula).split())
     broken: Literal["violated", "not covered"] = "violated" if kind == "safety" else "not covered"
+    text = formula or claim_text({}, claim.name, claim.span)
     examples = verdict.offences[:_EXAMPLES]
     return AuditedProperty(
         name=claim.name,
@@ -109,5 +112,5 @@ def _property(claim: Property, findings: Findings) -> AuditedProperty:
             [AuditedRow(row.variable, list(row.keys)) for row in offence.rows]
             for offence in examples
         ],
-        values=[dict(offence.values) for offence in examples],
+        values=[written_instance(one.values, text, claim.span) for one in examples],
     )

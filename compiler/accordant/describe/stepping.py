@@ -11,6 +11,8 @@ from msgspec import convert, structs
 from accordant.describe import common
 from accordant.describe.counterexamples.executions import Shown, trace_data
 from accordant.describe.counterexamples.relevant import witness
+from accordant.describe.counterexamples.variables import written_instance
+from accordant.describe.proofs.graph import claim_text
 from accordant.describe.proofs.verify import lasso_of
 from accordant.document.common import Action, Execution
 from accordant.finite.domains.naming import Naming
@@ -107,5 +109,9 @@ def _due(model: Model, claim: Eventuality, trace: Trace) -> Iterator[str]:
             ):
                 break
             if evaluate(claim.before, state, values):
-                yield ", ".join(f"{v.name} = {naming(v.sort, x)}" for v, x in values.items())
+                columns = ((v.name, naming(v.sort, x)) for v, x in values.items())
+                written = written_instance(
+                    columns, claim_text({}, claim.name, claim.span), claim.span
+                )
+                yield ", ".join(f"{name} = {value}" for name, value in written.items())
                 break

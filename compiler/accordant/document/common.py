@@ -187,7 +187,8 @@ class Witness(Record, frozen=True):
 
     `text` is the claim as written. `instance` has the values of its variables for which it is
     false, and `values` the parts of the state that make it false. `nodes` lists the nodes that
-    appear in either.
+    appear in either. `repeated` has a phrase for each `repeated(…)` that matters and holds, with
+    both events and their steps.
     """
 
     text: str
@@ -195,6 +196,13 @@ class Witness(Record, frozen=True):
     instance: dict[str, str]
     values: list[str]
     nodes: list[str]
+    repeated: list[str] = []
+
+    @property
+    def evidence(self) -> list[str]:
+        """The repetitions, and the values that they do not mention."""
+        others = (one for one in self.values if not any(one in text for text in self.repeated))
+        return [*self.repeated, *others]
 
 
 class Exclusion(Record, frozen=True):

@@ -14,6 +14,7 @@ from accordant.conformance.audit.carriers import Further
 from accordant.conformance.audit.clauses import Clause
 from accordant.conformance.audit.tables import Tables
 from accordant.finite.structure import Row, Value
+from accordant.model.formulas.forms import Names
 from accordant.model.layout import flat_text, leaves
 from accordant.model.term import (
     Apply,
@@ -69,8 +70,10 @@ class RowNames:
         in_keys = tuple(dict.fromkeys(key for key in keys if isinstance(key, Var)))
         binders = (t for t in subterms(clause.body) if isinstance(t, Quantified | Sum | Join))
         inside = {variable for binder in binders for variable in free_variables(binder)}
-        self._selectors = [v for v in clause.variables if v in inside and v not in in_keys]
-        self.variables = (*in_keys, *self._selectors)
+        # The other columns of an option or a record are needed to show its value.
+        stems = {_stem(variable) for variable in inside.intersection(clause.variables) - {*in_keys}}
+        self._selectors = [v for v in clause.variables if _stem(v) in stems]
+        self.variables = tuple(dict.fromkeys((*in_keys, *self._selectors)))
 
     def offence(self, values: Row) -> Offence:
         """Return the rows, or the variables if the clause is about no particular row."""
@@ -89,6 +92,10 @@ class RowNames:
         node = () if table.first else (next(columns),)
         keys = [flat_text(key, list(islice(columns, len(leaves(key))))) for key in table.keys]
         return NamedRow(table.label, (*node, *keys))
+
+
+def _stem(variable: Var) -> str:
+    return Names().again(variable).name
 
 
 def _column(key: Term, known: Mapping[Var, Value]) -> str:

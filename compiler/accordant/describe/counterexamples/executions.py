@@ -19,7 +19,7 @@ from accordant.describe.counterexamples.clocks import milliseconds
 from accordant.describe.counterexamples.histories import history_lines
 from accordant.describe.counterexamples.links import duplicated
 from accordant.describe.counterexamples.states import Change, Painter, added, call, changes
-from accordant.describe.counterexamples.variables import unnumbered
+from accordant.describe.counterexamples.variables import bound_value, unnumbered
 from accordant.document.common import Call
 from accordant.finite.domains.integers import has_integers
 from accordant.finite.domains.naming import Naming
@@ -28,7 +28,7 @@ from accordant.finite.runs.histories import value_text
 from accordant.finite.steps.successors import apply, machine
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.clocks import NANOSECONDS, REAL_TIME
-from accordant.model.layout import Flat, symbols_in
+from accordant.model.layout import Flat, flat_text, symbols_in
 from accordant.model.sorts import EnumSort, IntegerSort, ListSort, MapSort, OrderedSort, SetSort
 from accordant.model.system import (
     Action,
@@ -278,9 +278,11 @@ def describe_step(painter: Painter, step: Step, before: Structure | None = None)
     for choice in action.choices:
         if before is not None and not _is_made(choice, step, before):
             continue
-        chosen = ", ".join(named(v) for v in choice.variables)
-        if len(choice.variables) > 1:
-            chosen = f"({chosen})"
+        columns = [*map(named, choice.variables)]
+        if choice.shape is None:
+            chosen = bound_value(choice.name, columns, action.span)
+        else:
+            chosen = flat_text(choice.shape, columns)
         if choice.kind == "ask" and (ends := dict(painter.model.settings).get(choice.name)):
             given = cast("int", step.arguments[choice.variables[0]])
             choices.append(f"setting {choice.name} = {max(ends[0], min(given, ends[1]))}")

@@ -10,6 +10,7 @@ from typing import Literal, TypeAlias
 
 from msgspec.structs import replace
 
+from accordant.describe.counterexamples.stronger_links import is_violated_under
 from accordant.finite.domains.naming import Naming
 from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Row, Structure, Value
@@ -81,10 +82,11 @@ class _Send:
 def exclusions(model: Model, execution: Reachable) -> list[Exclusion]:
     """Return the weakest declaration against each kind of fault that a counterexample needs.
 
-    They exclude this execution. Whether another one remains is for `verify` to say.
+    They exclude this execution, and a short search has found no other. Only `verify` can say that
+    none remains.
     """
     trace = execution.trace
-    found = [one for one in _faults(model, trace).values() if _is_needed(model, execution, one)]
+    found = [one for one in _faults(model, trace).values() if _may_help(model, execution, one)]
     if execution.endless is not None:
         found += islice(_needed_losses(model, execution), 1)
     elif (number := unarmed_step(model, trace)) is not None:
@@ -93,6 +95,14 @@ def exclusions(model: Model, execution: Reachable) -> list[Exclusion]:
         fault = f"step {number} fires the timer `{trigger.timer}`, which is not armed"
         found.append(Exclusion("clocks", number, fault))
     return found
+
+
+def _may_help(model: Model, execution: Reachable, fault: Exclusion) -> bool:
+    """Long executions reorder messages by chance, so `fifo` is never suggested without a search."""
+    if not _is_needed(model, execution, fault):
+        return False
+    is_violated = is_violated_under(fault.declaration, model, execution)
+    return fault.declaration != "fifo" if is_violated is None else not is_violated
 
 
 def _faults(model: Model, trace: Trace) -> dict[str, Exclusion]:

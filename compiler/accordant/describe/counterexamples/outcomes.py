@@ -18,8 +18,8 @@ from accordant.verdict import Reachable, Step, Trace
 _NOTES = {
     "late": "this execution needs {}late effect{}. A call that was given up can still run, "
     "even after later calls. Make the operation conditional, so that a late one does no harm.",
-    "unknown": "this execution needs {}unknown outcome{}. Such a call may have run, may run later, "
-    "or may never run, and the code must be right in each case.",
+    "unknown": "this execution needs {}unknown outcome{}. A call that times out may have run, may "
+    "run later, or may never run, and the code must be right in each case.",
 }
 
 

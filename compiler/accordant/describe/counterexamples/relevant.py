@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from accordant.describe import common
 from accordant.describe.counterexamples.clocks import deadlines, milliseconds, readings
 from accordant.describe.counterexamples.executions import describe_step, integer_parameters
+from accordant.describe.counterexamples.repetitions import repetitions
 from accordant.describe.counterexamples.states import Painter, added, changes, stated
 from accordant.describe.counterexamples.variables import written_instance
 from accordant.describe.proofs.graph import claim_text
@@ -106,6 +107,7 @@ def witness(model: Model, found: Reachable) -> Witness | None:
         (claim,) = (one for one in model.eventualities if one.name == found.name)
         given = dict(zip(claim.variables, endless.row, strict=False))
     values: list[str] = []
+    repeated: list[str] = []
     if free_variables(formula) <= given.keys() and not evaluate(formula, state, given):
         cells = slice_of(formula, state, None, given, None)
         shown = (v for v in cells.instance if v.sort != model.positions)
@@ -115,15 +117,16 @@ def witness(model: Model, found: Reachable) -> Witness | None:
         if state is not trace.states[-1]:  # an assertion is a formula over the state before
             still = {*painter.in_words(_state(painter, trace.states[-1], cells.before))}
             values = [one if one in still else f"{one} (before the last step)" for one in values]
+        else:
+            repeated = repetitions(painter, found, cells.before)
     text = claim_text({}, found.name, span)
     if endless is not None and claim.proof:  # its proof is no part of what is claimed
         text = re.split(rf" proof ?: {claim.proof[0].kind}\b", text)[0]
     instance = written_instance(instance.items(), text, span)
     words = {*re.findall(r"\w+", " ".join((*instance.values(), *values)))}
     nodes = (naming(r.sort, n) for r in model.roles if r.sort for n in state.carriers[r.sort])
-    return Witness(
-        text, common.place(span), instance, values, [node for node in nodes if node in words]
-    )
+    involved = [node for node in nodes if node in words]
+    return Witness(text, common.place(span), instance, values, involved, repeated)
 
 
 def _claim(model: Model, obligation: Obligation) -> tuple[Term, Span | None]:

@@ -20,12 +20,14 @@ from accordant.finite.domains.collections import Range
 from accordant.finite.domains.integers import OTHER, lookup
 from accordant.finite.domains.naming import Naming
 from accordant.finite.domains.set_quorums import Pair, Pairs
-from accordant.finite.evaluate import carrier
+from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.operations import rank
 from accordant.finite.slicing import Cell
 from accordant.finite.steps.successors import initial_structure
 from accordant.finite.structure import Row, Structure, Value
+from accordant.model.formulas.forms import Names
 from accordant.model.formulas.membership import only_of_sets
+from accordant.model.formulas.tags import padded
 from accordant.model.layout import (
     Flat,
     History,
@@ -248,7 +250,7 @@ class Painter:
         stored = variable.stored
         assert isinstance(stored, StoredMap)
         for group in dict.fromkeys(
-            (*map_keys(stored, node, structure), *self._keys_read(stored, node))
+            (*map_keys(stored, node, structure), *self._keys_read(stored, node, structure))
         ):
             place = f"{service}[{self.flat(stored.key, group)}].{variable.name}"
             yield from self._stored(stored.value, place, node + group, structure)
@@ -279,7 +281,7 @@ class Painter:
     ) -> Iterator[_Entry]:
         if isinstance(stored, StoredMap):
             for key in dict.fromkeys(
-                (*map_keys(stored, prefix, structure), *self._keys_read(stored, prefix))
+                (*map_keys(stored, prefix, structure), *self._keys_read(stored, prefix, structure))
             ):
                 name = self.flat(stored.key, key)
                 if name.startswith("(") and isinstance(stored.key, Product):
@@ -305,13 +307,13 @@ class Painter:
         rows = (row for symbol, row in self._only or () if symbol in symbols)
         return [row for row in rows if row[: len(prefix)] == prefix[: len(row)]]
 
-    def _keys_read(self, stored: StoredMap, prefix: Row) -> list[Row]:
+    def _keys_read(self, stored: StoredMap, prefix: Row, structure: Structure) -> list[Row]:
         """Return the keys of a map's chosen cells, including entries that have the default."""
         if self._only is None:
             return []
         end = len(prefix) + len(leaves(stored.key))
         keys = {row[len(prefix) : end] for row in self._read(stored, prefix) if len(row) >= end}
-        return sorted((key for key in keys if OTHER not in key), key=repr)
+        return sorted(_values_among(keys, stored.key, structure), key=repr)
 
     def _value(self, stored: Stored, prefix: Row, structure: Structure) -> str:
         match stored:
@@ -416,14 +418,27 @@ def map_keys(stored: StoredMap, prefix: Row, structure: Structure) -> list[Row]:
     """Return the keys of the map at `prefix` in order; of integers or lists, those in use."""
     sorts = leaves(stored.key)
     if not any(symbol.is_sparse_in(sort) for symbol in symbols_in(stored) for sort in sorts):
-        return list(product(*(carrier(structure, sort) for sort in sorts)))
+        rows = product(*(carrier(structure, sort) for sort in sorts))
+        return _values_among(rows, stored.key, structure)
     keys = {
         row[len(prefix) : len(prefix) + len(sorts)]
         for symbol in symbols_in(stored)
         for row in (structure.relations if symbol.result == BOOL else structure.functions)[symbol]
         if row[: len(prefix)] == prefix
     }
-    return sorted((k for k in keys if OTHER not in k), key=lambda k: _rank(sorts, k, structure))
+    used = _values_among(keys, stored.key, structure)
+    return sorted(used, key=lambda key: _rank(sorts, key, structure))
+
+
+def _values_among(rows: Iterable[Row], shape: Flat, structure: Structure) -> list[Row]:
+    """Return the rows that stand for values. All others would be shown as one of these.
+
+    For example, `none` has only one row, whatever its second column could hold (`formulas.tags`).
+    """
+    columns = Names().for_shape(shape)
+    test = padded(shape, columns)
+    known = (row for row in rows if OTHER not in row)
+    return [row for row in known if evaluate(test, structure, dict(zip(columns, row, strict=True)))]
 
 
 def _has_map(stored: Stored) -> bool:

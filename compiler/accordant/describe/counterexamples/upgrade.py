@@ -107,7 +107,8 @@ class _Translation:
         final["records"] = [self._words(record) for record in final["records"]]
         if (found := data["witness"]) is not None:
             values = [shown for value in found.values for shown in self._phrase(value)]
-            data["witness"] = structs.replace(found, values=values)
+            repeated = [*map(self._words, found.repeated)]
+            data["witness"] = structs.replace(found, values=values, repeated=repeated)
         return [line for line in where if line.split()[0] not in born]
 
     def _index(self, node: str) -> int:

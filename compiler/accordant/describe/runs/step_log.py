@@ -400,9 +400,11 @@ def _inner(shape: Shape | None, index: int) -> Shape | None:
 def shown(value: object, shape: Shape | None = None) -> str:
     """Return a value of generated code as text, much as a spec would write it.
 
-    Lists are Python tuples, so only their `shape` distinguishes them.
+    Only its `shape` tells a list from a tuple, and an option from its content.
     """
-    text = _text_of(value, shape.content if isinstance(shape, OptionShape) else shape)
+    if isinstance(shape, OptionShape) and value is not None:
+        return f"some {shown(value, shape.content)}"
+    text = _text_of(value, shape)
     return text if len(text) <= _LONGEST else f"{text[: _LONGEST - 1]}…"
 
 

@@ -95,7 +95,7 @@ def execution(
 def because(witness: common.Witness) -> tuple[str, ...]:
     """Return the values for which a claim is false, and those of the state that make it so."""
     instance = ", ".join(f"{name} = {value}" for name, value in witness.instance.items())
-    return (*[f"for {instance}:"] * bool(instance), *witness.values)
+    return (*[f"for {instance}:"] * bool(instance), *witness.evidence)
 
 
 def broken_step(

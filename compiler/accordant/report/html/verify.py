@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
@@ -9,7 +10,14 @@ from typing import Final
 from msgspec import structs
 
 from accordant.document.common import Place
-from accordant.document.proofs import ModelChecked, Obligation, Property, Scenario, Verification
+from accordant.document.proofs import (
+    Fact,
+    ModelChecked,
+    Obligation,
+    Property,
+    Scenario,
+    Verification,
+)
 from accordant.report.html.document import (
     Claim,
     Execution,
@@ -35,7 +43,7 @@ from accordant.report.html.upgrade import with_upgrade
 from accordant.report.text.failure import CUT_SHORT
 from accordant.report.text.instances import operation_text, seen, skipped
 from accordant.report.text.plurals import plural
-from accordant.report.text.verify import counts, is_refuted
+from accordant.report.text.verify import is_refuted
 
 _GROUPS: Mapping[str, str] = {
     "safety": "Safety",
@@ -58,13 +66,12 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
     handlers = handlers_of(data.actions)
     executions = _Executions(data, handlers)
     claims = tuple(_claims(data, executions))
-    figures = {"obligations": len(data.obligations), **counts(data)}
     part = Part(
         title=data.protocol,
         tone=tone_of(data.status),
         verdict=data.status,
         summary=_summary(data, text, executions.found),
-        figures={name: f"{count:,}" for name, count in figures.items()},
+        figures=_figures(data),
         remarks=(
             *(f"{f.name} is refuted: {f.explanation}" for f in data.facts if f.status == "refuted"),
             *_advice(data),
@@ -95,6 +102,23 @@ def verify_part(data: Verification, text: str, spec: Spec | None) -> Part:
     if is_refuted(data):
         return replace(part, tone="bad", verdict="refuted")
     return replace(part, verdict="not finished")
+
+
+def _figures(data: Verification) -> dict[str, str]:
+    """Return the number of the spec's own claims, in all and by verdict."""
+    own = [one for one in data.verdicts() if not isinstance(one, Fact) or data.states(one)]
+    verdicts = Counter("not proved" if one.status == "unknown" else one.status for one in own)
+    counted = {"claim" if len(own) == 1 else "claims": len(own), **verdicts}
+    return {name: f"{count:,}" for name, count in counted.items()}
+
+
+def _may_break(data: Verification, claim: str) -> bool:
+    """Whether a step that fails to keep a claim is worth showing.
+
+    Once another claim is violated, no lemmas are sought. Even a true claim then has such steps.
+    """
+    violated = {one.name for one in data.properties if one.execution is not None}
+    return not violated or claim in violated
 
 
 def _advice(data: Verification) -> Iterator[str]:
@@ -308,7 +332,9 @@ class _Executions:
         if (failure := self._data.failure) is not None:
             chosen = failure.name, failure.action
             refuted.sort(key=lambda o: (o.name, o.action) != chosen)
-        refuted = [o for o in refuted if o.name not in self._shows]
+        refuted = [
+            o for o in refuted if o.name not in self._shows and _may_break(self._data, o.name)
+        ]
         # Each claim gets one step before any gets a second.
         first = {one.name: one for one in reversed(refuted)}
         refuted.sort(key=lambda one: first[one.name] is not one)
@@ -382,5 +408,6 @@ def _regions(data: Verification, claims: Sequence[Claim], handlers: Handlers) ->
     for (name, lines), found in regions.items():
         own = dict.fromkeys(one.name for one in found if one.name in names)
         failed = {one.name for one in found if one.status != "proved"}
-        kept, broken = (tuple(n for n in own if (n in failed) == bad) for bad in (False, True))
+        kept = tuple(claim for claim in own if claim not in failed)
+        broken = tuple(claim for claim in own if claim in failed and _may_break(data, claim))
         yield Region("handler", name, lines, kept, broken)

@@ -57,6 +57,12 @@ def _outcome(call: Call) -> str:
         text = " is answered" * (call.effect != "now") if result is None else f" → {result}"
         return text + (when and f" (it ran{when})")
     if call.effect in ("now", "earlier"):
-        return f" → unknown, although it {'ran' if result is None else f'returned {result}'}{when}"
-    fates = {"pending": ", and it may still run", "never": ", and it never runs", None: ""}
-    return f" → unknown{fates[call.effect]}"
+        return (
+            f" → timed out, although it {'ran' if result is None else f'returned {result}'}{when}"
+        )
+    fates = {
+        "pending": ", and it may still run",
+        "never": ", and it never runs",
+        None: ", with an unknown outcome",
+    }
+    return f" → timed out{fates[call.effect]}"

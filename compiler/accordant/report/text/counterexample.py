@@ -47,7 +47,7 @@ def short_lines(
             Block(
                 "false for", [f"{name} = {value}" for name, value in one.instance.items()], 2, ","
             ),
-            Block("at the end", one.values, 4),
+            Block("at the end", one.evidence, 4),
         ):
             yield from block.lines(width)
 

@@ -198,7 +198,7 @@ class ExecutionView {
     });
     const roles = Object.keys(this.execution.nodes).map((role, index) => make("span", { class: `role role-${index % 6}` }, role));
     names.style.marginRight = `${Math.max(0, widest - lane) / 2}px`;
-    return make("div", { class: "heads" }, names, make("div", { class: "roles" }, ...roles));
+    return make("div", { class: "heads" }, names, make("div", { class: "roles" }, "Colours:", ...roles));
   }
 
   /** @param {number} index */
