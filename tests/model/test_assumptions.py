@@ -173,7 +173,7 @@ HARMLESS = {
         Task.mailbox Task.scopes Update.* Content.* Effect.* Branch.* Received.* Requested.*
         TimedOut.* Action.name Action.role Action.handler Action.node Action.trigger Action.choices
         Action.contents Action.parameters Action.guard Action.updates Action.conditions
-        Action.arming
+        Action.arming Action.compared Eventuality.compared Possibility.compared
         Action.restarts Action.effects Action.branches Action.questions Action.raises Choice.kind
         Choice.kind=pick Choice.name Choice.variables Choice.among Choice.shape Choice.key
         Choice.path Choice.declined EnumSort.pick_order TimerLayout.armed

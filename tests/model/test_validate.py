@@ -168,7 +168,6 @@ BROKEN: list[tuple[Model, str]] = [
     (with_update(Update(ZERO, (), Apply(ZERO, ()))), "is rigid"),
     (with_update(Update(PROMISED, (B,), B)), "its formals have other sorts"),
     (with_update(Update(SENT_PREPARE, (B, B), FALSE)), "a formal is repeated"),
-    (with_update(Update(PROMISED, (N,), B)), "a formal is also a parameter"),
     (with_update(Update(PROMISED, (Var("a", ACCEPTOR),), B)), "variable b is free"),
     (with_update(Update(PROMISED, (Var("a", ACCEPTOR),), TRUE)), "its value is of sort Bool"),
     (replace(MODEL, properties=MODEL.properties * 2), "property agreement: declared 2 times"),
@@ -249,3 +248,8 @@ def test_an_option_must_determine_its_content() -> None:
     )
     flaws = validate(replace(model, roles=roles))
     assert any("does not determine its content" in flaw for flaw in flaws)
+
+
+def test_no_transformation_can_hide_a_parameter_by_a_formal():
+    with pytest.raises(ValueError, match="is also a parameter"):
+        with_update(Update(PROMISED, (N,), B))

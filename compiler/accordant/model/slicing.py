@@ -517,7 +517,7 @@ class Slice:
             sets=among(action.sets),
             above=among(action.above),
             **dict.fromkeys(("conditions", "arming", "restarts", "effects"), ()),
-            **dict.fromkeys(("branches", "questions"), ()),
+            **dict.fromkeys(("branches", "questions", "compared"), ()),
         )
 
     def _action(

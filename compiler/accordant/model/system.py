@@ -276,6 +276,10 @@ class Branch(Placed, frozen=True):
     span: Span
 
 
+Compared: TypeAlias = tuple[tuple[Term, Span], ...]
+"""The comparisons of integers that some code or claim makes, each with its place in the spec."""
+
+
 class Action(Placed, frozen=True):
     """A guarded step of one node: a handler, a crash, or what a faulty node sends.
 
@@ -305,6 +309,7 @@ class Action(Placed, frozen=True):
         "restarts",
         "effects",
         "branches",
+        "compared",
         "questions",
     )
 
@@ -336,6 +341,14 @@ class Action(Placed, frozen=True):
         False  # an obligation of a liveness proof: a long guard, no contents or updates
     )
     has_assume: bool = False  # whether some of `assumption` is written in the spec
+    compared: Compared = ()
+
+    def __post_init__(self) -> None:
+        """Refuse a formal that hides a parameter. Each transformation of a model comes here."""
+        parameters = set(self.parameters)
+        for update in self.updates:
+            if not parameters.isdisjoint(update.formals):
+                raise ValueError(f"{self.name}: a formal of {update.symbol} is also a parameter")
 
     @property
     def changed(self) -> frozenset[Symbol]:
@@ -447,10 +460,13 @@ class Possibility(Placed, frozen=True):
     nodes of those may crash and do nothing else. It takes part in no proof.
     """
 
+    beside: ClassVar[tuple[str, ...]] = (*Placed.beside, "compared")
+
     name: str
     formula: Term
     without: tuple[str, ...] = ()
     span: Span | None = None
+    compared: Compared = ()
 
 
 class ProofStep(Placed, frozen=True):
@@ -483,6 +499,8 @@ class Eventuality(Placed, frozen=True):
     node asks it infinitely often with the same arguments, gets each answer infinitely often.
     """
 
+    beside: ClassVar[tuple[str, ...]] = (*Placed.beside, "compared")
+
     name: str
     variables: tuple[Var, ...]
     before: Term
@@ -494,6 +512,7 @@ class Eventuality(Placed, frozen=True):
     always: bool = False
     fair: tuple[str, ...] = ()
     proof: tuple[ProofStep, ...] = ()
+    compared: Compared = ()
 
     @property
     def uses(self) -> tuple[str, ...]:

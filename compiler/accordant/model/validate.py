@@ -377,8 +377,6 @@ class _Validator:
                 yield f"{place}: its formals have other sorts than its arguments"
             if len(set(update.formals)) < len(update.formals):
                 yield f"{place}: a formal is repeated"
-            if scope & set(update.formals):
-                yield f"{place}: a formal is also a parameter"
             yield from self._term(update.value, place)
             if update.value.sort != update.symbol.result:
                 yield f"{place}: its value is of sort {update.value.sort}"

@@ -14,14 +14,11 @@ from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.successors import apply, enabled, extend, initial_structure, machine
 from accordant.finite.structure import Structure, Value
 from accordant.finite.unbounded import Unbounded, fails
+from accordant.heuristics import ReplayError as ReplayError
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.system import Action, Model
 from accordant.model.term import Apply, Term, Var, conjunction, conjuncts, equal
 from accordant.verdict import Step, Trace
-
-
-class ReplayError(Exception):
-    """The evaluator disagrees with a search. That is a bug in Accordant, not in the spec."""
 
 
 def chosen(action: Action, arguments: Mapping[Var, Value]) -> dict[Var, Value]:

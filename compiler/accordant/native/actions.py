@@ -11,7 +11,7 @@ would store a value outside the instance's range ends in `left_range`, not in `s
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from msgspec.structs import replace
@@ -101,9 +101,9 @@ class Actions:
     def _steps(self, number: int, variant: _Variant, taken: str | None) -> str:
         """Return C that enumerates the steps of an action and writes the state after each."""
         writer, action = self._writer, variant.action
-        shared = _Shared(frozenset(action.parameters))
+        shared = _Shared(frozenset(action.parameters), writer.normalizer.fresh)
         updates = [
-            replace(update, value=shared.name(update.value))
+            shared.update(update)
             for update in sorted(action.updates, key=lambda u: u.symbol not in self._first)
             if update.symbol in writer.layout.cells
         ]
@@ -149,7 +149,7 @@ class Actions:
             each = "if(!outside){{{}}}" if layout.ranged else "{}"  # lists outside their range cost
             lines += [each.format(self._update(update, known)) for update in updates]
             if limited:
-                lines.append("if(outside)left_range(w,t);else ")
+                lines.append("if(outside)OUTSIDE;else ")
             lines.append(f"end_case(w,t,{number});" if zoned else f"END({number});")
             return "".join(lines)
 
@@ -366,15 +366,29 @@ class _Variant:
 
 
 class _Shared:
-    """Common subexpression elimination for quantified formulas over an action's parameters."""
+    """Common subexpression elimination for quantified formulas over an action's parameters.
 
-    def __init__(self, parameters: frozenset[Var]) -> None:
+    Such a formula is moved out of the binders around it. So each binder first gets a `fresh` name,
+    which no parameter can have.
+    """
+
+    def __init__(self, parameters: frozenset[Var], fresh: Callable[[Var], Var]) -> None:
         self._parameters = parameters
+        self._fresh = fresh
         self._names: dict[Term, Var] = {}
         self.formulas: dict[Var, Term] = {}
 
     def name(self, term: Term, known: bool = False) -> Term:
         """Return the term with variables for such formulas. With `known`, add no new ones."""
+        return self._named(rename(term, self._fresh, {}), known)
+
+    def update(self, update: Update) -> Update:
+        """Return the update with variables for such formulas."""
+        formals = {formal: self._fresh(formal) for formal in update.formals}
+        value = self._named(rename(update.value, self._fresh, formals), known=False)
+        return Update(update.symbol, tuple(formals.values()), value)
+
+    def _named(self, term: Term, known: bool) -> Term:
         if isinstance(term, Quantified) and free_variables(term) <= self._parameters:
             key = rename(term, numbered("~"), {})
             if key not in self._names and not known:
@@ -382,7 +396,7 @@ class _Shared:
                 self._names[key] = variable
                 self.formulas[variable] = term
             return self._names.get(key, term)
-        return rebuild(term, lambda child: self.name(child, known))
+        return rebuild(term, lambda child: self._named(child, known))
 
 
 def _read(contents: tuple[Content, ...], needed: frozenset[Var] | set[Var]) -> tuple[Content, ...]:

@@ -18,6 +18,7 @@ from weakref import finalize
 from accordant.deadline import spend
 from accordant.native.build import cores, load
 from accordant.native.layout import WORD
+from accordant.native.sampling import Sampler
 
 if TYPE_CHECKING:
     from accordant.native.source import Program
@@ -114,13 +115,16 @@ class Engine:
     """One compiled instance. Use it in a `with` statement, which frees its memory."""
 
     def __init__(self, program: Program, limits: Limits | None = None) -> None:
-        """Compile the instance and begin a search. Raises `NoCompiler`."""
+        """Compile the instance and begin a search. Raises `NoCompiler` and `ReplayError`."""
         self.program = program
         self.limits = limits or Limits()
         self.work = 0.0
         """The work of all runs so far."""
         self._words = program.layout.words
         self._library = _typed(load(program.files, self.limits.unoptimized))
+        key = (program.files, self.limits.unoptimized)
+        if not any((program.files, plain) in self.limits.compiled for plain in (False, True)):
+            Sampler(program, self._library).walk([program.layout.pack(program.layout.start)])
         # Open as long as the engine is: `_finish` closes it.
         self._file = tempfile.TemporaryFile(prefix="accordant-states-")  # noqa: SIM115  outlives this call
         memory = self.limits.memory
@@ -138,7 +142,6 @@ class Engine:
         if not begun:
             self._finish()
             raise MemoryError
-        key = (program.files, self.limits.unoptimized)
         share = _AGAIN if key in self.limits.compiled else 1 / (1 + self.limits.unoptimized)
         self.limits.compiled.add(key)
         spend(share * program.compilation)

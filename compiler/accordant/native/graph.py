@@ -24,6 +24,7 @@ from accordant.deadline import OutOfTime, spend, time_left
 from accordant.native.build import NoCompiler, load
 from accordant.native.layout import WORD, Layout
 from accordant.native.renewal import Renewals
+from accordant.native.sampling import Sampler
 from accordant.native.source import NO_INLINING, Labels, write_graph
 
 Column: TypeAlias = Literal[
@@ -38,6 +39,9 @@ _EDGE, _WORD = 1e-7, 5e-9
 
 _UNOPTIMIZED_SECONDS = 0.4
 """How long the first program may expand states before it is replaced."""
+
+_SAMPLED, _WALKED = 24, 3
+"""From so many states, spread over the graph, so many steps are compared with the evaluator's."""
 
 
 class NativeGraph:
@@ -65,6 +69,8 @@ class NativeGraph:
         }
         self._use(load([NO_INLINING + text for text in program.files], unoptimized=True))
         spend(program.compilation)
+        self._sampler = Sampler(program, self._library, ~0 << labels.first)
+        self._sampled = 0
 
     def _use(self, library: ctypes.CDLL) -> None:
         """Begin an empty graph in a newly loaded library."""
@@ -146,6 +152,16 @@ class NativeGraph:
             self._optimize()
             _checked(self._library.expand(states, edges, begun + seconds - time.monotonic()))
         spend(self._edge * (self.count("by") - before))
+
+    def compare_sample(self) -> None:
+        """Compare steps of the new states with the evaluator's, if the graph has doubled.
+
+        Raises `ReplayError`.
+        """
+        if (count := self.count("ends")) > 2 * self._sampled:
+            numbers = range(count - 1, self._sampled - 1, -(1 + count // _SAMPLED))
+            self._sampler.walk((self.record("states", number)[0] for number in numbers), _WALKED)
+            self._sampled = count
 
     def count(self, column: Column) -> int:
         """Return the length of a list."""

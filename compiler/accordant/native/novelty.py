@@ -16,6 +16,7 @@ from accordant.model.system import Model
 from accordant.model.term import Symbol, symbols_of
 from accordant.native.build import load
 from accordant.native.layout import WORD
+from accordant.native.sampling import Sampler
 from accordant.native.source import Program, write_novelty
 from accordant.native.walk import Instance, delayed_calls, faults, task_bits
 from accordant.native.zones import Zones
@@ -105,6 +106,7 @@ class Archive:
         self.library = load(program.files)
         self.library.steps_taken.restype = self.library.ticks_taken.restype = ctypes.c_uint64
         spend(program.compilation)
+        Sampler(program, self.library).walk([layout.pack(layout.start)])
         self.searches = 0
         self.steps = 0
         self.depth = 0

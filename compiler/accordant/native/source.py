@@ -83,7 +83,7 @@ class Program:
     """An instance as C: where its states lie, the names of its claims by number, and the files.
 
     `tick`: the work of one step of the optimized search, or of one round of a loop in a guard.
-    `actions`: the number of each function's action.
+    `actions`: the number of each function's action. `priority`: see `Actions`.
     """
 
     layout: Layout
@@ -91,6 +91,7 @@ class Program:
     files: tuple[str, ...]
     tick: float = _TICK
     actions: tuple[int, ...] = ()
+    priority: HandlerPriority | None = None
 
     @property
     def compilation(self) -> float:
@@ -218,7 +219,8 @@ def _checking(
     tick = _LIST_TICK if layout.ranged else tick
     tick += _ZONE_WORD * layout.zones.words if layout.zones else 0.0
     texts = _files(layout, sizes, common, functions, judge, main, split)
-    return Program(layout, names, texts, tick, tuple(function.number for function in functions))
+    numbered = tuple(function.number for function in functions)
+    return Program(layout, names, texts, tick, numbered, priority or None)
 
 
 @dataclass(frozen=True)
@@ -285,7 +287,8 @@ def write_graph(layout: Layout, labels: Labels) -> Program:
     writer = Writer(layout)
     enabled = range(labels.first, labels.first + labels.events)
     first = {symbol for symbol, cells in layout.cells.items() if cells.start in enabled}
-    actions = Actions(writer, HandlerPriority(layout.model), {}, first)
+    priority = HandlerPriority(layout.model)
+    actions = Actions(writer, priority, {}, first)
     functions = _functions(layout.model, actions)
     sizes = {"CLAIMS": 0, "SYMMETRIC": 0, "ELEMENTS": 0, "FEW": layout.words}
     sizes |= {"LABELS": labels.first, "EVENTS": labels.events, "ROWS": labels.rows}
@@ -302,7 +305,8 @@ def write_graph(layout: Layout, labels: Labels) -> Program:
         + _text("graph.h")
     )
     common = _common(writer, actions.takers)
-    return Program(layout, (), _files(layout, sizes, common, functions, "", main, _balanced))
+    texts = _files(layout, sizes, common, functions, "", main, _balanced)
+    return Program(layout, (), texts, priority=priority)
 
 
 def _functions(model: Model, actions: Actions) -> list[Function]:
@@ -347,7 +351,7 @@ def _files(
         "const Numbered actions[FUNCTIONS]", (f"{{{f.name},{f.number}}}" for f in functions)
     )
     first, *others = split(f"{head}\n{common}", [*(f.text for f in functions), judge])
-    return first + calls + main, *others
+    return first + calls + _text("sampling.h") + main, *others
 
 
 def _inputs(model: Model, layout: Layout) -> int:

@@ -91,6 +91,7 @@ typedef struct Worker {
     Words dirty, held;                          /* written in `t`; not zero in `s` */
     u64 facts[ELEMENTS + 1];                    /* see symmetry.h */
     int mode, at_wall, lost;                    /* lost: the step has a reading that has no place */
+    int sampling;                               /* see sampling.h */
     struct Case *cases;                         /* see zones.h */
     u32 action, head, tail;
     u64 generated, found, all;                  /* all: with those that differ in names alone */
@@ -115,6 +116,7 @@ typedef struct { Action take; u32 number; } Numbered;
 extern SHARED u64 asked[ACTIONS + 1][CW];       /* the claims to look at after each action */
 SHARED void successor(Worker *w, u64 *t, u32 action);
 SHARED void left_range(Worker *w, u64 *t);      /* in its place, if the step has no next state */
+SHARED void sampled_step(Worker *w, u64 *t, u32 action);
 SHARED void note_limit(u64 why);                /* some steps are left out */
 enum { BY_RANGE = 1, BY_OFFSETS = 2, BY_INSTANTS = 4 };
 SHARED void look_at_clock(Worker *w);           /* may leave the present state by `late` */
@@ -127,12 +129,17 @@ static inline double seconds(void) {
     return now.tv_sec + now.tv_nsec * 1e-9;
 }
 
+INLINE void may_stop(Worker *w) {
+    if (w->sampling) longjmp(w->late, 1);
+    look_at_clock(w);
+}
+
 /* Count a step, or a round of a long loop in a guard. */
 INLINE void tick(Worker *w) {
     w->ticks += 1 + w->rounds / ROUNDS_PER_TICK, w->rounds %= ROUNDS_PER_TICK;
     if (w->ticks < w->look) return;
     w->look = w->ticks + 1024;
-    look_at_clock(w);
+    may_stop(w);
 }
 
 /* Count the rounds of a loop that cannot be left, as in an update or a claim. */
@@ -209,8 +216,9 @@ INLINE void undo(Worker *w, u64 *t) {
 #endif
 #ifdef TEMPLATES                                /* actions are compiled apart; see templates.py */
 #define END(number) w->successor(w, t, number)
-#define left_range(w, t) undo(w, t)
+#define OUTSIDE undo(w, t)
 #define tick(w) ((void)0)
 #else
-#define END(number) successor(w, t, number)
+#define END(number) (w->sampling ? sampled_step(w, t, number) : successor(w, t, number))
+#define OUTSIDE (w->sampling ? undo(w, t) : left_range(w, t))
 #endif

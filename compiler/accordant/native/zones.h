@@ -54,7 +54,7 @@ INLINE void begin_case(Case *c) { c->depth = c->loaded = c->changed = c->passes 
 static int next_case(Worker *w, Case *c) {
     if (!c->outer && ++w->cases_tried % 1024 == 0) {    /* one state can have millions */
         w->cases = 0;
-        look_at_clock(w);
+        may_stop(w);
         w->cases = c;
     }
     while (c->depth && c->path >> (c->depth - 1) & 1) c->depth--;
@@ -188,7 +188,7 @@ INLINE int has_variable(u64 flags, int m, int v) { return v < NEXT || (v > NEXT 
 static void end_case(Worker *w, u64 *t, u32 action) {
     Case *c = w->cases;
     if (c->empty) return undo(w, t);
-    if (w->lost) return left_range(w, t);
+    if (w->lost) return OUTSIDE;
     int differs = c->changed != 1;
     if (SMALL) differs |= memcmp(t, c->s, W * 8) != 0;
     else EACH_WORD(i, &w->dirty) differs |= t[i] != c->s[i];
@@ -204,5 +204,5 @@ static void end_case(Worker *w, u64 *t, u32 action) {
                     if (stored != t[CELL(m, i, j)]) write_bits(w, t, CELL(m, i, j) * 64, ~0ull, stored);
                 }
     }
-    successor(w, t, action), w->lost = 0;
+    END(action), w->lost = 0;
 }

@@ -130,10 +130,14 @@ def instantiate(term: Term, free: Mapping[Var, Term]) -> Term:
         free = {v: value for v, value in free.items() if v not in term.variables}
         risky = [v for v, value in free.items() if free_among(term.variables, value)]
         if risky and free_among(risky, term.body):
-            parts = (part for whole in (term, *free.values()) for part in subterms(whole))
-            taken = {part.name for part in parts if type(part) is Var}
-            return rename(term, numbered("renamed", taken), free)
+            return _renamed_apart(term, free.values(), free)
     return rebuild(term, lambda child: instantiate(child, free))
+
+
+def _renamed_apart(term: Term, others: Iterable[Term], free: Mapping[Var, Term] = {}) -> Term:
+    """Do `rename` with names that occur neither in the term nor in the `others`."""
+    parts = (part for whole in (term, *others) for part in subterms(whole))
+    return rename(term, numbered("renamed", {one.name for one in parts if type(one) is Var}), free)
 
 
 def members(model: Model) -> dict[Sort, tuple[Element, ...]]:
@@ -209,11 +213,15 @@ def _first_formula(term: Term) -> Term | None:
 
 
 def replace(term: Term, mapping: Mapping[Term, Term]) -> Term:
-    """Replace whole subterms. No variable free in a key or value may be bound in `term`."""
+    """Replace whole subterms. A variable that `term` binds is not one of a key or a value."""
     if term in mapping:
         return mapping[term]
     if type(term) is Var:
         return term
+    if type(term) is Quantified or type(term) is Sum or type(term) is Join:
+        mapping = {old: new for old, new in mapping.items() if not free_among(term.variables, old)}
+        if any(free_among(term.variables, new) for new in mapping.values()):
+            term = _renamed_apart(term, (*mapping, *mapping.values()))
     return rebuild(term, lambda child: replace(child, mapping))
 
 

@@ -228,6 +228,7 @@ class CompiledGraph(StateGraph):
             edges = min(most, native.count("by") + (1 << 22) // words)
             native.expand(min(limit, most), edges, deadline.seconds_left)
             deadline.check()
+        native.compare_sample()
         ends, marked = native.numbers("ends"), native.numbers("marked")
         ends.insert(0, 0)
         mark = cache(lambda number: Mark(*native.record("marks", number)))

@@ -34,7 +34,7 @@ from accordant.finite.domains.links import observed, unblocked
 from accordant.finite.fast.normal_form import assume
 from accordant.finite.steps.priority import event_inputs, same_event
 from accordant.finite.unbounded import needed_sorts
-from accordant.model.formulas.forms import numbered, rename, transform
+from accordant.model.formulas.forms import instantiate, numbered, rename, transform
 from accordant.model.formulas.pending import same_row
 from accordant.model.formulas.substitute import exists_conjunction
 from accordant.model.layout import History, SignatureLayout
@@ -317,7 +317,13 @@ class Phases:
         """Return the update that remembers a premise whose goal has not followed yet."""
         changes = any(symbol.mutable for symbol in symbols_of(self._claim.before))
         value = conjunction((self._due, self._open)) if changes else FALSE
-        return Update(self._waiting, self._claim.variables, value)
+        return self._waiting_if(value)
+
+    def _waiting_if(self, value: Term) -> Update:
+        """Return the update for a formula over the claim's variables, under reserved names."""
+        row = formals(self._waiting.arguments)
+        named = dict(zip(self._claim.variables, row, strict=True))
+        return Update(self._waiting, row, instantiate(value, named))
 
     def _earlier(self, action: Action) -> Action:
         successors = set(self._model.counters.values())
@@ -445,7 +451,7 @@ class Phases:
                     *map(self._dropping, action.updates),
                     *self._counting(action),
                     Update(IS_NEW.symbol, (), FALSE),
-                    Update(self._waiting, claim.variables, FALSE),
+                    self._waiting_if(FALSE),
                 ),
             )
 

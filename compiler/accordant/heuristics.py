@@ -1,0 +1,75 @@
+"""What happens if a search for a bug or for lemmas has a bug itself.
+
+Such a search only gives hints, which are checked. So if it fails, the other searches and the proof
+still lead to right verdicts, and the user gets these with a note. But if the evaluator disagrees
+with a search, one of them is wrong about the spec's meaning, and no verdict can be given.
+"""
+
+from __future__ import annotations
+
+import os
+import tempfile
+import traceback
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
+
+from accordant_common.errors import AccordantError
+
+_notes: ContextVar[dict[str, str] | None] = ContextVar("notes on failed searches", default=None)
+
+
+class ReplayError(Exception):
+    """The evaluator disagrees with a search. That is a bug in Accordant, not in the spec."""
+
+
+def is_strict() -> bool:
+    """Whether a failure ends the run, so that a developer sees it."""
+    return bool(os.environ.get("ACCORDANT_DEBUG"))
+
+
+@contextmanager
+def failed_searches() -> Iterator[dict[str, str]]:
+    """Yield a note for each `heuristic` that fails in the body, by its name."""
+    notes: dict[str, str] = {}
+    token = _notes.set(notes)
+    try:
+        yield notes
+    finally:
+        _notes.reset(token)
+
+
+@contextmanager
+def heuristic(name: str) -> Iterator[None]:
+    """Leave the body if it fails unexpectedly, provided that somebody reports `failed_searches`."""
+    try:
+        yield
+    except (ReplayError, AccordantError, OSError, MemoryError):
+        raise
+    except Exception as error:
+        if (notes := _notes.get()) is None or is_strict():
+            raise
+        if name not in notes:
+            notes[name] = (
+                f"{name} has failed ({type(error).__name__}: {error}), and the run went on without "
+                "it. This is a bug in Accordant; please report it with the spec and "
+                + _saved(error)
+            )
+
+
+def adopt(notes: Mapping[str, str]) -> None:
+    """Add the `failed_searches` of another process to those of this one."""
+    if (own := _notes.get()) is not None:
+        own.update(notes)
+
+
+def _saved(error: Exception) -> str:
+    """Return where the traceback is."""
+    try:
+        with tempfile.NamedTemporaryFile(
+            "w", encoding="utf-8", prefix="accordant-traceback-", suffix=".txt", delete=False
+        ) as file:
+            traceback.print_exception(error, file=file)
+    except OSError:
+        return "the traceback that ACCORDANT_DEBUG=1 prints"
+    return f"the traceback in {file.name}"
