@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from accordant import heuristics
 from accordant_common.frames import reserve_stack
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
@@ -27,6 +28,8 @@ os.environ.pop("GITHUB_ACTIONS", None)  # commands say more in a job of GitHub's
 os.environ.pop("COLUMNS", None)
 os.unsetenv("COLUMNS")
 
+
+heuristics.is_strict = lambda: True  # a search that fails must fail its test, not leave a note
 
 gc.set_threshold(200_000)  # as in a command
 reserve_stack(pytest.Function.runtest)

@@ -20,7 +20,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from copy import copy
 from traceback import walk_stack
@@ -37,6 +37,7 @@ GRACE: Final = 2.0
 STUCK: Final = 10.0
 """Seconds after that until the last resort."""
 
+_OPTIONAL: Final = 0.25
 _RETRY: Final = 0.01
 _ROUNDING: Final = 2.0**22
 _OWN: Final = frozenset((*PACKAGES, ""))  # compiled formulas have no name
@@ -223,6 +224,14 @@ def budget(seconds: float | None) -> Iterator[Deadline]:
         yield deadline
     finally:
         _limit.reset(token)
+
+
+def optional_time() -> AbstractContextManager[Deadline]:
+    """Return the `budget` of a search without which there is a verdict too, at most with a warning.
+
+    It leaves most of the time to the checks that follow.
+    """
+    return budget(max(0.0, time_left() - GRACE) * _OPTIONAL)
 
 
 class Account:

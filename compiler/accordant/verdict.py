@@ -97,6 +97,8 @@ class Cause(StrEnum):
     """The claim could not have failed in any instance that was checked completely."""
     HANDLER_NOT_RUN = "handler_not_run"
     """A handler has not run in any instance that decides the claim."""
+    MAY_RAISE = "may_raise"
+    """An assertion is not proved in code that the claim depends on."""
     NOT_PROBED = "not_probed"
     """The search from deep states could not run."""
     UNCONFIRMED = "unconfirmed_counterexample"
@@ -301,7 +303,8 @@ class Finding(Struct, frozen=True):
     `error`: the spec is vacuous (inconsistent axioms, no initial state, an action that
     provably never happens), or its delays contradict what it assumes. `note`: an action that was
     not seen within the bound, an invariant that follows from the others, a spec without properties,
-    a property of which fewer executions of different kinds were found than were asked for.
+    a property of which fewer executions of different kinds were found than were asked for,
+    a search that has failed.
     """
 
     severity: Literal["error", "note"]
@@ -317,6 +320,7 @@ class Finding(Struct, frozen=True):
         "contradicted",
         "one_way",
         "assumed_assertion",
+        "failed_search",
     ]
     name: str
     message: str
@@ -717,6 +721,15 @@ class Report(Struct, frozen=True):
         """The finding that the spec has no execution at all, if there is one."""
         kinds = ("inconsistent", "no_initial_state")
         return next((f for f in self.findings if f.severity == "error" and f.kind in kinds), None)
+
+    @property
+    def held_claims(self) -> tuple[str, ...]:
+        """The claims that pass, although they are only model checked."""
+        return (
+            *(r.claim.name for r in self.linearizabilities if r.status == "holds"),
+            *(r.possibility.name for r in self.possibilities if r.status == "holds"),
+            *(r.eventuality.name for r in self.eventualities if r.status == "holds"),
+        )
 
     @property
     def open_claims(self) -> tuple[str, ...]:

@@ -9,6 +9,8 @@ from pathlib import Path
 
 import accordant
 import pytest
+from accordant.modelcheck.instances import thresholds
+from accordant.modelcheck.linearizability import check as linearizability
 
 from tests.command.running import ROOT, run
 
@@ -30,6 +32,14 @@ def claim_of(text: str, *options: str) -> tuple[int, dict]:
     (report,) = json.loads(told.out)
     (claim,) = report["eventualities"] + report["possibilities"]
     return told.code, claim
+
+
+@pytest.fixture
+def within_thresholds(monkeypatch, tmp_path):
+    """Keep the deep search from the instances in which it would refute a claim."""
+    monkeypatch.setenv("ACCORDANT_CACHE", str(tmp_path / "own cache"))
+    monkeypatch.setattr(thresholds, "beyond_thresholds", lambda *_: {})
+    monkeypatch.setattr(linearizability, "_DEEP_WORK", 0.0)
 
 
 PARAMETER = spec("parameter_least_only")
@@ -151,6 +161,7 @@ REFUTED = {
         "role", "const limit: int\nassume enough: limit >= 5\nrole"
     )
     + FINISHES,
+    "a threshold on the number of nodes": ONLY_WITH_FOUR,
     "two counters at different rates": GROWS,
     "a livelock on fifo links": LIVELOCK,
     "a livelock that requests drive": INTERRUPTED,
@@ -184,7 +195,7 @@ UNKNOWN = {
 
 @pytest.mark.ci
 @pytest.mark.parametrize("name", UNKNOWN)
-def test_what_could_not_fail_is_unknown_with_a_next_command(name):
+def test_what_could_not_fail_is_unknown_with_a_next_command(name, within_thresholds):
     text, reason = UNKNOWN[name]
     for _ in range(2):
         code, claim = claim_of(text, "--cache=cache")
@@ -196,7 +207,7 @@ def test_what_could_not_fail_is_unknown_with_a_next_command(name):
         assert run(*shlex.split(claim["next"])[1:]).code in (0, 1)
 
 
-def test_the_next_command_finds_the_bug():
+def test_the_next_command_finds_the_bug(within_thresholds):
     _, claim = claim_of(ONLY_WITH_FOUR)
     assert f"next: {claim['next']}\n" in run("verify", "spec.accord").out
     assert run(*shlex.split(claim["next"])[1:]).code == 1
@@ -257,7 +268,7 @@ def test_each_spec_takes_the_sizes_that_it_has():
     assert "with 4 Peer" in told.out
 
 
-def test_build_writes_a_proved_module_and_names_what_is_open():
+def test_build_writes_a_proved_module_and_names_what_is_open(within_thresholds):
     path = written(ONLY_WITH_FOUR + "safety few: forall n: Node: n.done implies total Node < 4\n")
     told = run("build", path)
     assert told.code == 3
@@ -324,7 +335,7 @@ def test_a_message_that_arrives_a_round_late_is_not_called_lost():
 
 
 @pytest.mark.ci
-def test_linearizability_with_a_single_node_is_no_pass():
+def test_linearizability_with_a_single_node_is_no_pass(within_thresholds):
     path = ROOT / "tests/features/linearizability/specs/abd_without_write_back.accord"
     result = accordant.verify(path, liveness_states=2000, infer=False)
     assert result.status == "unknown"
@@ -432,6 +443,6 @@ def test_instances_reach_the_thresholds_of_the_spec(name, claim):
 
 
 @pytest.mark.ci
-def test_linearizability_needs_an_answer_to_each_request():
+def test_linearizability_needs_an_answer_to_each_request(within_thresholds):
     told = run("verify", str(SPECS / "reads_need_four.accord"))
     assert (told.code, "no `R` is answered" in " ".join(told.out.split())) == (3, True)

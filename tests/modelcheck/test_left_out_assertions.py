@@ -61,12 +61,12 @@ def test_an_assertion_that_needs_no_invariant_is_not_mentioned(tmp_path):
     assert (result.exit_code, result.data["properties"], notes(result)) == (0, [], [])
 
 
-@pytest.mark.slow
-def test_an_assertion_that_needs_an_invariant_gets_a_note(tmp_path):
+@pytest.mark.ci
+@pytest.mark.parametrize("invariant", ["", "invariant heard: Bell.rung implies Bell.pressed\n"])
+def test_an_assertion_that_needs_an_invariant_counts_only_with_it(tmp_path, invariant):
     spec = tmp_path / "bell.accord"
     text = BELL.format("pressed").replace("ring when pressed:", "ring when pressed or rung:")
-    spec.write_text(text, "utf-8")
+    spec.write_text(text + invariant, "utf-8")
     result = accordant.verify(spec, only=["rings"], cache=False, jobs=1)
-    (note,) = notes(result)
-    assert result.exit_code == 0
-    assert note["message"] in result.text
+    assert (result.exit_code, len(notes(result))) == ((0, 0) if invariant else (3, 1))
+    assert all(note["message"] in result.text for note in notes(result))

@@ -46,7 +46,8 @@ def branch_warning(unrun: Iterable[Branch], every: Collection[Branch]) -> str:
         span = branch.span
         callers = {other.caller for other in every if other.span == span}
         where = f", in {branch.caller}" if branch.caller and len(callers) > 1 else ""
-        subject = f"`{span.text}` (line {span.line}{where})"
+        part = f"comparison {branch.part} of " if branch.part else ""
+        subject = f"{part}`{span.text}` (line {span.line}{where})"
         never = _NEVER_IN_LOOPS if _is_of_loop(span) else _NEVER
         words[subject] = "was never reached" if subject in words else never[branch.outcome]
     named = ", ".join(f"{subject} {never}" for subject, never in words.items())

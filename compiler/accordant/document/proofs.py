@@ -32,6 +32,7 @@ Cause: TypeAlias = Literal[
     "merged_copies",
     "untested",
     "handler_not_run",
+    "may_raise",
     "not_probed",
     "unconfirmed_counterexample",
     "unsupported",
@@ -274,6 +275,12 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     cautions: list[str] = []
     cause: Cause | None = None
     outline: str | None = None
+
+    @property
+    def largest(self) -> str | None:
+        """The sizes of the complete instance with most states, of those that decide the claim."""
+        deciding = [one for one in self.instances if one.decides] or self.instances
+        return max(deciding, key=lambda one: one.states).sizes if deciding else None
 
     @property
     def within(self) -> str:

@@ -185,11 +185,7 @@ def lower(protocol: checked.Protocol) -> Model:
             (q.name, q.setting.default) for q in protocol.questions if q.setting
         ),
         possibilities=tuple(
-            system.Possibility(
-                p.name, _closed(storage, p.body), tuple(r.name for r in p.without), p.span
-            )
-            for p in protocol.properties
-            if p.kind == "possible"
+            _possibility(storage, p) for p in protocol.properties if p.kind == "possible"
         ),
         eventualities=tuple(
             _eventuality(storage, p)
@@ -237,6 +233,14 @@ def _closed(storage: Storage, body: checked.Expression) -> Term:
     return Scope(storage, Names()).formula(body)
 
 
+def _possibility(storage: Storage, property_: checked.Property) -> system.Possibility:
+    scope = Scope(storage, Names())
+    formula = scope.formula(property_.body)
+    without = tuple(role.name for role in property_.without)
+    compared = tuple(scope.compared.items())
+    return system.Possibility(property_.name, formula, without, property_.span, compared)
+
+
 def _eventuality(storage: Storage, property_: checked.Property) -> system.Eventuality:
     """Lower `forall x: T: a leads to b`, which is checked as an `implies` under its quantifiers."""
     scope, body = Scope(storage, Names()), property_.body
@@ -263,6 +267,7 @@ def _eventuality(storage: Storage, property_: checked.Property) -> system.Eventu
         property_.always,
         property_.fair,
         tuple(_proof_step(scope, step, bound) for step in property_.proof),
+        tuple(scope.compared.items()),
     )
 
 
@@ -370,6 +375,7 @@ def _lowered(
         branches=tuple(scope.effects.branches),
         questions=tuple(scope.questions.lowered()),
         has_assume=scope.has_assume,
+        compared=tuple(scope.compared.items()),
     )
     if handler.when == "restart":
         disarmed = tuple(_disarmed(timer, node) for timer in timers.all)

@@ -12,13 +12,14 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Self, TypeVar
 
 from accordant_common.processes import Aside, pipe_for_answers
 
 from accordant.deadline import Deadline, enter_phase, unless
+from accordant.heuristics import adopt, failed_searches, heuristic
 from accordant.model.system import Model
 from accordant.modelcheck.instances.needs import Needs
 from accordant.modelcheck.trace_transfer import Execution, by_name, taken_again
@@ -39,6 +40,8 @@ work, which finds most bugs, and after that a smaller one."""
 
 _OTHER_SEED = 50_000
 """The distance to a seed that no other search of the same run has."""
+
+_NAME = "the search for a counterexample"
 
 _Result = TypeVar("_Result")
 
@@ -73,6 +76,7 @@ class Beside:
         self._question, self._stack = question, ExitStack()
         self._found = threading.Event()
         self._answers: dict[str, Execution | Reachable | NotReached] = {}
+        self._failures: dict[str, str] = {}
         self._turns = self._stack.enter_context(closing(coroutine(self._search)))
         self._process: Aside | None = None
         self._ended = not question.names
@@ -87,18 +91,23 @@ class Beside:
 
     def __exit__(self, *error: object) -> None:
         self._stack.close()
+        adopt(self._failures)
 
     def _search(self) -> None:
         try:
             enter_phase(0, 1, "searching for a counterexample")
-            with using_cores(1):
+            with using_cores(1), heuristic(_NAME):
                 for answer in answers(self._question, self._found.set, self._begun):
                     self._keep(answer)
         finally:
             self._ended = True
 
-    def _keep(self, answer: tuple[str, Execution | Reachable | NotReached]) -> None:
+    def _keep(self, answer: tuple[str, Execution | Reachable | NotReached | str]) -> None:
+        """Take an answer about a claim, or the note on a search that has failed."""
         name, found = answer
+        if isinstance(found, str):
+            self._failures[name] = found
+            return
         self._answers[name] = found
         if not isinstance(found, NotReached):
             self._found.set()
@@ -205,12 +214,17 @@ def _first_pass(question: Question) -> Iterator[tuple[str, Reachable | NotReache
 def main() -> None:
     """Answer one question."""
     target = pipe_for_answers()
-    try:
+
+    def send(*answers: tuple[str, Execution | NotReached | str]) -> None:
+        for answer in answers:
+            pickle.dump(answer, target)
+        target.flush()
+
+    with suppress(EOFError, BrokenPipeError):
         question: Question = pickle.load(sys.stdin.buffer)
-        with using_cores(question.jobs - 1):
-            for name, found in answers(question):
-                answer = found if isinstance(found, NotReached) else by_name(found)
-                pickle.dump((name, answer), target)
-                target.flush()
-    except (EOFError, BrokenPipeError):
-        return
+        with using_cores(question.jobs - 1), failed_searches() as notes:
+            with heuristic(_NAME):
+                for name, found in answers(question):
+                    answer = found if isinstance(found, NotReached) else by_name(found)
+                    send(*notes.items(), (name, answer))
+            send(*notes.items())

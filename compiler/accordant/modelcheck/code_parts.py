@@ -1,13 +1,14 @@
 """The parts of a spec's code that a check should have run: its handlers, and their branches.
 
 A *branch* is an outcome of an `if`, or the case that a limit in a guard, like `size(s) < 5`, keeps
-its handler from running. A *sensor* for a part is an action that changes nothing, and is enabled
-wherever generated code would run that part. Graphs, searches and proofs all ask about sensors.
+its handler from running. So is each outcome of any other comparison of integers, in the code or in
+the claim. A *sensor* for a part is an action that changes nothing, and is enabled wherever
+generated code would run that part. Graphs, searches and proofs all ask about sensors.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence, Set
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -15,8 +16,19 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Span
 from accordant.finite.domains.clock_taint import timed_parameters, timed_symbols
+from accordant.finite.domains.collections import computed_sorts
 from accordant.finite.steps.priority import event_fields, refused
-from accordant.model.system import Action, Assertion, Forged, Model, Received
+from accordant.model.formulas.forms import numbered, rename
+from accordant.model.system import (
+    Action,
+    Assertion,
+    Eventuality,
+    Forged,
+    Model,
+    Possibility,
+    Received,
+    Started,
+)
 from accordant.model.term import (
     FALSE,
     INT,
@@ -33,11 +45,13 @@ from accordant.model.term import (
     conjuncts,
     disjunction,
     exists,
+    forall,
     free_variables,
     negation,
     subterms,
     symbols_of,
 )
+from accordant.modelcheck.comparisons import Finder, Occurrence
 from accordant.modelcheck.handlers import handler_name
 from accordant.modelcheck.influence import Influence, variables_in
 
@@ -50,17 +64,33 @@ class Outcome(Enum):
     REFUSES = auto()
 
 
+class _Test(NamedTuple):
+    """A comparison in a `handler` has an outcome if `formula` holds for some `rounds`.
+
+    `within`: the conjunct of the guard that has the comparison, if one does. The `handler` of a
+    claim's comparison is None.
+    """
+
+    handler: str | None
+    formula: Term
+    rounds: tuple[Var, ...]
+    within: Term | None = None
+
+
 class Branch(NamedTuple):
     """An outcome of the condition at `span`, in any action of the `role` that has that code.
 
     A procedure's branch counts for each `caller` by itself. The steps of tasks have no such name,
-    since they are full of copies of one `if`.
+    since they are full of copies of one `if`. Derived models lose track of comparisons, so the
+    branch of one has its `tests` with it. For `part`, see `Occurrence`.
     """
 
     span: Span
     outcome: Outcome
     role: str
     caller: str = ""
+    part: int = 0
+    tests: tuple[_Test, ...] = ()
 
 
 class _Way(NamedTuple):
@@ -72,14 +102,85 @@ class _Way(NamedTuple):
     rounds: tuple[Var, ...] = ()
 
 
-def branches(model: Model, influence: Influence) -> dict[str, Branch]:
+def branches(
+    model: Model, influence: Influence, claim: Eventuality | Possibility | None = None
+) -> dict[str, Branch]:
     """Return the branches that may affect a claim, under names that have no line numbers."""
-    names: dict[Branch, str] = {}
+    written: dict[Branch, None] = {}
+    compared: dict[Branch, dict[_Test, None]] = {}
     for action in (one for one in model.actions if one.name in influence.actions):
         for way in _ways(model, action):
             if variables_in(action.unfolded(way.test)) <= influence.symbols:
-                names.setdefault(way.branch, f"branch {len(names)}")
-    return {name: branch for branch, name in names.items()}
+                written[way.branch] = None
+        for branch, test in _compared_in(model, action, influence.symbols):
+            compared.setdefault(branch, {})[test] = None
+    for branch, test in () if claim is None else _compared_by(model, claim):
+        compared.setdefault(branch, {})[test] = None
+    places = {(one.span, one.role, one.caller) for one in written}
+    others = (
+        branch._replace(tests=tuple(tests))
+        for branch, tests in compared.items()
+        if branch.part or (branch.span, branch.role, branch.caller) not in places
+    )
+    return {f"branch {n}": branch for n, branch in enumerate((*written, *others))}
+
+
+def _compared_in(
+    model: Model, action: Action, mattering: Set[Symbol]
+) -> Iterator[tuple[Branch, _Test]]:
+    """Yield the outcomes of an action's comparisons, on which some `mattering` symbols depend."""
+    if action.skips or action.raises:
+        return
+    finder = Finder(action.compared, action.parameters)
+    updates = [one for one in (*action.updates, *action.arming) if one.symbol in mattering]
+    tested = [one for one in conjuncts(action.guard) if one not in conjuncts(action.assumption)]
+    values = action.unfolded(action.guard, *(update.value for update in updates))[
+        len(updates) + 1 :
+    ]
+    options = (content.formula for content in action.contents if content.value is None)
+    sources = (
+        *((part, finder.occurrences(part)) for part in tested),
+        *((None, finder.occurrences(one.condition, one.rounds)) for one in action.branches),
+        *((None, finder.occurrences(one.value, one.formals)) for one in updates),
+        *((None, finder.occurrences(term)) for term in (*values, *options)),
+    )
+    timed = timed_symbols(model)
+    readings = timed_parameters(action, timed)
+    seen: set[Term] = set()
+    for within, occurrences in sources:
+        for one in occurrences:
+            read = action.unfolded(one.formula)
+            is_timed = any(
+                symbols_of(term) & timed or free_variables(term) & readings for term in read
+            )
+            # The same comparison recurs in every update under it.
+            key = rename(forall(one.rounds, one.formula), numbered("~"), {})
+            if not is_timed and key not in seen and variables_in(read) <= mattering:
+                seen.add(key)
+                for outcome, test in _outcomes(model, one):
+                    branch = Branch(one.span, outcome, *_place(model, action), one.part)
+                    yield branch, _Test(handler_name(action), test, one.rounds, within)
+
+
+def _compared_by(model: Model, claim: Eventuality | Possibility) -> Iterator[tuple[Branch, _Test]]:
+    """Yield the outcomes of the comparisons in a claim."""
+    finder = Finder(claim.compared)
+    if isinstance(claim, Possibility):
+        found = [*finder.occurrences(claim.formula)]
+    else:
+        formulas = (claim.before, claim.after)
+        found = [one for term in formulas for one in finder.occurrences(term, claim.variables)]
+    for one in found:
+        if symbols_of(one.formula).isdisjoint(timed_symbols(model)):
+            for outcome, test in _outcomes(model, one):
+                yield Branch(one.span, outcome, "", part=one.part), _Test(None, test, one.rounds)
+
+
+def _outcomes(model: Model, occurrence: Occurrence) -> Iterator[tuple[Outcome, Term]]:
+    for outcome in (Outcome.TRUE, Outcome.FALSE):
+        test = occurrence.test(outcome is Outcome.TRUE, computed_sorts(model))
+        if test is not None:
+            yield outcome, test
 
 
 def sensors(
@@ -96,11 +197,18 @@ def sensors(
     wanted = {known[name]: name for name in names if name in known}
     timed = timed_symbols(model)
     symbols = set(model.symbols) - timed
+    if node := next((action.node for action in actions if action.node in action.parameters), None):
+        blank = Action("", node.sort.name, "", node, Started(), (), (), (node,), TRUE, (), ())
+        of_claim = ((n, t) for b, n in wanted.items() for t in b.tests if t.handler is None)
+        for index, (name, one) in enumerate(of_claim):
+            guard = exists(one.rounds, _weakened(one.formula, {*one.rounds}, symbols))
+            yield _sensor(replace(blank, guard=guard), f"claim sensor {index}", name)
     for number, action in enumerate(actions):
         if action.skips or action.raises:
             continue
         guards = [(handler_name(action), action.guard)]
-        for way in (way for way in _ways(model, action) if way.branch in wanted):
+        ways = (*_ways(model, action), *_ways_of_tests(action, wanted))
+        for way in (way for way in ways if way.branch in wanted):
             given = {*action.parameters, *way.rounds} - timed_parameters(action, timed)
             test = _weakened(way.test, given, symbols)
             guard = conjunction((way.guard, exists(way.rounds, test)))
@@ -135,16 +243,14 @@ def _weakened(test: Term, variables: Set[Var], symbols: Set[Symbol], holds: bool
 def _ways(model: Model, action: Action) -> Iterator[_Way]:
     if action.skips or action.raises:
         return
-    has_calls = action.role in (*model.services, *(task.role for task in model.tasks))
-    place = action.role, "" if has_calls else handler_name(action)
+    place = _place(model, action)
     for one in action.branches:
         branch = Branch(one.span, Outcome.TRUE if one.outcome else Outcome.FALSE, *place)
         yield _Way(branch, action.guard, one.condition, one.rounds)
     parts = conjuncts(action.guard)
     choices = (choice for choice in action.choices if choice.name not in dict(model.settings))
     chosen = {variable for choice in choices for variable in choice.variables}
-    written = [part for part, _ in action.conditions]
-    for number, (part, span) in enumerate(action.conditions):
+    for part, span in action.conditions:
         terms = action.unfolded(part)
         if (
             part in parts
@@ -153,8 +259,27 @@ def _ways(model: Model, action: Action) -> Iterator[_Way]:
             and any(one.sort == INT for term in terms for one in subterms(term))
             and span != action.span  # that is the deadline of its timer
         ):
-            reached = conjunction(one for one in parts if one not in written[number:])
-            yield _Way(Branch(span, Outcome.REFUSES, *place), reached, negation(part))
+            branch = Branch(span, Outcome.REFUSES, *place)
+            yield _Way(branch, _guard_before(action, part), negation(part))
+
+
+def _ways_of_tests(action: Action, wanted: Iterable[Branch]) -> Iterator[_Way]:
+    for branch in wanted:
+        for test in (one for one in branch.tests if one.handler == handler_name(action)):
+            yield _Way(branch, _guard_before(action, test.within), test.formula, test.rounds)
+
+
+def _place(model: Model, action: Action) -> tuple[str, str]:
+    """Return the `role` and the `caller` of an action's branches."""
+    has_calls = action.role in (*model.services, *(task.role for task in model.tasks))
+    return action.role, "" if has_calls else handler_name(action)
+
+
+def _guard_before(action: Action, conjunct: Term | None) -> Term:
+    """Return when code gets to one of its conditions; for any other term, the whole guard."""
+    written = [part for part, _ in action.conditions]
+    later = written[written.index(conjunct) :] if conjunct in written else []
+    return conjunction(part for part in conjuncts(action.guard) if part not in later)
 
 
 def _sensor(action: Action, name: str, part: str) -> Action:

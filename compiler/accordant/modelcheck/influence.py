@@ -29,9 +29,13 @@ class Influence(NamedTuple):
     actions: frozenset[str]
 
 
-def influence_on(model: Model, claim: Eventuality | Possibility) -> Influence:
-    """Return what can affect a claim."""
+def influence_on(model: Model, claim: Eventuality | Possibility | None) -> Influence:
+    """Return what can affect a claim. Everything can affect linearizability, which is None."""
     actions = [with_arming(model, action) for action in model.actions]
+    if claim is None:
+        changed = frozenset[Symbol]().union(*(action.changed for action in actions))
+        every = changed.union(symbol for symbol in model.symbols if symbol.mutable)
+        return Influence(every, frozenset(action.name for action in actions))
     fair: tuple[str, ...] = ()
     if isinstance(claim, Possibility):
         symbols = variables_in([claim.formula])

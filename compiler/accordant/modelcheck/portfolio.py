@@ -13,9 +13,9 @@ evaluator, which must agree on each step and on the violation.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from functools import cached_property
 from typing import TYPE_CHECKING, TypeVar
@@ -24,6 +24,7 @@ from weakref import finalize
 from accordant.deadline import Deadline, allowance, spend
 from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.domains.integers import has_computed_values
+from accordant.heuristics import heuristic
 from accordant.model.system import Model, Ticked
 from accordant.modelcheck.armed import preferring_armed, with_armed_timers
 from accordant.modelcheck.evaluated import EvaluatedSearch
@@ -113,7 +114,8 @@ class SearchOptions:
     `shorter`: the work of each search for a shorter execution, if not the usual ones. `seed`: of
     the random walks and the deep search. `compiles`: whether the engines in C get turns.
     `endless`: whether novelty search continues when all small instances are finished.
-    `unsearched`: what a report says if no engine has had a turn.
+    `unsearched`: what a report says if no engine has had a turn. `sizes`: those that are fixed in
+    the deep search.
     """
 
     seconds: float = 20.0
@@ -123,6 +125,7 @@ class SearchOptions:
     compiles: bool = True
     endless: bool = False
     unsearched: str = "nothing was searched within the time limit"
+    sizes: Mapping[str, int] = field(default_factory=dict)
 
 
 class Search:
@@ -162,7 +165,7 @@ class Search:
             self._evaluated = begun
             self.sweep = Sweep(begun.simplified, planned)
             finalize(self, self.sweep.close)  # its suspended searches form a cycle with it
-            self.deep = DeepSearch(self.sweep.model, needs, self.options.seed)
+            self.deep = DeepSearch(self.sweep.model, needs, self.options.seed, self.options.sizes)
         self._evaluated.take_hints(hints)
         self.walks = self._evaluated.walks
         self._met: dict[str, Reachable | None] = {}
@@ -320,10 +323,18 @@ class Search:
         early = has_computed_values(self.model)
         own = _WITH_SERVICES / (1 - _WITH_SERVICES) if self.model.calls else _EVALUATED
         shares = (
-            Share(evaluated(), own, 0.0 if met else done / own),
-            Share(solver(), _SOLVER, 0.0 if early else scale * _SOLVER_START),
-            Share(sweep(), _SWEEP),
-            Share(novelty(), _NOVELTY),
+            Share(
+                _guarded("the search on the evaluator", evaluated()),
+                own,
+                0.0 if met else done / own,
+            ),
+            Share(
+                _guarded("bounded model checking", solver()),
+                _SOLVER,
+                0.0 if early else scale * _SOLVER_START,
+            ),
+            Share(_guarded("the search of small instances", sweep()), _SWEEP),
+            Share(_guarded("the deep search", novelty()), _NOVELTY),
         )
         with closing(interleave(shares)) as results:
             for result in results:
@@ -456,6 +467,12 @@ class Search:
             return {name for name in sorted(names) if sweep.violation(name, deadline.work_left)}
         finally:
             sweep.close()
+
+
+def _guarded(name: str, turns: Turns[Reachable]) -> Turns[Reachable]:
+    """Take the turns of an engine. If it fails, the others continue."""
+    with heuristic(name):
+        yield from turns
 
 
 def _is_tick(step: Step) -> bool:

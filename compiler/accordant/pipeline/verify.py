@@ -22,6 +22,7 @@ from accordant.describe.proofs.verify import verification
 from accordant.document.proofs import Verification
 from accordant.errors import UsageError
 from accordant.frontend import Compiled, compile_within, demanding
+from accordant.heuristics import failed_searches
 from accordant.interrupts import interruptible, on_interrupt
 from accordant.model.claims import names_of, outline_claims, selected
 from accordant.model.system import Model
@@ -44,6 +45,7 @@ from accordant.prove.observer import NOBODY, Observer
 from accordant.prove.options import VerifyOptions
 from accordant.stopwatch import Times, recording, timed
 from accordant.verdict import (
+    Finding,
     NotReached,
     Reachable,
     Report,
@@ -123,7 +125,10 @@ def _document(
         declared = not settings.previous  # `--from` omits the verdicts on the spec by itself
         unheard = Observer(call.advance, announce=call.warn)
         first = alone if declared else partial(report_on, one, observer=unheard, is_upgrade=True)
-        upgrade = check_upgrade(run, plan, first, run_stages)
+        with failed_searches() as failed:
+            upgrade = check_upgrade(run, plan, first, run_stages)
+        for note in failed.values():
+            call.warn(f"note: {note}")
         report, warnings = upgrade.new, upgrade.all_warnings
         document = upgrade_document(upgrade, declared)
         if settings.quick and upgrade.old and not upgrade.is_settled:
@@ -180,7 +185,7 @@ def report_on(
     )
     liveness = EarlyLiveness(observer)
     limit = TimeLimit(liveness.observer)
-    with interruptible(give_up=None):
+    with interruptible(give_up=None), failed_searches() as failed:
         with budget(settings.timeout) as deadline, reporting(limit.observer.progress) as advance:
             inner = dataclasses.replace(limit.observer, progress=advance)
             report = run_stages(one, options, inner, infer_seconds(settings))
@@ -192,7 +197,10 @@ def report_on(
             report = out_of_time(report, limit.phase)
         report = with_more(report, settings, options, partial(observer.progress, 0, 1))
         observer.progress(1, 1, "writing the report")
-        return report
+    for note in () if search else failed.values():  # `build` prints no report
+        observer.announce(f"note: {note}")
+    notes = (Finding("note", "failed_search", name, note, None) for name, note in failed.items())
+    return replace(report, findings=(*report.findings, *notes))
 
 
 def run_stages(
@@ -241,8 +249,8 @@ def _check_selection(settings: VerifySettings, compiled: list[Compiled]) -> None
 
 def _is_settled(report: Report) -> bool:
     """Whether more time would change nothing: all is proved, or refuted by an execution."""
-    if any(finding.kind == "unseen_action" for finding in report.findings):
-        return False  # with more time it may be shown to be unreachable
+    if any(finding.kind in ("unseen_action", "failed_search") for finding in report.findings):
+        return False  # another run may show that the action is unreachable, or finish the search
     if any(isinstance(result.with_loss, Unknown) for result in report.possibilities):
         return False
     return report.status == "proved" or (

@@ -7,12 +7,14 @@ incidental. Advice to declare it would then only add an assumption.
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from functools import lru_cache, partial
 from typing import Final
 
-from accordant.deadline import OutOfTime, limited, time_left, uncounted
+from accordant.deadline import OutOfTime, limited, optional_time, time_left, uncounted
 from accordant.diagnostics import Source, SpecError
 from accordant.frontend import compile_source
+from accordant.heuristics import heuristic
 from accordant.model.claims import assertions_of
 from accordant.model.system import Model
 from accordant.modelcheck.portfolio import Search, SearchOptions
@@ -35,12 +37,11 @@ def is_violated_under(declaration: str, model: Model, found: Reachable) -> bool 
     span = next((one.span for one in claims if one.name == found.name), None)
     if span is None or any(one.name == found.name for one in model.linearizabilities):
         return None
-    try:
-        with uncounted():
-            source = _declaring(span.source, declaration)
-            return limited(None, partial(_is_violated, source, model, found))
-    except (OutOfTime, SpecError):
-        return None
+    guarded = heuristic(f"the search under `network {declaration}`")
+    with uncounted(), optional_time(), guarded, suppress(OutOfTime, SpecError):
+        source = _declaring(span.source, declaration)
+        return limited(None, partial(_is_violated, source, model, found))
+    return None
 
 
 def _declaring(source: Source, declaration: str) -> Source:

@@ -31,6 +31,7 @@ from accordant.report.text.instances import MONOTONE, seen, skipped
 from accordant.report.text.outlines import outline_of
 from accordant.report.text.plurals import plural
 from accordant.verdict import (
+    Cause,
     Endless,
     EventualityResult,
     Explored,
@@ -423,6 +424,8 @@ def _linearizable(model: Model, path: str, result: LinearizabilityResult) -> doc
         f"searched in part ({plural(i.states, 'state')}): {i.sizes}" if i.states else skipped(i)
         for i in checked.skipped
     ]
+    if checked.deep is not None:
+        remarks.append(f"no counterexample in a deep search with {checked.deep.sizes[0]}")
     if result.status in ("holds", "unknown") and marks is not None:
         why = "their obligation is not proved"
         if result.misplaced is not None:
@@ -479,7 +482,8 @@ def _checked(
     reason = verdict.reason if isinstance(verdict, Unknown) else None
     if isinstance(verdict, Unknown) and (passed := verdict.held) is not None:
         bounds = f" with {passed.budget}" if passed.budget else ""
-        held = "it holds" if passed.cautions else "until then it held"
+        has_ended = passed.cautions or verdict.cause is Cause.MAY_RAISE
+        held = "it holds" if has_ended else "until then it held"
         reason = f"{reason}; {held} in these instances{bounds}"
     proof = None
     if isinstance(result, EventualityResult) and result.proof is not None:

@@ -12,6 +12,7 @@ from typing import assert_never
 
 from msgspec.structs import replace
 
+from accordant.diagnostics import Span
 from accordant.lower.claims.temporal_symbols import earlier, history_relation, recalled
 from accordant.lower.environment.clock_terms import compare_clocks, lower_deadline, lower_now
 from accordant.lower.environment.pending import lower_armed, lower_pending
@@ -49,7 +50,9 @@ from accordant.model.term import (
     TRUE,
     ZERO,
     Apply,
+    AtMost,
     Element,
+    Equal,
     Number,
     Sort,
     Term,
@@ -57,7 +60,9 @@ from accordant.model.term import (
     Var,
     arithmetic,
     at_most,
+    children,
     conjunction,
+    conjuncts,
     disjunction,
     equal,
     equivalence,
@@ -66,6 +71,7 @@ from accordant.model.term import (
     implication,
     ite,
     negation,
+    subterms,
     summation,
 )
 from accordant.typecheck.rules.finiteness import is_nested_set
@@ -96,6 +102,7 @@ class Scope(Context):
         self.before: Mapping[tuple[str, str], SymbolicValue] = {} if before is None else before
         self.records: list[Recorded] = []
         self.timings: list[Effect] = []  # what the step has done to timers so far
+        self.compared: dict[Term, Span] = {}  # see `system.Compared`
         self._positive = True  # the polarity; it only chooses between equivalent forms
 
     # --- terms ---------------------------------------------------------------------------
@@ -231,10 +238,17 @@ class Scope(Context):
             case checked.Compare():
                 compared = self._compare(expression)
                 if self.storage.compares_sets:
-                    return without_sizes(self.storage, compared, self.names)
-                return compared
+                    compared = without_sizes(self.storage, compared, self.names)
+                if not types.has_integer(expression.left.type):
+                    return compared
+                return self._noted(compared, expression.span, expression.left.type == types.INT)
             case checked.Member(element=element, set=container):
-                return self.contains(container, self.columns(element))
+                inside = self.contains(container, self.columns(element))
+                return (
+                    self._noted(inside, expression.span)
+                    if types.has_integer(element.type)
+                    else inside
+                )
             case checked.Includes():
                 return self._includes(expression)
             case checked.QuorumOf(quorum=quorum, base=base):
@@ -282,6 +296,20 @@ class Scope(Context):
 
     # --- parts ---------------------------------------------------------------------------
 
+    def _noted(self, test: Term, span: Span, of_integers: bool = False) -> Term:
+        """Return a test, and list what it compares: two integers, or a value's parts and numbers.
+
+        Other values are padded with 0, so only greater numbers are taken to be the user's.
+        """
+        if of_integers:
+            parts = [part for part in conjuncts(test) if not isinstance(part, Truth)]
+        else:
+            atoms = (part for part in subterms(test) if isinstance(part, AtMost | Equal))
+            parts = [atom for atom in atoms if any(map(_is_threshold, children(atom)))]
+        for part in parts:
+            self.compared.setdefault(part, span)
+        return test
+
     def _call(self, call: checked.Call) -> SymbolicValue:
         start = len(self.needs)
         self.evaluate(call.arguments)
@@ -326,6 +354,7 @@ class Scope(Context):
         scope = Scope(self.storage, self.names, self.node, dict(self.own), self.before)
         scope.records, scope.guarded = list(self.records), self.guarded
         scope.timings = list(self.timings)
+        scope.compared = self.compared
         scope.locals, scope.executes = dict(self.locals), self.executes
         return scope
 
@@ -543,3 +572,7 @@ class Scope(Context):
         sender = None if expression.sender is None else self.term(expression.sender)
         receiver = None if expression.receiver is None else self.term(expression.receiver)
         return recorded(layout, sender, receiver, fields, self.names, self.records, self._positive)
+
+
+def _is_threshold(term: Term) -> bool:
+    return isinstance(term, Number) and abs(term.value) > 1

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 
 from accordant.deadline import allowance, time_left
+from accordant.heuristics import heuristic
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Model
 from accordant.modelcheck.armed import with_armed_timers
@@ -54,9 +55,10 @@ class HandlerSizes:
         """Return the same after a search. Raises `ReplayError`."""
         new = self._handlers.keys() - {*ran, *self._searched, *self._found}
         self._searched |= new
-        for name, scope in self._search(sorted(self._handlers[one].name for one in new)):
-            action = next(one for one in self._handlers.values() if one.name == name)
-            self.note([handler_name(action)], scope)
+        with heuristic("the search for handlers that can run"):
+            for name, scope in self._search(sorted(self._handlers[one].name for one in new)):
+                action = next(one for one in self._handlers.values() if one.name == name)
+                self.note([handler_name(action)], scope)
         if time_left() <= 0 and not new <= self._found.keys():
             self.was_stopped = True
         return self.known(ran)

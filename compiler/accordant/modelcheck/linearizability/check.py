@@ -7,7 +7,8 @@ states, never seconds, so that a slow machine gives `unknown` and not a weaker `
 
 One node is trivially consistent with itself. So the claim holds only if operations are answered in
 complete instances with two different numbers of nodes, and with two values of each parameter, as
-far as the spec and the given sizes allow them.
+far as the spec and the given sizes allow them. Even so, all quorums may be the same there. So
+the deep search of larger instances has the last word.
 
 Needed by tests/features/linearizability/specs/tickets.accord.
 """
@@ -17,33 +18,38 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import Deadline, OutOfTime, allowance, limited, working_on
+from accordant.deadline import Deadline, OutOfTime, allowance, limited, time_left, working_on
 from accordant.finite.runs.histories import History
 from accordant.finite.steps.successors import initial_structure, machine
 from accordant.finite.structure import Structure
+from accordant.heuristics import heuristic
 from accordant.model.slicing import relevant
 from accordant.model.sorts import ListSort, RoleSort
 from accordant.model.system import GivenStep, Linearizability, Model, Property, Scenario
-from accordant.model.term import symbols_of
+from accordant.model.term import Symbol, symbols_of
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
+from accordant.modelcheck.code_parts import Branch, sensors
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit, Visit
 from accordant.modelcheck.explicit.exhaustive import begin, shortest_bound
 from accordant.modelcheck.instances.enumeration import operation_scopes
-from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.instances.scope import Scope, voters_of
+from accordant.modelcheck.instances.thresholds import beyond_thresholds
 from accordant.modelcheck.linearizability.slots import (
     MOST_OPERATIONS,
     OPERATIONS,
     begins_operation,
+    identifier_sorts,
     progress_of,
     with_losses,
     with_slots,
 )
-from accordant.modelcheck.portfolio import Search
+from accordant.modelcheck.portfolio import Search, SearchOptions
 from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import is_broken, replay
 from accordant.modelcheck.scenarios import check as scenarios
@@ -74,6 +80,9 @@ _EVALUATED = 250
 _COMPILATION = 20_000
 """Compiling an instance for a further initial state counts as so many states."""
 
+_DEEP_WORK = 6.0
+"""The work of the deep search, in addition to that of the instances."""
+
 
 def decide(
     model: Model,
@@ -83,23 +92,32 @@ def decide(
     cache: Cache | None = None,
     suspect: Reachable | None = None,
     sizes: Mapping[str, int] = {},
+    *,
+    seed: int | None = None,
+    branches: Mapping[str, Branch] = {},
 ) -> Possible | Reachable | Unknown:
-    """Return the verdict on a claim. `suspect` is an execution that violates its marks."""
+    """Return the verdict on a claim. `suspect` is an execution that violates its marks.
+
+    `seed`: that of the deep search, if one is wanted. A pass lists the `branches` that have run.
+    """
     if suspect is not None and (found := _confirmed(model, claim, suspect)) is not None:
         return found
-    key = key_of(_alone(model), claim, states, dict(sizes), compiler())
+    watched = tuple(sensors(model, model.actions, branches, branches))
+    key = key_of(_alone(model), claim, states, dict(sizes), compiler(), seed, watched)
     if cache is not None and (known := cache.get(key, Possible)) is not None:
         return known
-    survey = _Survey(_alone(model), claim, allowance(work), states, sizes)
+    survey = _Survey(_alone(model), claim, allowance(work), states, sizes, branches)
     try:
         verdict = limited(None, survey.verdict)
+        if seed is not None and not isinstance(verdict, Reachable):
+            verdict = limited(None, partial(survey.searched_deeply, verdict, seed))
     except OutOfTime:
         return Unknown(f"{LATE} with {survey.stage}{RAISE_LIMITS}", MORE_TIME, cause=Cause.TIME)
     except MemoryError:
         return Unknown(
             f"out of memory with {survey.stage}; lower --liveness-states", cause=Cause.MEMORY
         )
-    if cache is not None and isinstance(verdict, Possible):
+    if cache is not None and isinstance(verdict, Possible) and not verdict.unprobed:
         cache.put(key, verdict)
     return _of(model, verdict) if isinstance(verdict, Reachable) else verdict
 
@@ -200,8 +218,10 @@ class _Survey:
         deadline: Deadline,
         states: int,
         sizes: Mapping[str, int],
+        branches: Mapping[str, Branch],
     ) -> None:
         self._sizes = sizes
+        self._unseen = dict(branches)  # those that have not run in an instance that decides
         self._model, self._claim, self._deadline, self._states = model, claim, deadline, states
         self._answered: set[str] = set()  # the requests, in the present instance
         self._ran: set[str] = set()  # the handlers, likewise
@@ -238,6 +258,7 @@ class _Survey:
                 unanswered -= self._answered
                 if decides:
                     ran |= self._ran
+                    self._unseen = {n: one for n, one in self._unseen.items() if n not in ran}
                 lists = " or longer list" if derived.sorts_of(ListSort) else ""
                 lacks = (f"integer{lists}",) if outcome.limited else ()
                 explored.append(Explored(self.stage, outcome.states, lacks, decides))
@@ -261,6 +282,32 @@ class _Survey:
         return Unknown(
             reason or "no operation is answered in a completely checked instance", more, cause=cause
         )
+
+    def searched_deeply(
+        self, verdict: Possible | Unknown, seed: int
+    ) -> Possible | Reachable | Unknown:
+        """Return a counterexample in a larger instance, or else the verdict. Raises `OutOfTime`."""
+        self.stage = "the deep search"
+        working_on(self.stage)
+        needs = beyond_thresholds(self._model)
+        # An operation mostly adds one value to a set.
+        values = (n for name, n in needs.items() if name not in voters_of(self._model))
+        count = min(max(OPERATIONS, *values, 0), MOST_OPERATIONS)
+        needs |= {sort.name: count for sort in identifier_sorts(self._model, self._claim)}
+        derived = with_slots(self._model, self._claim, count)
+        growing = {n: size for n, size in needs.items() if n not in self._sizes}
+        search = Search(derived, SearchOptions(seed=seed, sizes=self._sizes), [growing])
+        obstacle = "that search has failed"
+        with heuristic("the deep search"):
+            for found in search.deep_violations([self._claim.name], _DEEP_WORK):
+                return confirmed(derived, found)
+            has_begun = search.deep.bound is not None and search.deep.bound.steps > 0
+            obstacle = "" if has_begun else "no larger instance could be searched"
+        if isinstance(verdict, Unknown):
+            return verdict
+        if time_left() <= 0:
+            raise OutOfTime
+        return replace(verdict, probed=None if obstacle else search.deep.bound, unprobed=obstacle)
 
     def _instance(
         self, model: Model, scope: Scope, count: int, large: bool, last: bool
@@ -292,6 +339,13 @@ class _Survey:
         """Visit the states from each initial one; with a `width`, only some of each level."""
         progress = progress_of(self._model, self._claim, count)
         model = replace(model, properties=(*model.properties, *progress.values()))
+        if self._unseen and not width:
+            kept = _kept(model)
+            stored = tuple(one for one in model.symbols if one in kept or not one.mutable)
+            added = sensors(
+                replace(model, symbols=stored), model.actions, self._unseen, self._unseen
+            )
+            model = replace(model, actions=(*model.actions, *added))
         most = left = self._states * (_PARTIAL if width else 1)
         states, cut = 0, False
         for start in starts:
@@ -303,7 +357,9 @@ class _Survey:
             try:
                 stop, found = self._run(visit, progress, counts=not width)
                 seen = visit.progress
-                self._ran |= visit.handlers_run()
+                for name in visit.handlers_run():  # that of a sensor ends in its branch
+                    branch = name.partition(".")[2]
+                    self._ran.add(branch if branch in self._unseen else name)
             finally:
                 visit.close()
             states, cut = states + seen.states, cut or bool(seen.limited)
@@ -319,9 +375,8 @@ class _Survey:
         return _Outcome(states, complete=not width, limited=cut)
 
     def _visit(self, model: Model, start: Structure, limits: Limits) -> Visit:
-        kept = relevant(model, (s for claim in claims(model) for s in symbols_of(claim)))
         try:
-            visit: Visit = NativeVisit(model, start, None, limits, kept=kept, counted=False)
+            visit: Visit = NativeVisit(model, start, None, limits, kept=_kept(model), counted=False)
         except TooLarge:
             raise
         except NoCompiler:
@@ -345,6 +400,10 @@ class _Survey:
                 self._deadline.check()
             else:
                 return stop, None
+
+
+def _kept(model: Model) -> frozenset[Symbol]:
+    return relevant(model, (s for claim in claims(model) for s in symbols_of(claim)))
 
 
 def _includes(scope: Scope, other: Scope) -> bool:

@@ -14,18 +14,29 @@ from contextlib import suppress
 from copy import copy
 from dataclasses import dataclass, field
 from dataclasses import replace as changed
+from functools import partial
 from itertools import islice, pairwise
 from typing import Protocol, TypeAlias
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache, key_of
-from accordant.deadline import Deadline, OutOfTime, allowance, limited, meter, working_on
+from accordant.deadline import (
+    Deadline,
+    OutOfTime,
+    allowance,
+    limited,
+    meter,
+    optional_time,
+    uncounted,
+    working_on,
+)
 from accordant.finite.domains.integers import inputs
 from accordant.finite.domains.links import burst
 from accordant.finite.domains.rigid import all_sets, constants
 from accordant.finite.structure import Row, Structure, Value
 from accordant.finite.unbounded import SETS
+from accordant.heuristics import heuristic
 from accordant.model.layout import leaves
 from accordant.model.sorts import ListSort, OpaqueSort, OrderedSort, RoleSort, SetSort
 from accordant.model.system import Eventuality, Model
@@ -125,6 +136,7 @@ class Prober(Protocol):
     """The search from deep states; see `probe.Probe`."""
 
     seed: int
+    needs: Mapping[str, int]
     has_ended: bool
     bound: DeepBound | None
     obstacle: str
@@ -170,6 +182,7 @@ class Survey:
     _too_large: set[Scope] = field(default_factory=set)  # those that needed it for their size
     _first: tuple[Scope, _Found] | None = None  # with a budget, while it is tried without
     _cut: Unknown | None = None  # the verdict on the first required instance that left its range
+    _was_hurried: bool = False  # whether the clock has ended the search for branches
     _done: int = 0  # instances of the plan
     _stage: str = ""
     _current: Scope | None = None
@@ -262,7 +275,7 @@ class Survey:
         question += (
             self.rates,
             self.precision.fair_loss,
-            self.probe and self.probe.seed,
+            self.probe and (self.probe.seed, sorted(self.probe.needs.items())),
             tuple(sensors(self.model, self.model.actions, self.branches, self.branches)),
             self.exact and replace(self.exact.without_instances, properties=()),
         )
@@ -275,7 +288,8 @@ class Survey:
         survey.deadline = self.deadline
         survey.probe = self.probe
         survey.branches = self.branches
-        if isinstance(verdict := survey.verdict(), Possible) and not verdict.unprobed:
+        verdict = survey.verdict()
+        if isinstance(verdict, Possible) and not (verdict.unprobed or survey._was_hurried):
             cache.put(key, verdict)
         is_late = isinstance(verdict, Unknown) and verdict.out_of_time
         # With zones, a survey refers to others, which have the old deadline.
@@ -285,43 +299,44 @@ class Survey:
 
     def verdict(self) -> Verdict:
         """Return the verdict. Raises `ReplayError` if the evaluator rejects a counterexample."""
+        begun = meter().done
         try:
-            return limited(None, self._with_branches)
+            verdict = limited(None, self._verdict)
         except OutOfTime:
             return self._late()
         except MemoryError:
             reason = f"out of memory {self._stage}; lower --liveness-states"
             return Unknown(reason, held=self.held(), cause=Cause.MEMORY)
+        if isinstance(verdict, Possible) and self.branches:
+            ran = self._branches_run(max(_BRANCH_WORK, meter().done - begun))
+            return replace(verdict, ran=(*verdict.ran, *ran))
+        return verdict
 
-    def _with_branches(self) -> Verdict:
-        begun = meter().done
-        verdict = self._verdict()
-        if not isinstance(verdict, Possible) or not self.branches:
-            return verdict
-        self._stage = "in the search for the branches that have run"
+    def _branches_run(self, work: float) -> list[str]:
+        """Return the branches that are seen to run. That takes nothing from any verdict's work."""
         unseen = dict(self.branches)
-        deadline = self.deadline.after_work(max(_BRANCH_WORK, meter().done - begun))
-        try:
+        own = self.forked()
+        guarded = heuristic("the search for the branches that have run")
+        with uncounted(), optional_time() as end, guarded, suppress(OutOfTime, MemoryError):
+            own.deadline = end.after_work(work)
             for scope in sorted(self.deciding, key=self._cost_of_branches):
-                self._see_branches(scope, unseen, deadline)
-        except OutOfTime:
-            if deadline.seconds_left <= 0:  # or else a cached verdict would depend on the clock
-                raise
-        return replace(verdict, ran=(*verdict.ran, *(n for n in self.branches if n not in unseen)))
+                limited(None, partial(own._see_branches, scope, unseen))
+        self._was_hurried = bool(unseen) and end.seconds_left <= 0
+        return [name for name in self.branches if name not in unseen]
 
     def _cost_of_branches(self, scope: Scope) -> tuple[bool, int]:
         """Order instances: those that need no compiling, and then those that show most."""
         states = self.explored[scope].states
         return states > _UNCOMPILED, -states
 
-    def _see_branches(self, scope: Scope, unseen: dict[str, Branch], deadline: Deadline) -> None:
+    def _see_branches(self, scope: Scope, unseen: dict[str, Branch]) -> None:
         """Remove the branches that run in an instance. Raises `OutOfTime`."""
         is_large = self.explored[scope].states > _UNCOMPILED
         for start in self.initial_states(scope) or () if unseen else ():
             asked = with_sensors(self.asked_in(scope), unseen)
             with suppress(TooLarge, Unsupported):
                 instance = Instance(asked, self._start(scope, start), is_large, self.precision)
-                note_branches(instance, unseen, self.states, deadline)
+                note_branches(instance, unseen, self.states, self.deadline)
             if not unseen:
                 return
 
@@ -734,6 +749,10 @@ class Survey:
         first = next(state for state in pending if state in part.states)
         stem, due = instance.stem(pending, first)
         return Cycle(stem, loop(graph, part, first, graph.can), due)
+
+    def is_stuck(self, instance: Instance, row: Row) -> bool:
+        """Whether a graph that the probe has begun has a counterexample for a row."""
+        return self.cycle(instance, row, {}) is not None
 
     def refutation(
         self, instance: Instance, scope: Scope, row: Row, execution: Execution

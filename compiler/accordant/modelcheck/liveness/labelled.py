@@ -89,6 +89,8 @@ class Instance:
         self._renewals: Renewals | None = None
         self.only_rows: Sequence[Row] | None = None
         """The rows to check in place of all, in a graph that `follow` has made asymmetric."""
+        self.partial = 0
+        """How many of the first states lack some of their steps, in such a graph."""
 
     def follow(
         self,
@@ -108,6 +110,7 @@ class Instance:
             self.space = CompiledGraph(self.layout, self.labels)
         space = self.space
         count = space.seed(states, later, skipped)
+        self.partial = len(set(states[:later]))
         space.expand(count + further, deadline)
         return len(space.marks) >= count and all(
             state in space.graph.targets[space.parents[state]] for state in range(1, count)

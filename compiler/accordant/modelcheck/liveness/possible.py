@@ -32,7 +32,7 @@ from functools import cached_property
 from msgspec.structs import replace
 
 from accordant.cache import Cache
-from accordant.deadline import Deadline, allowance
+from accordant.deadline import Deadline, allowance, optional_time, uncounted
 from accordant.finite.domains.collections import collection_sorts, computed_sorts, sorts_inside
 from accordant.finite.domains.integers import inputs, setting_values
 from accordant.finite.domains.links import compacted, observed
@@ -43,7 +43,7 @@ from accordant.finite.steps.priority import HandlerPriority, after_questions, ev
 from accordant.finite.steps.successors import (
     machine,
 )
-from accordant.finite.structure import Structure
+from accordant.finite.structure import Row, Structure
 from accordant.finite.unbounded import Unbounded, with_more_sets, with_more_values
 from accordant.model.formulas.substitute import bound_variables
 from accordant.model.layout import leaves
@@ -68,7 +68,7 @@ from accordant.modelcheck.liveness.draws import (
     with_draws,
 )
 from accordant.modelcheck.liveness.fairness import looked_at
-from accordant.modelcheck.liveness.instances import Survey, with_ticks
+from accordant.modelcheck.liveness.instances import Prober, Survey, with_ticks
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.links import with_endless_copies
 from accordant.modelcheck.liveness.loss import LOSS, with_loss
@@ -109,16 +109,19 @@ def decide(
     states: int = LIVENESS_STATES,
     sizes: Mapping[str, int] = {},
     branches: Mapping[str, Branch] = {},
+    probe: Prober | None = None,
 ) -> PossibilityResult:
     """Return the verdict on a `possible`, with limits on `work` and on `states` per instance.
 
-    `branches`: see `Survey`. Raises `ReplayError` if the evaluator can't take the steps of an
-    execution again.
+    `branches`, `probe`: see `Survey`. Raises `ReplayError` if the evaluator can't take the
+    steps of an execution again.
     """
-    first = _decide(model, possibility, work, cache, states, sizes, branches)
+    first = _decide(model, possibility, work, cache, states, sizes, branches, probe)
     result = first
     if (wider := second_model(model, first.verdict)) is not None:
-        second = _decide(wider, possibility, second_work(wider), cache, states, sizes, branches)
+        second = _decide(
+            wider, possibility, second_work(wider), cache, states, sizes, branches, probe
+        )
         result = _more_telling(first, second)
     return PossibilityResult(possibility, placed(result.verdict, possibility), result.with_loss)
 
@@ -137,6 +140,7 @@ def _decide(
     states: int,
     sizes: Mapping[str, int],
     branches: Mapping[str, Branch],
+    probe: Prober | None,
 ) -> PossibilityResult:
     picked = {symbol.arguments[0] for symbol in orders(model)}
     if not picked.isdisjoint(collection_sorts(model)):
@@ -160,15 +164,17 @@ def _decide(
     plain, deadline = with_draws(compacted(plain)), allowance(work)
     first = _Reachability(plain, possibility, deadline, states, sizes)
     first.branches = branches
+    first.probe = probe
     verdict = first.cached(cache, possibility)
     if not isinstance(verdict, Possible) or not (lossy := with_loss(plain, possibility.formula)):
         return PossibilityResult(possibility, with_ticks(model, verdict))
     survey = _WithLoss(lossy, possibility, deadline, max(1, states // 2), sizes)
     large = {one.sizes for one in verdict.instances if one.states > states // _WITH_LOSS}
     survey.shown, survey.omitted = plain, large | {one.sizes for one in verdict.skipped}
-    return PossibilityResult(
-        possibility, verdict, with_ticks(model, survey.cached(cache, possibility))
-    )
+    with uncounted(), optional_time() as end:
+        survey.deadline = end.after_work(deadline.work_left)
+        warning = survey.cached(cache, possibility)
+    return PossibilityResult(possibility, verdict, with_ticks(model, warning))
 
 
 class _TooMany(Exception):
@@ -242,6 +248,11 @@ class _Reachability(Survey):
             cause=Cause.UNCONFIRMED,
         )
 
+    def is_stuck(self, instance: Instance, row: Row) -> bool:
+        self._undecided = 0
+        self._effort = _OPTIONAL
+        return self._stuck(instance) is not None
+
     def conclude(self) -> Unknown | None:
         if self.deciding:
             return None
@@ -262,6 +273,7 @@ class _Reachability(Survey):
         good = bytearray(len(space.states))
         space.spread(good, range(len(space.marks), len(good)))  # unexpanded, so they may reach it
         space.spread(good, instance.cut_states())
+        space.spread(good, range(instance.partial))
         holding = [state for state, mark in enumerate(space.marks) if mark.before]
         if not speaks_of_all(self.model, self.possibility.formula):
             space.spread(good, holding)

@@ -1,8 +1,9 @@
-"""The search for counterexamples to an `eventually` in an instance that is too large for its graph.
+"""The search for counterexamples to liveness in an instance that is too large for its graph.
 
 Novelty search goes to deep states, and takes only fair steps from each (see `native/stalls.h`). If
 the goal stays owed, the states of that execution are put into an empty state graph. The graph grows
-by fair steps from the last of them, and the survey's own search for a fair cycle decides.
+by fair steps from the last of them, and the survey's own search for a fair cycle decides. For a
+`possible`, the steps that may lead to its formula take the place of the fair ones.
 
 That is sound for the same reason as the search of an incomplete instance: the graph has only real
 edges, and each state has all its labels. A false candidate costs only time. That nothing is found
@@ -13,7 +14,7 @@ Needed by benchmarks/broken/snapshot_installed_for_ever.accord.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import replace as changed
 from random import Random
@@ -21,9 +22,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from accordant.deadline import Deadline, allowance, spend, working_on
+from accordant.deadline import Deadline, OutOfTime, allowance, spend, uncounted, working_on
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.structure import Row, Structure
+from accordant.heuristics import heuristic
 from accordant.model.sorts import ListSort
 from accordant.model.system import Action, Eventuality, Model, Recovered, Started, Update
 from accordant.model.term import (
@@ -55,6 +57,9 @@ from accordant.verdict import DeepBound, Reachable
 _WORK: Final = 3.0
 """The work of the searches and of their false candidates, without compiling."""
 
+_OWN_WORK: Final = 10.0
+"""The most work for a `possible`, or for the instance beyond the thresholds, with compiling."""
+
 _RANKS: Final = (4, 7)
 _STABLE_RANKS: Final = (3,)
 """The values of each ordered type in the first instance, and in the second."""
@@ -73,6 +78,7 @@ _GRAPH: Final = 0.005
 _STEP: Final = 1e-4
 """The work of beginning a graph, and of taking a step in the evaluator."""
 
+_FAILED: Final = "that search has failed"
 _NO_INSTANCE: Final = "the states of a useful instance are too large"
 
 
@@ -80,10 +86,12 @@ class Probe:
     """The one search for a claim, which its surveys share.
 
     Once it has ended, either `bound` says how far it has looked, or `obstacle` why it could not.
+    `needs`: the sizes beyond the spec's thresholds, if the usual instance may be too small.
     """
 
-    def __init__(self, seed: int = 0) -> None:
+    def __init__(self, seed: int = 0, needs: Mapping[str, int] = {}) -> None:
         self.seed = seed
+        self.needs = needs
         self.has_ended = False
         self.bound: DeepBound | None = None
         self.obstacle = ""
@@ -93,37 +101,68 @@ class Probe:
         if self.has_ended:
             return None
         searched: dict[Scope, DeepBound] = {}
-        try:
-            found = _counterexample(survey.forked(), Random(self.seed), searched)
-        except NoCompiler as error:
-            found = None
-            self.obstacle = f"{error}; `pip install ziglang` provides one"
+        found = None
+        obstacle = _FAILED
+        with heuristic("the search from deep states"):
+            try:
+                found = self._found(survey, searched)
+                obstacle = ""
+            except NoCompiler as error:
+                obstacle = f"{error}; `pip install ziglang` provides one"
+        self.obstacle = obstacle
         self.bound = joined([bound for bound in searched.values() if bound.steps])
         if self.bound is None:
             self.obstacle = self.obstacle or _NO_INSTANCE
         self.has_ended = found is None  # another graph may have to find it again
         return found
 
+    def _found(self, survey: Survey, searched: dict[Scope, DeepBound]) -> Reachable | None:
+        rng = Random(self.seed)
+        if survey.claim is None:
+            found = _with_own_work(survey, {}, rng, searched)
+        else:
+            found = _counterexample(survey.forked(), {}, rng, searched)
+        usual = dict(next(iter(searched), Scope(())).sizes)
+        free = ((name, size) for name, size in self.needs.items() if name not in survey.sizes)
+        more = {name: size for name, size in free if size > usual.get(name, 0)}
+        return found or (_with_own_work(survey, more, rng, searched) if more else None)
+
+
+def _with_own_work(
+    survey: Survey, least: Mapping[str, int], rng: Random, searched: dict[Scope, DeepBound]
+) -> Reachable | None:
+    """Do `_counterexample` with work that the instances do not lack afterwards."""
+    own = survey.forked()
+    with uncounted():
+        own.deadline = allowance(_OWN_WORK)
+        try:
+            return _counterexample(own, least, rng, searched)
+        except OutOfTime:
+            if own.deadline.seconds_left <= 0:
+                raise
+    return None
+
 
 def _counterexample(
-    survey: Survey, rng: Random, searched: dict[Scope, DeepBound]
+    survey: Survey, least: Mapping[str, int], rng: Random, searched: dict[Scope, DeepBound]
 ) -> Reachable | None:
     """Search one instance, and one with more ordered values if that has few states."""
-    assert survey.claim is not None
     # A stable network gets further ordered values anyway.
-    for ranks in _STABLE_RANKS if survey.claim.stable else _RANKS:
-        search = next(_searches(survey, survey.claim, ranks, rng, searched), None)
+    for ranks in _STABLE_RANKS if survey.claim and survey.claim.stable else _RANKS:
+        search = next(_searches(survey, least, ranks, rng, searched), None)
         if search is None:
             break
-        found = search.counterexample()
-        searched[search.scope] = search.bound
+        try:
+            found = search.counterexample()
+        finally:
+            searched[search.scope] = search.bound
         if found is not None or not search.is_exhausted:
             return found
     return None
 
 
 def _searches(
-    survey: Survey, claim: Eventuality, ranks: int, rng: Random, searched: Collection[Scope]
+    survey: Survey, least: Mapping[str, int], ranks: int, rng: Random, searched: Collection[Scope]
 ) -> Iterator[_Search]:
     """Yield a search for each new instance that can be compiled, the largest first."""
     model = survey.model
@@ -132,8 +171,8 @@ def _searches(
     widths = sorted(pair for scope in survey.deciding for pair in scope.sizes if pair[0] in ranged)
     planned = (
         scope
-        for given in ({**dict(widths), **survey.sizes}, survey.sizes)
-        for scope in probe_scopes(model, given, ranks)
+        for given in (dict(widths), {})
+        for scope in probe_scopes(model, {**given, **least, **survey.sizes}, ranks)
     )
     for scope in map(survey.adjusted, dict.fromkeys(planned)):
         if scope in searched:
@@ -145,23 +184,22 @@ def _searches(
         initial = [*starts(model, known, parameters, deadline=survey.deadline, offsets=False)]
         if initial:
             with suppress(TooLarge):
-                yield _Search(survey, claim, scope, rng.choice(initial), rng)
+                yield _Search(survey, scope, rng.choice(initial), rng)
 
 
 class _Search:
     """The search of one instance."""
 
-    def __init__(
-        self, survey: Survey, claim: Eventuality, scope: Scope, start: Structure, rng: Random
-    ) -> None:
+    def __init__(self, survey: Survey, scope: Scope, start: Structure, rng: Random) -> None:
         """Raise `NoCompiler`."""
         self._survey = survey
         self.scope = scope
         self._rng = rng
         self._instance = instance = survey.instance(scope, start)
         asked = instance.asked
-        self._goal = goal = _goal(asked, claim)
-        self._model = _with_note(asked, goal)
+        claim = survey.claim
+        self._goal = goal = _reachable(asked) if claim is None else _goal(asked, claim)
+        self._model = _with_note(asked, goal, has_premise=claim is not None)
         noted = dict.fromkeys((goal.due, goal.owed), frozenset[Row]())
         self._start = changed(instance.start, relations={**instance.start.relations, **noted})
         kept = asked.kept.difference(asked.labels).union(noted)
@@ -207,7 +245,7 @@ class _Search:
         if self._instance.layout.zones is None:  # the evaluator has no zones
             self._stalling(*self._shortened(candidate, row), [row])
         self._instance.only_rows = [row]
-        found = self._survey.check(self._instance, self.scope, needed=True)
+        found = self._survey.check(self._instance, self.scope, self._survey.claim is not None)
         if not isinstance(found, Reachable):
             return None
         sizes = self.scope.describe(self._survey.model)
@@ -221,7 +259,7 @@ class _Search:
         if not self._instance.follow(path, stem, self._unfair, _FURTHER, deadline):
             return None
         with suppress(TooLarge):
-            return next((row for row in rows if self._survey.cycle(self._instance, row, {})), None)
+            return next((row for row in rows if self._survey.is_stuck(self._instance, row)), None)
         return None
 
     def _shortened(self, candidate: Candidate, row: Row) -> tuple[list[int], int]:
@@ -290,8 +328,14 @@ def _goal(asked: Labelled, claim: Eventuality) -> Goal:
     )
 
 
+def _reachable(asked: Labelled) -> Goal:
+    """Return what the search looks for in the labelled model of a `possible`."""
+    owed = Symbol("goal is owed", (), BOOL, mutable=True)
+    return Goal(owed, owed, {n for n, lasts in enumerate(asked.lasts) if lasts}, (), ())
+
+
 @leaves_out_executions("it only proposes candidates")
-def _with_note(asked: Labelled, goal: Goal) -> Model:
+def _with_note(asked: Labelled, goal: Goal, has_premise: bool) -> Model:
     """Return the steps of a model without their labels, and an action that notes what is owed."""
     labels = {*asked.labels}
     steps = (
@@ -302,6 +346,8 @@ def _with_note(asked: Labelled, goal: Goal) -> Model:
     before, after = (next(u for u in look.updates if u.symbol == s) for s in asked.labels[-2:])
     is_due = disjunction((Apply(goal.due, before.formals), before.value))
     values = {goal.due: is_due, goal.owed: conjunction((is_due, negation(after.value)))}
+    if not has_premise:  # the formula of a `possible` is the label `before`
+        values = {goal.owed: negation(before.value)}
     note = replace(look, updates=tuple(Update(s, before.formals, v) for s, v in values.items()))
     symbols = (*(symbol for symbol in asked.model.symbols if symbol not in labels), *values)
     return replace(asked.model, symbols=symbols, actions=(*steps, note))

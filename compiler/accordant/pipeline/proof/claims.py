@@ -19,6 +19,7 @@ from functools import cached_property
 from msgspec import structs
 
 from accordant.deadline import OutOfTime, budget, limited, meter, time_left
+from accordant.heuristics import heuristic
 from accordant.model.claims import assertions_of, has_claims, supporting_claims
 from accordant.model.claims import names_of as names_of
 from accordant.model.system import Model, Property
@@ -28,6 +29,7 @@ from accordant.pipeline.proof.induction import Induction, Obstacle, unproved_in
 from accordant.pipeline.proof.linearizable import with_objects
 from accordant.pipeline.proof.liveness_claims import FIRST_CHECK as FIRST_CHECK
 from accordant.pipeline.proof.liveness_claims import Liveness
+from accordant.pipeline.proof.raising_code import LeftOut
 from accordant.pipeline.proof.time_limit import TimeLimit
 from accordant.prove.claim_checks import ClaimChecks
 from accordant.prove.effort.policy import Until
@@ -188,8 +190,12 @@ class _Verification:
         possibilities: tuple[PossibilityResult, ...] = ()
         eventualities: tuple[EventualityResult, ...] = ()
         scenarios: tuple[ScenarioResult, ...] = ()
+        left_out = None
+        has_liveness = bool(self.model.possibilities or self.model.eventualities)
+        if covered is not None and self.options.left_out_assertions and has_liveness:
+            left_out = LeftOut(induction, covered, self._with_dependencies)
         if self.options.instances and (self.options.search or not unproved_in(results)):
-            liveness = Liveness(induction, properties)
+            liveness = Liveness(induction, properties, left_out)
             with timed("liveness and scenarios"):
                 possibilities = tuple(liveness.possibilities())
                 eventualities = tuple(liveness.eventualities(results, is_whole=covered is None))
@@ -199,10 +205,9 @@ class _Verification:
             for one in scenarios
         )
         findings = _without_seen(findings, (*possibilities, *eventualities))
-        if covered is not None and self._needs_assertions((*possibilities, *eventualities)):
-            from accordant.pipeline.proof.raising_code import assertions_left_out
-
-            left_out = assertions_left_out(induction, covered)
+        if left_out is not None and self._needs_assertions(
+            left_out, (*possibilities, *eventualities)
+        ):
             for refuted in left_out.refuted:
                 self.observer.verdict(refuted)
             properties += left_out.refuted
@@ -237,16 +242,22 @@ class _Verification:
             abstracted=induction.abstraction is not None,
         )
 
-    def _needs_assertions(self, results: Sequence[PossibilityResult | EventualityResult]) -> bool:
-        """Whether to check the assertions that a selection of liveness claims leaves out.
+    def _with_dependencies(self, names: Set[str]) -> Report:
+        """Return the report on some further claims, without any search."""
+        options = replace(self.options, only=tuple(sorted(names)), search=False, vacuity=False)
+        options = replace(options, searches_before_lemmas=False, instances=False, objects=False)
+        return decide_claims(self.model, options, self.observer.without_verdicts())
+
+    def _needs_assertions(
+        self, left_out: LeftOut, results: Sequence[PossibilityResult | EventualityResult]
+    ) -> bool:
+        """Whether to report on the assertions that a selection of liveness claims leaves out.
 
         A claim that holds relies on them. For an undecided one, a failing assertion saves the user
         from raising limits in vain.
         """
-        if not self.options.left_out_assertions:
-            return False
-        statuses = {result.status for result in results}
-        return "holds" in statuses or ("unknown" in statuses and self.left > 0)
+        is_open = any(result.status == "unknown" for result in results)
+        return left_out.was_needed or (is_open and self.left > 0)
 
     def _tell_violations(self) -> None:
         """Report the known executions ahead of their turn."""
@@ -460,7 +471,8 @@ class _Verification:
         if len(names) > 1:
             self.progress(0, 1, f"searching for counterexamples to {names[0]} and others")
             work = min(self.options.search_seconds, self._claim_search)
-            self.induction.search.look(names, work / 4 * len(names))
+            with heuristic("the search on the evaluator"):
+                self.induction.search.look(names, work / 4 * len(names))
 
     def _execution(self, property_: Property, fails: bool, refuted: bool) -> Reachable | NotReached:
         if property_.name in self._led_to:

@@ -14,6 +14,7 @@ from functools import cached_property
 from typing import Final
 
 from accordant.finite.domains.clock_taint import has_ticks
+from accordant.heuristics import heuristic
 from accordant.model.system import Eventuality, Model
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.instances.scope import BUDGETS
@@ -105,7 +106,8 @@ class ConcreteRefutation:
         return self._simulation(self._model, self._claim, options.seed, dict(options.sizes))
 
     def _turn(self, work: float) -> EventualityResult | None:
-        if self._search is None:
-            return None
-        found = self._search.refutation(min(work, self._most))
+        found = None
+        with heuristic("the search for stuck runs"):
+            if self._search is not None:
+                found = self._search.refutation(min(work, self._most))
         return None if found is None else EventualityResult(self._claim, found)

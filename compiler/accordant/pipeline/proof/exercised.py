@@ -2,22 +2,26 @@
 
 Small instances may hold only because the code never runs in them, or because a bug lies deeper. So
 each handler must have run in an instance that decides the claim, unless it cannot affect the claim
-or is proved unreachable. That no search has reached it is no excuse. An `eventually` must also have
-been probed from deep states. A user who has chosen the instance gets a warning instead.
+or is proved unreachable. That no search has reached it is no excuse. A deep search of larger
+instances must also have ended. A user who has chosen the instance gets a warning instead.
 
-Branches get larger instances too, but with little work, and only a warning if that is in vain.
+Branches get larger instances too, but only a warning if that is in vain. So their searches have
+little work, and only a share of the time, which other claims may need for their verdicts.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
 from math import inf
 from typing import Final, TypeAlias
 
 from msgspec.structs import replace
 
-from accordant.deadline import allowance, time_left
+from accordant.deadline import OutOfTime, allowance, limited, optional_time, time_left
 from accordant.describe.handlers import branch_warning, handler_list
+from accordant.heuristics import heuristic
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
@@ -49,37 +53,41 @@ def exercised(
     check: Check,
     given: Mapping[str, int],
     code: UnrunCode | None = None,
+    *,
+    needs_probe: bool = True,
 ) -> _Verdict:
     """Return the verdict that counts. `check` decides it with other sizes than the `given`.
 
-    Without `code`, every handler counts, and no property is known to be proved.
+    Without `code`, every handler counts, and no property is known to be proved. Unless the claim
+    `needs_probe`, it passes with a warning if no instance of the deep search can be compiled.
     """
     if not isinstance(verdict, Possible):
         return verdict
     code = code or UnrunCode(model, None)
     irrelevant = handlers(model).keys() - {*code.handlers}
     reached = sizes.missing((*verdict.ran, *irrelevant))
-    unrun = [name for name in (*code.handlers, *code.branches) if name not in verdict.ran]
+    unrun = [name for name in code.handlers if name not in verdict.ran]
     dead = code.unreachable([name for name in unrun if name not in reached])
     unrun = [name for name in unrun if name not in dead]
     needs = {name: Need(scope) for name, scope in reached.items()}
-    for name, need in code.needs([name for name in unrun if name not in reached]).items():
-        needs[name] = _within_budgets(need, verdict)
+    needs |= _solved(code, [name for name in unrun if name not in reached], verdict)
     larger = _LargerInstances(verdict, check, given, needs)
-    again = larger.check([name for name in unrun if name in code.handlers], inf)
+    again = larger.check(unrun, inf)
     if isinstance(again, Reachable):
         return again
+    is_late = sizes.was_stopped or (bool(unrun) and time_left() <= 0)
     # A handler may wait for a branch, like one for a message that is only sent there.
-    if (found := larger.check_each(code.branches, _BRANCH_WORK)) is not None:
-        return found
+    with optional_time(), heuristic("the check of larger instances"), suppress(OutOfTime):
+        if (found := limited(None, partial(_with_branches, code, larger, dead))) is not None:
+            return found
     verdict = larger.verdict
-    unrun = [name for name in unrun if name not in verdict.ran]
+    unrun = [name for name in (*code.handlers, *code.branches) if name not in (*verdict.ran, *dead)]
     missing = [name for name in unrun if name in code.handlers]
     scopes = [needs[name].scope for name in missing if name in needs]
     # The sizes were enough for these handlers, so some bound on executions is in their way.
     is_bounded = isinstance(again, Possible) and all(map(larger.allows, scopes))
     options = _option(model, covering(scopes) if scopes else Scope(())) if missing else ()
-    is_late = sizes.was_stopped or (bool(unrun) and time_left() <= 0)
+    is_late = is_late and (sizes.was_stopped or bool(missing))
     cautions = []
     if reachable := [name for name in missing if name in reached]:
         size = "longer executions than are checked" if is_bounded else f"`{' '.join(options)}`"
@@ -91,13 +99,17 @@ def exercised(
             advice = f"it may need `{' '.join(options)}`"
         names = handler_list(model, undecided)
         cautions.append(f"{names} {_NEVER_RAN}, and is not proved unreachable; {advice}")
-    if verdict.unprobed:
-        cautions.append(f"it was not searched from deep states: {verdict.unprobed}")
+    unprobed = [f"it was not searched from deep states: {verdict.unprobed}"] * bool(
+        verdict.unprobed
+    )
+    if needs_probe or verdict.is_probe_late:
+        cautions += unprobed
+        unprobed = []
     if is_late:
         cautions.append(f"{LATE} in the search for the handlers that have not run")
     skipped = [code.branches[name] for name in unrun if name in code.branches]
     warnings = [branch_warning(skipped, code.branches.values())] if skipped else []
-    verdict = replace(verdict, cautions=(*cautions, *warnings))
+    verdict = replace(verdict, cautions=(*cautions, *unprobed, *warnings))
     if given or not cautions:
         return verdict
     reason = "; ".join(cautions)
@@ -129,6 +141,21 @@ def exercised(
     )
 
 
+def _solved(code: UnrunCode, names: Sequence[str], verdict: Possible) -> dict[str, Need]:
+    return {name: _within_budgets(need, verdict) for name, need in code.needs(names).items()}
+
+
+def _with_branches(code: UnrunCode, larger: _LargerInstances, dead: set[str]) -> Reachable | None:
+    """Check the instances for the branches that have not run; add the impossible ones to `dead`."""
+    unrun = [name for name in (*code.handlers, *code.branches) if name not in larger.verdict.ran]
+    if code.branches.keys().isdisjoint(unrun):
+        return None
+    dead |= code.unreachable(unrun)
+    possible = [name for name in unrun if name in code.branches and name not in dead]
+    larger.add(_solved(code, possible, larger.verdict))
+    return larger.check_each(possible, _BRANCH_WORK)
+
+
 class _LargerInstances:
     """Checks a claim where some code can run. `verdict` has all instances in which it has held."""
 
@@ -138,8 +165,13 @@ class _LargerInstances:
         self.verdict = verdict
         self._check = check
         self._given = given
-        self._needs = {name: need for name, need in needs.items() if self.allows(need.scope)}
+        self._needs: dict[str, Need] = {}
         self._tried: list[tuple[dict[str, int], list[int]]] = [({**given}, [])]
+        self.add(needs)
+
+    def add(self, needs: Mapping[str, Need]) -> None:
+        """Note the instances of further parts."""
+        self._needs |= {name: need for name, need in needs.items() if self.allows(need.scope)}
 
     def allows(self, scope: Scope) -> bool:
         """Whether the sizes that the user has given are at least those of an instance."""

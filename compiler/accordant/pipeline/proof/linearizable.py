@@ -156,27 +156,23 @@ def _result(
     suspect = None if marks is None else marks.execution
     limits = (options.search_seconds * _SHARE, options.liveness_states, options.cache)
     violating = suspect if isinstance(suspect, Reachable) else None
-    verdict = decide(model, claim, *limits, violating, dict(options.sizes))
+    given = dict(options.sizes)
     if "refuted" in failures(model, report.properties):
-        verdict = unexercised(verdict)
+        verdict = unexercised(decide(model, claim, *limits, violating, given))
     else:
+        proved = {one.property.name for one in report.properties if one.status == "proved"}
+        code = UnrunCode(model, None, proved, cache=options.cache)
+        check = partial(decide, branches=code.branches)
 
         def again(
             sizes: Mapping[str, int], integers: Sequence[int], work: float
         ) -> Possible | Reachable | Unknown:
-            return decide(
-                with_integers(model, integers),
-                claim,
-                min(work, limits[0]),
-                *limits[1:],
-                None,
-                sizes,
-            )
+            wider = with_integers(model, integers)
+            return check(wider, claim, min(work, limits[0]), *limits[1:], None, sizes)
 
-        proved = {one.property.name for one in report.properties if one.status == "proved"}
-        code = UnrunCode(model, None, proved, cache=options.cache)
+        verdict = check(model, claim, *limits, violating, given, seed=options.seed)
         sizes = HandlerSizes(model, options.seed)
-        verdict = exercised(model, verdict, sizes, again, dict(options.sizes), code)
+        verdict = exercised(model, verdict, sizes, again, given, code, needs_probe=False)
     return LinearizabilityResult(claim, options.policy.stopped(verdict, claim.name), marks)
 
 

@@ -13,6 +13,7 @@ from msgspec import structs
 from accordant.deadline import Deadline, allowance, budget
 from accordant.errors import UsageError
 from accordant.finite.domains.integers import with_integers
+from accordant.heuristics import heuristic
 from accordant.model.claims import assertions_of
 from accordant.model.system import Eventuality, Model, Possibility
 from accordant.modelcheck.confirm import confirmed
@@ -43,6 +44,7 @@ from accordant.verdict import (
 
 if TYPE_CHECKING:
     from accordant.pipeline.proof.liveness_proof import Tools
+    from accordant.pipeline.proof.raising_code import LeftOut
     from accordant.pipeline.proof.usual_proof import UsualProof
 
 _Checked = TypeVar("_Checked", PossibilityResult, EventualityResult)
@@ -81,7 +83,10 @@ class Liveness:
         self,
         induction: Induction,
         properties: Sequence[PropertyResult],
+        raising: LeftOut | None = None,
     ) -> None:
+        """`raising`: the assertions that a selection of claims leaves out."""
+        self._raising = raising
         self._induction = induction
         self._model = induction.model
         self._options = induction.options
@@ -126,7 +131,7 @@ class Liveness:
             if self._options.only and possibility.name not in self._options.only:
                 continue
             self._progress(0, 1, f"checking that {possibility.name} stays reachable")
-            result = self._checked(possibility, decide, decide)
+            result = self._checked(possibility, decide)
             confirmed(self._model, result.verdict)
             confirmed(self._model, result.with_loss)
             self._observer.verdict(result)
@@ -143,7 +148,6 @@ class Liveness:
         if not self._model.eventualities:
             return
         from accordant.modelcheck.liveness.eventually import decide
-        from accordant.modelcheck.liveness.probe import Probe
         from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
         from accordant.pipeline.proof.rising_values import refutation
 
@@ -185,9 +189,7 @@ class Liveness:
                     self._observer.early(EventualityResult(eventuality, unfinished, proof, outline))
                 self._progress(0, 1, f"checking liveness of {eventuality.name}")
                 check = partial(decide, paused=self._induction.findings.paused)
-                probe = None if self._is_brief else Probe(self._options.seed)
-                first = partial(check, probe=probe)
-                checked = concrete.around(partial(self._checked, eventuality, first, check))
+                checked = concrete.around(partial(self._checked, eventuality, check))
                 is_undecided = isinstance(checked.verdict, Unknown)
                 if is_undecided and not (self._is_brief or self._options.sizes):
                     checked = refutation(self._model, eventuality, self._most[0]) or checked
@@ -208,13 +210,14 @@ class Liveness:
     def _checked(
         self,
         claim: Eventuality | Possibility,
-        first: Callable[..., _Checked],
-        later: Callable[..., _Checked],
+        decide: Callable[..., _Checked],
     ) -> _Checked:
-        """Model check a claim by the `first` function, and with other sizes by the `later` one.
+        """Model check a claim, also with the sizes that its code needs.
 
         Larger sizes are not advised if a short trial leaves it open too.
         """
+        from accordant.modelcheck.instances.thresholds import beyond_thresholds
+        from accordant.modelcheck.liveness.probe import Probe
         from accordant.pipeline.proof.exercised import exercised, unexercised
         from accordant.pipeline.proof.unrun_code import UnrunCode
         from accordant.pipeline.sizes import instance_sizes
@@ -226,27 +229,38 @@ class Liveness:
         branches = {} if self._is_brief else code.branches
 
         def check(
-            decide: Callable[..., _Checked],
             most: float,
             sizes: Mapping[str, int],
             integers: Sequence[int] = (),
+            probe: Probe | None = None,
         ) -> _Checked:
             model = with_integers(self._model, integers)
             limits = most, self._options.cache, self._options.liveness_states
             with budget(end.seconds_left):
-                return decide(model, claim, *limits, sizes, branches=branches)
+                return decide(model, claim, *limits, sizes, branches=branches, probe=probe)
 
         def with_sizes(
             sizes: Mapping[str, int], integers: Sequence[int], most: float
         ) -> Possible | Reachable | Unknown:
-            return check(later, min(most, end.work_left), sizes, integers).verdict
+            return check(min(most, end.work_left), sizes, integers).verdict
 
         given = dict(self._options.sizes)
-        result = check(first, work, given)
+        probe = Probe(self._options.seed, beyond_thresholds(self._model, claim.compared))
+        result = check(work, given, probe=None if self._is_brief else probe)
         if isinstance(verdict := result.verdict, Possible):
             if self._is_brief:
                 return structs.replace(result, verdict=unexercised(verdict))
-            counted = exercised(self._model, verdict, self._handler_sizes, with_sizes, given, code)
+            counted = exercised(
+                self._model,
+                verdict,
+                self._handler_sizes,
+                with_sizes,
+                given,
+                code,
+                needs_probe=isinstance(claim, Eventuality),
+            )
+            if isinstance(counted, Possible) and self._raising is not None:
+                counted = self._raising.checked(claim, counted)
             result = structs.replace(result, verdict=counted)
             if not (isinstance(counted, Unknown) and counted.out_of_time):
                 return result
@@ -262,7 +276,7 @@ class Liveness:
             case Unknown(reason=reason, options=("--size", larger), out_of_time=False, cause=cause):
                 with suppress(UsageError):  # they are beyond what the option allows
                     sizes = instance_sizes(larger, self._model, liveness=True)
-                    trial = check(later, min(_TRIAL, end.work_left), sizes).verdict
+                    trial = check(min(_TRIAL, end.work_left), sizes).verdict
                     if not isinstance(trial, Unknown) or trial.out_of_time:
                         return result
                 futile = Unknown(
@@ -314,7 +328,9 @@ class Liveness:
     ) -> LivenessProof | None:
         has_helpers = safe and self._induction.abstraction is None
         tools = self._tools(f"looking for a proof of {claim.name}")
-        proof = usual.proof(tools, () if has_helpers else self._induction.helpers, is_safe=safe)
+        proof = None
+        with heuristic("the search for a proof of liveness"):
+            proof = usual.proof(tools, () if has_helpers else self._induction.helpers, is_safe=safe)
         if proof is None or not self._options.is_rechecked:
             return proof
         from accordant.pipeline.checks.found_proofs import checker_decides

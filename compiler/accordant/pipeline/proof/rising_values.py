@@ -13,6 +13,7 @@ from typing import Final
 
 from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.domains.links import compacted
+from accordant.heuristics import heuristic
 from accordant.model.system import Eventuality, Model
 from accordant.modelcheck.instances.enumeration import small_instances
 from accordant.modelcheck.instances.scope import has_several_nodes
@@ -33,8 +34,10 @@ def refutation(model: Model, claim: Eventuality, work: float) -> EventualityResu
     # A stable network gets further values anyway, and zones have no shifts.
     if claim.stable or has_ticks(model) or not (sizes := _sizes(model, claim)):
         return None
-    found = decide(model, claim, min(_MOST, _SHARE * work), states=STAGE, sizes=sizes)
-    return found if isinstance(found.verdict, Reachable) else None
+    with heuristic("the search for a livelock with rising values"):
+        found = decide(model, claim, min(_MOST, _SHARE * work), states=STAGE, sizes=sizes)
+        return found if isinstance(found.verdict, Reachable) else None
+    return None
 
 
 def _sizes(model: Model, claim: Eventuality) -> dict[str, int]:

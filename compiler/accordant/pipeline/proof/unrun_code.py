@@ -10,10 +10,11 @@ from msgspec.structs import replace
 
 from accordant.cache import Cache
 from accordant.deadline import allowance
+from accordant.heuristics import heuristic
 from accordant.model.system import Action, Axiom, Eventuality, Model, Possibility
 from accordant.model.term import FALSE
 from accordant.modelcheck.armed import with_armed_timers
-from accordant.modelcheck.code_parts import Branch, asserting, branches, sensors
+from accordant.modelcheck.code_parts import asserting, branches, sensors
 from accordant.modelcheck.handlers import handler_name, handlers
 from accordant.modelcheck.influence import influence_on
 from accordant.modelcheck.instances.solved_sizes import Need, solved_need
@@ -28,7 +29,7 @@ _ALL_WORK: Final = 9.0
 
 
 class UnrunCode:
-    """The code that can affect one claim; for a `claim` of None, every handler.
+    """The code that can affect one claim; for a `claim` of None, all of it.
 
     `proved` names the properties and assertions that may be assumed, and `facts` may be too.
     """
@@ -46,13 +47,10 @@ class UnrunCode:
         self._facts = facts
         self._cache = cache
         own = handlers(model)
-        self.handlers = [name for name, action in own.items() if not self._is_marked(action)]
-        self.branches: dict[str, Branch] = {}
-        if claim is not None:
-            influence = influence_on(model, claim)
-            mattering = {handler_name(a) for a in model.actions if a.name in influence.actions}
-            self.handlers = [name for name in self.handlers if name in mattering]
-            self.branches = branches(model, influence)
+        influence = influence_on(model, claim)
+        mattering = {handler_name(a) for a in model.actions if a.name in influence.actions}
+        self.handlers = [n for n, one in own.items() if n in mattering and not self._is_marked(one)]
+        self.branches = branches(model, influence, claim)
 
     def unreachable(self, names: Collection[str]) -> set[str]:
         """Return those of some handlers and branches that are proved never to run."""
@@ -67,8 +65,9 @@ class UnrunCode:
         for name in names:
             work = min(_PART_WORK, end.work_left)
             own = self._sensors([name])
-            if work > 0 and own and (need := solved_need(self._armed, own, work)) is not None:
-                found[name] = need
+            with heuristic("the search for the sizes that some code needs"):
+                if work > 0 and own and (need := solved_need(self._armed, own, work)) is not None:
+                    found[name] = need
         return found
 
     def _is_marked(self, action: Action) -> bool:

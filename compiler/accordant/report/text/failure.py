@@ -208,6 +208,7 @@ def _status(report: Verification, failure: Failure) -> Iterator[Block]:
         yield Block("inference", report.inference_notes, 2)
     yield Block("checked", [*_checked(failure)], 4, "")
     notes = [f.message for f in report.findings if f.undecided or f.severity == "error"]
+    notes += (f.message for f in report.findings if f.kind == "failed_search")
     if failure.cut_short:
         notes.append("the time limit was reached while derived lemmas were selected")
     notes += (f"{fact.title}: {fact.status}" for fact in report.facts if fact.status != "proved")

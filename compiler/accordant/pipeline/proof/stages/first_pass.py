@@ -14,6 +14,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from accordant.deadline import Deadline, budget, meter, uncounted
+from accordant.heuristics import heuristic
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.portfolio import Engine
 from accordant.options.stages import Stage
@@ -113,7 +114,7 @@ class FirstPass:
         """Run a stage ahead of its place. It runs again there if the time has cut it short."""
         state = self._state
         if stage not in state.options.skipped and state.needs_lemmas:
-            with timed(stage):
+            with timed(stage), heuristic(f"the stage {stage}"):
                 searches.take_turn(state, stage)
             if self._end.remaining > 0:
                 state.searched.add(stage)

@@ -16,6 +16,7 @@ from accordant.deadline import Deadline, allowance, budget, time_left
 from accordant.describe.proofs.infer import exhausted_note
 from accordant.diagnostics import SpecError
 from accordant.frontend import Compiled
+from accordant.heuristics import heuristic
 from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.instances.needs import counterexample_sizes
 from accordant.modelcheck.portfolio import Search
@@ -315,7 +316,7 @@ def find_beside(
 def _find(
     one: Compiled, options: VerifyOptions, progress: Progress, seconds: float, simplify: bool
 ) -> Found:
-    from accordant.inference.find import Options
+    from accordant.inference.find import Found, Options
     from accordant.inference.patience import patience_for
     from accordant.inference.portfolio import find_in_parallel
 
@@ -327,4 +328,6 @@ def _find(
     chosen = replace(chosen, earlier=earlier, patience=patience_for(options.timeout))
     # One processor looks for executions; if there is no other, the portfolio waits for it.
     others, busy = (1, options.search_seconds) if options.jobs == 2 else (options.jobs - 2, 0.0)
-    return find_in_parallel(one.model, chosen, others, lambda text: progress(0, 1, text), busy)
+    with heuristic("inference"):
+        return find_in_parallel(one.model, chosen, others, lambda text: progress(0, 1, text), busy)
+    return Found((), complete=False, reason="inference has failed", exhausted=True, stalled=True)

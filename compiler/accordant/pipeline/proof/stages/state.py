@@ -9,10 +9,12 @@ can only leave a claim undecided: whatever a stage finds is a hint, and every ve
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from accordant.frontend import Compiled
+from accordant.heuristics import heuristic
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.extended_proof import is_proved
 from accordant.pipeline.proof.stages.budget import Budget
@@ -59,7 +61,8 @@ def run(stages: Mapping[Stage, Callable[[_State], None]], state: _State) -> None
     """Run the stages that are not skipped in their order, until the proof is decided."""
     for stage in Stage:
         if stage in stages and stage not in state.options.skipped and not state.is_decided:
-            with timed(stage):
+            is_optional = stage not in (Stage.WRITTEN, Stage.VERDICTS)
+            with timed(stage), heuristic(f"the stage {stage}") if is_optional else nullcontext():
                 stages[stage](state)
 
 

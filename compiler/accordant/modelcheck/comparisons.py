@@ -1,0 +1,146 @@
+"""Finds the spec's comparisons of integers in the model's terms.
+
+A filter or a conditional value is lowered only where it is used, and with other variables. So
+lowering just lists what it has compared, with the places in the spec. Here each term is matched
+with that list, by the symbols and literals on its sides. The compiler's own comparisons, such as
+those that keep an index within its list, are not on the list.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Sequence, Set
+from typing import NamedTuple
+
+from accordant.diagnostics import Span
+from accordant.finite.fast.bounds import is_determined, spans
+from accordant.model.formulas.forms import numbered, rename
+from accordant.model.system import Compared
+from accordant.model.term import (
+    INT,
+    And,
+    Implies,
+    Ite,
+    Join,
+    Not,
+    Number,
+    Or,
+    Quantified,
+    Sort,
+    Sum,
+    Symbol,
+    Term,
+    Var,
+    children,
+    conjunction,
+    conjuncts,
+    free_variables,
+    negation,
+    subterms,
+    symbols_of,
+)
+
+
+class Occurrence(NamedTuple):
+    """The comparison at `span` is evaluated for the values of `rounds` that satisfy `reached`.
+
+    `part`: its number from 1, if that place makes several, as `x in 5..9` does; else 0.
+    """
+
+    span: Span
+    part: int
+    formula: Term
+    reached: Term
+    rounds: tuple[Var, ...]
+
+    def test(self, outcome: bool, computed: Set[Sort]) -> Term | None:
+        """Return when it has an outcome; None if that would range over all integers or lists."""
+        test = conjunction((self.reached, self.formula if outcome else negation(self.formula)))
+        free = free_variables(test)
+        for variable in (one for one in self.rounds if one.sort in computed and one in free):
+            bounds = spans(variable, conjuncts(test), free - {variable}, computed)
+            if not (bounds or is_determined(variable, test)):
+                return None
+        return test
+
+
+class _Place(NamedTuple):
+    span: Span
+    part: int
+    is_positive: bool
+
+
+class Finder:
+    """Finds what is `compared` in the terms of one action or claim, with these `parameters`."""
+
+    def __init__(self, compared: Compared, parameters: Sequence[Var] = ()) -> None:
+        self._exact: dict[Term, _Place] = {}
+        self._alike: dict[Hashable, _Place] = {}
+        self._open: list[tuple[Term, _Place]] = []
+        atoms = [(one.operand if isinstance(one, Not) else one, one, at) for one, at in compared]
+        for atom, formula, span in atoms:
+            # The calls of a function compare other variables at the same place, with equal numbers.
+            kinds = [*dict.fromkeys(_numbers(other) for other, _, at in atoms if at == span)]
+            part = kinds.index(_numbers(atom)) + 1 if kinds[1:] else 0
+            place = _Place(span, part, atom is formula)
+            self._exact.setdefault(atom, place)
+            self._alike.setdefault((type(atom), _sides(atom)), place)
+            if any(one.sort == INT for one in free_variables(atom).difference(parameters)):
+                self._open.append((atom, place))
+        self._kinds = {type(atom) for atom in self._exact}
+        self._fresh = numbered("round ")
+
+    def occurrences(self, term: Term, bound: Sequence[Var] = ()) -> Iterator[Occurrence]:
+        """Yield the comparisons in a term, which is evaluated for all values of `bound`."""
+        if self._exact:
+            rounds = {variable: self._fresh(variable) for variable in bound}
+            yield from self._within(rename(term, self._fresh, rounds), (), (*rounds.values(),))
+
+    def _within(
+        self, term: Term, reached: tuple[Term, ...], rounds: tuple[Var, ...]
+    ) -> Iterator[Occurrence]:
+        if type(term) in self._kinds and (place := self._place(term)) is not None:
+            formula = term if place.is_positive else negation(term)
+            yield Occurrence(place.span, place.part, formula, conjunction(reached), rounds)
+        if isinstance(term, Quantified | Sum | Join):
+            rounds += term.variables
+        for child, conditions in _evaluated(term):
+            yield from self._within(child, (*reached, *conditions), rounds)
+
+    def _place(self, term: Term) -> _Place | None:
+        sides = _sides(term)
+        if found := self._exact.get(term) or self._alike.get((type(term), sides)):
+            return found
+        # A term may have taken the place of a bound integer, as of `n` in `{n in s where n > 9}`.
+        for atom, place in self._open:
+            pairs = zip(_sides(atom), sides, strict=False)
+            if type(atom) is type(term) and all(own <= other for own, other in pairs):
+                return place
+        return None
+
+
+def _numbers(term: Term) -> frozenset[Term]:
+    return frozenset(part for part in subterms(term) if isinstance(part, Number))
+
+
+def _sides(term: Term) -> tuple[frozenset[Symbol | Term | Sort], ...]:
+    """Return what each operand of a term has, whatever its variables are."""
+    return tuple(
+        frozenset((side.sort, *_numbers(side), *(s for s in symbols_of(side) if s.kind != "the")))
+        for side in children(term)
+    )
+
+
+def _evaluated(term: Term) -> Iterator[tuple[Term, Sequence[Term]]]:
+    """Yield the direct subterms, each with the conditions under which its value matters."""
+    match term:
+        case And(operands=operands):
+            yield from ((operand, operands[:n]) for n, operand in enumerate(operands))
+        case Or(operands=operands):
+            failed = [*map(negation, operands)]
+            yield from ((operand, failed[:n]) for n, operand in enumerate(operands))
+        case Implies(left=left, right=right):
+            yield from ((left, ()), (right, (left,)))
+        case Ite(condition=condition, then=then, otherwise=otherwise):
+            yield from ((condition, ()), (then, (condition,)), (otherwise, (negation(condition),)))
+        case _:
+            yield from ((child, ()) for child in children(term))
