@@ -71,7 +71,8 @@ def test_the_last_line_says_where_a_liveness_property_holds(only, verdict):
     result = run("verify", str(RETRY), *only)
     assert result.code == 0
     last = result.out.splitlines()[-1]
-    assert last.startswith(f"{verdict}; the liveness property holds in the checked instances")
+    assert last.startswith(f"{verdict}; ")
+    assert " is not proved, only model checked (largest complete instance: " in last
 
 
 def test_a_stable_network_is_marked_in_a_lasso_and_listed_as_an_assumption():

@@ -75,6 +75,7 @@ class Build(Document, frozen=True, kw_only=True, tag="build"):
     - `open` lists the undecided claims, and `next` has a command to run for each.
     - `upgrades` lists the upgrades that the module records, and `limits` has caveats about them.
     - `on_demand` lists the claims that were skipped because they are marked `on demand`.
+    - `model_checked` lists the claims that hold in small instances, but are not proved.
     - `anonymous` lists the roles whose nodes need no name and no data directory.
     - `out_of_time` is true if the time limit stopped the proof checker, the interpreter or the
       validator.
@@ -92,3 +93,4 @@ class Build(Document, frozen=True, kw_only=True, tag="build"):
     on_demand: list[Finding] = []
     anonymous: list[str] = []
     out_of_time: bool = False
+    model_checked: list[str] = []

@@ -138,6 +138,7 @@ def _report(
         on_demand=[] if proof is None else on_demand(one.model, one.source.path),
         anonymous=anonymous_roles(one.protocol),
         out_of_time=late or _has_late_checker(module.check),
+        model_checked=[] if proof is None or proof.report is None else [*proof.report.held_claims],
     )
     objects = {"source": module.text, "checks": checks}
     run.call.report(document, Extras(warnings=Warnings.of(one.warnings), objects=objects))

@@ -78,7 +78,7 @@ def test_without_marks_it_holds_in_named_instances(tmp_path: Path, proofs: Path)
         "1 Node, 2 Value, 2 operations",
         "1 Node, 2 Value, 3 operations",
     ]
-    assert "linearizability holds in the checked instances" in result.text.splitlines()[-1]
+    assert "is not proved, only model checked" in result.text.splitlines()[-1]
     assert accordant.build(tmp_path / "spec.accord", output=tmp_path, cache=proofs).proved
 
 

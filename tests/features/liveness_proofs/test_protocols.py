@@ -48,7 +48,7 @@ def test_a_certificate_covers_the_proof(tmp_path):
     spec, file = written(tmp_path, COMMIT), tmp_path / "proof.json"
     result = accordant.verify(spec, certificate=file, jobs=1)
     assert result.claim("ended").status == "proved"
-    assert "checked instances" not in result.text
+    assert "only model checked" not in result.text
     checked = accordant.check_proof(file, spec=spec, jobs=1)
     assert (checked.status, checked.data["uncovered"]) == ("confirmed", [])
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from accordant.document.modules import Build
 from accordant.report.text import independent_checks, validation
-from accordant.report.text.instances import not_checked
+from accordant.report.text.instances import listed, not_checked
 
 _COMPARED: Final = {
     "stale": "out of date: differs from the output of `accordant build`",
@@ -22,6 +22,8 @@ def build_lines(document: Build) -> Iterator[str]:
     if document.status == "written":
         limit = ", not proved" if validated is None else not_checked(document.on_demand)
         yield f"{module}: written{limit}"
+        if document.model_checked:
+            yield f"  not proved, only model checked: {listed(document.model_checked)}"
         yield from (f"  note: {one.message}" for one in document.on_demand)
         yield from (f"  {line}" for line in document.upgrades)
         yield from (f"  note: {limit}" for limit in document.limits)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from accordant.document.common import DeepSearch, Event, Exclusion, Execution, Finding
@@ -99,20 +99,30 @@ def deep_text(deep: DeepSearch) -> str:
     return f"{plural(deep.steps, 'step')} in {executions}, with {deep.sizes[0]}{more}"
 
 
+def only_checked(claims: Sequence[ModelChecked]) -> str:
+    """Say that some claims are not proved, and name the largest complete instance of each."""
+    names: dict[str | None, list[str]] = {}
+    for one in claims:
+        names.setdefault(one.largest, []).append(one.name)
+    return "; ".join(
+        f"{listed(own)} {'are' if own[1:] else 'is'} not proved, only model checked"
+        + ("" if sizes is None else f" (largest complete instance: {sizes})")
+        for sizes, own in names.items()
+    )
+
+
 def limits(document: Verification, status: str) -> str:
     """Return the clauses on all that a verdict on a spec does not prove for every size."""
     text, liveness = "", document.liveness
     if (held := [one for one in liveness if one.status != "proved"]) and status in _PASSING:
-        subject = "properties hold" if held[1:] else "property holds"
-        other = "other " * (held != liveness)
-        text += f"; the {other}liveness {subject} in the checked instances"
+        text += f"; {only_checked(held)}"
     for one in held:
         if one.proof is not None and "refuted" not in (one.status, status):
             text += f"; the proof of {one.name} {one.proof.outcome}"
     text += gaps(liveness)
     checked = [one for one in document.linearizabilities if one.status == "holds"]
     if checked and status in _PASSING:
-        text += "; linearizability holds in the checked instances"
+        text += f"; {only_checked(checked)}"
         if partial := sum(len(one.skipped) for one in checked):
             text += f" ({plural(partial, 'larger one')} searched only in part)"
     if open_ := sum(one.status == "unknown" for one in liveness):

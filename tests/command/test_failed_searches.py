@@ -1,0 +1,87 @@
+"""A bug in a search costs no verdict, unless the evaluator disagrees with the search."""
+
+import re
+import tempfile
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant import heuristics
+from accordant.heuristics import ReplayError
+from accordant.inference import portfolio
+from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
+from accordant.modelcheck.evaluated import EvaluatedSearch
+from accordant.modelcheck.liveness import probe
+
+from tests.verdicts.test_bounded import batch, claim_of, verified, without_amounts
+
+pytestmark = pytest.mark.ci
+
+LAMP = """protocol Lamp
+request Plug
+request Press
+role Room single never crashes:
+    plugged: bool
+    pressed: bool
+    lit: bool
+    on request Plug: plugged := true
+    on request Press {when}: pressed := true
+    on request Press when pressed: lit := true
+safety powered: Room.lit implies Room.plugged
+"""
+RIGHT = LAMP.format(when="when plugged and not pressed")
+WRONG = LAMP.format(when="when not pressed")
+
+
+@pytest.fixture(autouse=True)
+def as_for_users(monkeypatch, tmp_path):
+    monkeypatch.setattr(heuristics, "is_strict", lambda: False)
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+
+
+def failing(error):
+    def fail(*_, **__):
+        raise error
+
+    return fail
+
+
+def notes(result):
+    return [one["message"] for one in result.data["findings"] if one["kind"] == "failed_search"]
+
+
+@pytest.mark.parametrize(
+    ("text", "status"), [(RIGHT, "proved"), (WRONG, "refuted")], ids=["right", "wrong"]
+)
+def test_the_other_searches_and_the_proof_go_on(tmp_path, monkeypatch, text, status):
+    monkeypatch.setattr(EvaluatedSearch, "violations", failing(TypeError("no such term")))
+    result = verified(tmp_path, text)
+    assert result.data["status"] == status
+    note, *_ = notes(result)
+    assert "has failed (TypeError: no such term), and the run went on without it" in note
+    assert note in result.text
+    saved = Path(re.search(r"the traceback in (.*)", note)[1]).read_text("utf-8")
+    assert saved.startswith("Traceback")
+    assert saved.endswith("TypeError: no such term\n")
+
+
+def test_a_failure_of_inference_leaves_a_report(tmp_path, monkeypatch):
+    monkeypatch.setattr(portfolio, "find_in_parallel", failing(KeyError("atom")))
+    monkeypatch.setattr(SymbolicSearch, "violation", failing(KeyError("layer")))
+    skipped = ["derived-lemmas", "first-inference", "deep-search", "small-instances"]
+    result = verified(tmp_path, RIGHT, skip=skipped, search=4)
+    assert result.exit_code in (1, 3)
+    assert any(note.startswith("inference has failed") for note in notes(result))
+    assert "inference has failed" in result.text
+
+
+def test_a_claim_does_not_pass_without_its_search_from_deep_states(tmp_path, monkeypatch):
+    monkeypatch.setattr(probe, "Stalls", failing(IndexError("row")))
+    result = verified(tmp_path, without_amounts(batch("open")))
+    assert (claim_of(result)["cause"], result.exit_code, len(notes(result))) == ("not_probed", 3, 1)
+
+
+def test_a_disagreement_with_the_evaluator_ends_the_run(tmp_path, monkeypatch):
+    monkeypatch.setattr(EvaluatedSearch, "violations", failing(ReplayError("it does not replay")))
+    with pytest.raises((ReplayError, accordant.InternalError), match="it does not replay"):
+        verified(tmp_path, RIGHT)

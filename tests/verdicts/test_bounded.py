@@ -1,0 +1,178 @@
+"""A false claim does not pass just because the checked instances are small."""
+
+from pathlib import Path
+
+import accordant
+import pytest
+from accordant.modelcheck.code_parts import branches
+from accordant.modelcheck.influence import influence_on
+from accordant.modelcheck.instances.thresholds import beyond_thresholds
+from accordant.pipeline.proof import exercised
+
+from tests.compiling import model_of
+
+pytestmark = pytest.mark.ci
+
+BOUNDED = Path(__file__).with_name("bounded")
+
+BATCH = """protocol Batch
+opaque Job
+request Submit(job: Job, amount: int)
+role Worker single never crashes:
+    open: set Job
+    done: set Job
+    amount: map Job to int
+    timer work
+    on start: arm work
+    on request Submit(job, n) when job not in open and job not in done:
+        open += job
+        amount[job] := n
+    on timeout work:
+{body}
+        open -= ready
+        done += ready
+        arm work
+"""
+SETTLED = "eventually settled when stable: forall j: Job: j in Worker.open leads to {goal}\n"
+EMPTY = "possible settled: Worker.open = {}\n"
+
+
+def batch(ready, claim=None, goal="j in Worker.done"):
+    return BATCH.format(body=f"        let ready = {ready}") + (claim or SETTLED.format(goal=goal))
+
+
+def without_amounts(text):
+    text = text.replace(", amount: int)", ")").replace("(job, n)", "(job)")
+    return "".join(line for line in text.splitlines(keepends=True) if "amount" not in line)
+
+
+def verified(tmp_path, text, **options):
+    spec = tmp_path / "spec.accord"
+    spec.write_text(text, "utf-8")
+    return accordant.verify(spec, cache=False, jobs=1, **options)
+
+
+def claim_of(result):
+    data = result.data
+    (claim,) = (*data["eventualities"], *data["possibilities"], *data["linearizabilities"])
+    return claim
+
+
+def watched(text):
+    model = model_of(text)
+    (claim,) = (*model.eventualities, *model.possibilities)
+    found = branches(model, influence_on(model, claim), claim).values()
+    return sorted((one.span.text, one.part, one.outcome.name) for one in found if one.tests)
+
+
+@pytest.mark.parametrize(
+    ("ready", "comparison"),
+    [
+        ("{j in open where amount[j] // 100 <= 500}", "amount[j] // 100 <= 500"),
+        ("{j in open where not (amount[j] - 20000 > 30000)}", "amount[j] - 20000 > 30000"),
+        ("open if size(open) <= 3 else {}", "size(open) <= 3"),
+        ("{j in open where size(open) < 4}", "size(open) < 4"),
+        ("{j in open where amount[j] != 77}", "amount[j] != 77"),
+        ("open if forall j in open: amount[j] < 9 else {}", "amount[j] < 9"),
+    ],
+)
+def test_both_outcomes_of_a_comparison_are_watched(ready, comparison):
+    assert watched(batch(ready)) == [(comparison, 0, "FALSE"), (comparison, 0, "TRUE")]
+
+
+def test_each_comparison_of_a_membership_is_watched():
+    found = watched(batch("{j in open where amount[j] not in {70, 80}}"))
+    assert [(part, outcome) for _, part, outcome in found] == [
+        (part, outcome) for part in (1, 2) for outcome in ("FALSE", "TRUE")
+    ]
+
+
+def test_a_comparison_that_cannot_affect_the_claim_is_not_watched():
+    text = batch("open").replace("    timer", "    large: set Job\n    timer")
+    text = text.replace(
+        "        open -=", "        large := {j in open where amount[j] > 9}\n        open -="
+    )
+    assert watched(text) == []
+
+
+@pytest.mark.ci_cases("filter")
+@pytest.mark.parametrize(
+    "text",
+    [
+        pytest.param(batch("{j in open where amount[j] // 100 <= 500}"), id="filter"),
+        pytest.param(batch("{j in open where amount[j] - 20000 <= 30000}"), id="difference"),
+        pytest.param(
+            batch("open", goal="j in Worker.done and Worker.amount[j] // 100 <= 500"), id="goal"
+        ),
+        pytest.param((BOUNDED / "computed_threshold.accord").read_text("utf-8"), id="service"),
+        pytest.param((BOUNDED / "threshold_in_value.accord").read_text("utf-8"), id="stored"),
+    ],
+)
+def test_a_threshold_outside_an_if_is_reached(tmp_path, text):
+    assert claim_of(verified(tmp_path, text))["status"] == "refuted"
+
+
+@pytest.mark.ci_cases("possible")
+@pytest.mark.parametrize("claim", [None, EMPTY], ids=["eventually", "possible"])
+def test_the_deep_search_goes_beyond_a_threshold_on_a_size(tmp_path, monkeypatch, claim):
+    monkeypatch.setattr(exercised, "_with_branches", lambda *_: None)
+    text = without_amounts(batch("open if size(open) <= 6 else {}", claim))
+    found = claim_of(verified(tmp_path, text))
+    assert found["status"] == "refuted"
+    assert found["searched"].startswith("from a deep state with 1 Worker, 7 Job")
+
+
+def test_a_register_without_the_write_back_is_refuted(tmp_path):
+    text = (BOUNDED / "abd_without_write_back.accord").read_text("utf-8")
+    # This limit leaves three nodes to the deep search, as the usual one does.
+    result = verified(tmp_path, text, liveness_states=200_000)
+    assert (claim_of(result)["status"], result.exit_code) == ("refuted", 1)
+
+
+@pytest.mark.parametrize(
+    ("threshold", "voters"),
+    [("2 * size > total", 3), ("3 * size > 2 * total", 4), ("size = total", 1)],
+)
+def test_the_deep_search_has_two_different_quorums(threshold, voters):
+    text = f"protocol P\nquorum Enough of Node: {threshold}\nrole Node:\n    up: bool\n"
+    assert beyond_thresholds(model_of(text)) == {"Node": voters}
+
+
+def test_a_stored_size_has_its_threshold():
+    text = batch("open if count < 6 else {}").replace("    timer", "    count: int\n    timer")
+    text = text.replace("amount[job] := n", "count := size(open)")
+    assert beyond_thresholds(model_of(text)) == {"Job": 7}
+
+
+def test_an_outcome_that_never_occurs_is_a_warning_that_costs_no_verdict(tmp_path, monkeypatch):
+    def late(*_):
+        raise accordant.OutOfTime
+
+    monkeypatch.setattr(exercised, "_with_branches", late)
+    result = verified(tmp_path, without_amounts(batch("open if size(open) <= 40 else {}")))
+    (warning,) = claim_of(result)["cautions"]
+    assert "`size(open) <= 40` (line 12) was never false" in warning
+    assert result.exit_code == 0
+
+
+def test_a_pass_says_that_it_is_no_proof(tmp_path):
+    result = verified(tmp_path, without_amounts(batch("open")))
+    assert result.exit_code == 0
+    assert result.text.splitlines()[-1].startswith(
+        "as expected: Batch; settled is not proved, only model checked "
+        "(largest complete instance: 1 Worker, 2 Job)"
+    )
+    built = accordant.build(tmp_path / "spec.accord", output=tmp_path, cache=False, jobs=1)
+    assert built.data["model_checked"] == ["settled"]
+    assert "  not proved, only model checked: settled\n" in built.text
+
+
+def test_an_undecided_assertion_leaves_a_selected_claim_unknown(tmp_path, monkeypatch):
+    monkeypatch.setattr(exercised, "_with_branches", lambda *_: None)
+    text = without_amounts(batch("open")).replace(
+        "        open -=", "        assert size(open) <= 20\n        open -="
+    )
+    result = verified(tmp_path, text, only=["settled"])
+    claim = claim_of(result)
+    assert (claim["status"], claim["cause"], result.exit_code) == ("unknown", "may_raise", 3)
+    assert claim["next"].endswith("--only settled --only 'assert at line 13'")
