@@ -109,7 +109,7 @@ class Sampler:
         """
         self._enabled.update(successors.keys())
         due = {number for number in successors if self._enabled[number].bit_count() == 1}
-        due.add(self._rng.randrange(len(self._layout.model.actions)))
+        due.add(self._rng.randrange(len(self._layout.model.actions) or 1))
         if not (due := due & self._untimed):
             return
         state = self._layout.unpack(bits)
