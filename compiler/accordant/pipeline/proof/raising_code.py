@@ -1,8 +1,9 @@
 """The assertions that a liveness claim relies on, if `--only` has left them out.
 
 In the model a step goes on past an assertion that fails, whereas generated code raises there. So a
-claim may hold in the model, although the running node never gets to its goal. It passes only if the
-assertions are proved in all code that can affect it.
+claim may hold in the model, although the running node never gets to its goal. Any handler that
+raises stops its node. So a claim passes only if the assertions are proved in all roles that can
+affect it.
 """
 
 from __future__ import annotations
@@ -43,7 +44,8 @@ class LeftOut:
         """Return the verdict on a claim that has `held` in the model."""
         self.was_needed = True
         mattering = influence_on(self._model, claim).actions
-        actions = (action for action in self._model.actions if action.name in mattering)
+        roles = {action.role for action in self._model.actions if action.name in mattering}
+        actions = (action for action in self._model.actions if action.role in roles)
         asserted = dict.fromkeys(one.name for action in actions for one in action.assertions)
         if not (names := [name for name in asserted if name in self._unproved]):
             return held
