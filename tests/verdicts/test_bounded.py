@@ -138,10 +138,32 @@ def test_the_deep_search_has_two_different_quorums(threshold, voters):
     assert beyond_thresholds(model_of(text)) == {"Node": voters}
 
 
-def test_a_stored_size_has_its_threshold():
-    text = batch("open if count < 6 else {}").replace("    timer", "    count: int\n    timer")
-    text = text.replace("amount[job] := n", "count := size(open)")
-    assert beyond_thresholds(model_of(text)) == {"Job": 7}
+@pytest.mark.parametrize(
+    ("ready", "stored", "jobs"),
+    [
+        ("open if count < 6 else {}", "count := size(open)", 7),
+        ("open if size(open) <= count else {}", "count := 4", 5),
+        ("open if count > 0 else {}", "count := 5 - size(open)", 6),
+        ("open if count % 5 != 0 else {}", "count += 1", 6),
+        ("open if size(open) // 4 not in paused else {}", "paused += 1", 5),
+    ],
+)
+def test_a_threshold_may_reach_a_size_through_variables(ready, stored, jobs):
+    text = batch(ready).replace("    timer", "    count: int\n    paused: set int\n    timer")
+    text = text.replace("amount[job] := n", stored)
+    assert beyond_thresholds(model_of(text))["Job"] == jobs
+
+
+def test_a_count_for_each_job_needs_no_further_jobs():
+    text = batch("{j in open where amount[j] < 9}").replace("amount[job] := n", "amount[job] += 1")
+    assert beyond_thresholds(model_of(text)) == {}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["counted_load", "few_slots", "third_key_dropped", "last_three"])
+def test_a_bug_beyond_an_indirect_threshold_is_found(tmp_path, name):
+    text = (BOUNDED / f"{name}.accord").read_text("utf-8")
+    assert claim_of(verified(tmp_path, text))["status"] == "refuted"
 
 
 def test_an_outcome_that_never_occurs_is_a_warning_that_costs_no_verdict(tmp_path, monkeypatch):
@@ -176,3 +198,10 @@ def test_an_undecided_assertion_leaves_a_selected_claim_unknown(tmp_path, monkey
     claim = claim_of(result)
     assert (claim["status"], claim["cause"], result.exit_code) == ("unknown", "may_raise", 3)
     assert claim["next"].endswith("--only settled --only 'assert at line 13'")
+
+
+def test_an_assertion_in_another_handler_of_the_node_counts_too(tmp_path, monkeypatch):
+    monkeypatch.setattr(exercised, "_with_branches", lambda *_: None)
+    text = without_amounts(batch("open")).replace("role Worker", "request Count\nrole Worker")
+    text = text.replace("eventually", "    on request Count: assert size(open) <= 20\neventually")
+    assert claim_of(verified(tmp_path, text, only=["settled"]))["cause"] == "may_raise"

@@ -290,8 +290,8 @@ class _Survey:
         self.stage = "the deep search"
         working_on(self.stage)
         needs = beyond_thresholds(self._model)
-        # An operation mostly adds one value to a set.
-        values = (n for name, n in needs.items() if name not in voters_of(self._model))
+        # An operation mostly adds one value to a set, and one more has to observe the result.
+        values = (n + 1 for name, n in needs.items() if name not in voters_of(self._model))
         count = min(max(OPERATIONS, *values, 0), MOST_OPERATIONS)
         needs |= {sort.name: count for sort in identifier_sorts(self._model, self._claim)}
         derived = with_slots(self._model, self._claim, count)
