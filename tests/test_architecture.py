@@ -249,6 +249,8 @@ RENAMES = {
     "accordant_runtime.cluster.recovery": {"(old / APPLICATION).rename", "(new / file).rename"},
     "accordant_runtime.cluster.cluster": {"data.rename"},
     "accordant_runtime.storage.wal": {"kept.replace"},
+    # A new file for a bug report, which replaces nothing.
+    "accordant.heuristics": {"tempfile.NamedTemporaryFile"},
     # Not about files.
     "accordant.editor.server": {"session.rename"},
 }
