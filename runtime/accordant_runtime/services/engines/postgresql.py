@@ -22,7 +22,8 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any, Final, Protocol
@@ -177,6 +178,14 @@ _VARIABLES: Final = {
     # `LOCK` precedes the snapshot, which therefore has all that the lock's last holder wrote.
     "shared": 'LOCK "{0}" IN ROW SHARE MODE',
     "exclusive": 'LOCK "{0}" IN EXCLUSIVE MODE',
+    # After ALTER TABLE has rewritten a table, it looks empty to older snapshots. So all tables that
+    # a transaction may read are locked first. Even at READ COMMITTED, the snapshot of an EXECUTE
+    # precedes its locks.
+    "keep": "LOCK {0} IN ACCESS SHARE MODE",
+    "own_table": '"{0}"',
+    # A migration may hold one of those tables, and want another. We give up before the server looks
+    # for a deadlock, since it might end the migration.
+    "give_way": "SET LOCAL lock_timeout = '500ms'",
     "setup": "BEGIN ISOLATION LEVEL READ COMMITTED",
     "alone": "SELECT pg_advisory_xact_lock(hashtext('{0}'))",
     # Calls queue behind a request for a lock, so it must not wait long, as behind maintenance.
@@ -210,6 +219,12 @@ _SQL: Final = {kind: re.sub(r'"{\d}"', r"$schema.\g<0>", text) for kind, text in
 """Each table is named with its schema, so that no search path and no temporary table can put
 another in its place. `$schema` and `$literal` stand for the schema as a name and as a string."""
 
+_READABLE: Final = """
+    SELECT format('%I.%I', nspname, relname)
+    FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
+    WHERE nspname = $literal AND relname = ANY ($1) AND relkind IN ('r', 'p')
+        AND has_table_privilege(c.oid, 'SELECT')"""
+
 _URL: Final = (
     "its URL should be postgresql://USER:PASSWORD@HOST:PORT/DATABASE, with libpq's options if any; "
     "write @ / ? % in a password as %40 %2F %3F %25"
@@ -235,9 +250,13 @@ def of_service(
     declaration: Declaration, place: str, settings: Mapping[str, str] | None = None
 ) -> Server:
     """Return a service's database, whose sessions also get `settings`. Raises `ServiceError`."""
+    return _PostgreSQL(_options(declaration, place), _own_tables(declaration), settings=settings)
+
+
+def _own_tables(declaration: Declaration) -> list[str]:
+    """Return the names that a service's tables may have, without the unlogged one."""
     both = [table_names(declaration, prefixed=prefixed) for prefixed in (False, True)]
-    tables = [table for names in both for table in (*names.basic, names.indexes)]
-    return _PostgreSQL(_options(declaration, place), tables, settings=settings)
+    return [table for names in both for table in (*names.basic, names.indexes)]
 
 
 async def read(reading: Reading, place: str) -> Role:
@@ -248,9 +267,15 @@ async def read(reading: Reading, place: str) -> Role:
 
 @contextmanager
 def snapshot(
-    reading: Reading, place: str, settings: Mapping[str, str] | None = None
+    reading: Reading,
+    place: str,
+    settings: Mapping[str, str] | None = None,
+    other_tables: Callable[[Server], Iterable[str]] = lambda _: (),
 ) -> Iterator[tuple[Snapshot, Server]]:
-    """Yield a snapshot, and the server that has it. Raises `ServiceError`."""
+    """Yield a snapshot, and the server that has it. Raises `ServiceError`.
+
+    It serves for the service's tables, and for those that `other_tables` names in SQL.
+    """
     declaration = reading.provisional
     own = table_name(declaration)
     options = _options(declaration, place)
@@ -260,14 +285,18 @@ def snapshot(
         return server.run([(f'SELECT {columns} FROM $schema."{table}" WHERE {condition}', ())])[0]
 
     try:
+        level = "SERIALIZABLE READ ONLY DEFERRABLE"
         try:
-            server.run([("BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY DEFERRABLE", ())])
+            server.run([])
         except Failure as error:
             server = _PostgreSQL(options, [own], session="standby", settings=settings)
-            try:  # a standby has no serializable transactions
-                server.run([("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", ())])
+            level = "REPEATABLE READ READ ONLY"  # a standby has no serializable transactions
+            try:
+                server.run([])
             except Failure as other:
                 raise other if isinstance(other, Unusable) else error from None
+        [readable] = server.run([(_READABLE, [_own_tables(declaration)])])
+        _begin_reading(server, level, [*(name for (name,) in readable), *other_tables(server)])
         [exists] = server.run([(_SQL["exists"], [own])])
         yield Snapshot(server.run, select, bool(exists)), server
     except Failure as error:
@@ -276,6 +305,22 @@ def snapshot(
         raise kind(f"{declaration.name}: {reason}") from None
     finally:
         server.close()
+
+
+def _begin_reading(server: Server, level: str, tables: Sequence[str]) -> None:
+    """Begin a transaction, and lock some tables before its snapshot. Raises `Failure`."""
+    texts = [f"BEGIN ISOLATION LEVEL {level}"]
+    if tables:
+        texts += _SQL["give_way"], _SQL["keep"].format(", ".join(tables))
+    deadline = time.monotonic() + database.PATIENCE
+    while True:
+        try:
+            server.run([(text, ()) for text in texts])
+            return
+        except Conflict as error:
+            server.rollback()
+            if time.monotonic() > deadline:
+                raise Failure(f"{error}; try again when no migration locks its tables") from None
 
 
 def _options(declaration: Declaration, place: str) -> dict[str, Any]:

@@ -83,7 +83,7 @@ class Link:
         self.has_missed_lock = False
         self._schema = ""
         self._prepared: set[bytes] | None = None
-        self._scripts: dict[tuple[tuple[Form, ...], int, bool], Script] = {}
+        self._scripts: dict[tuple[tuple[Form, ...], int, bool, bool], Script] = {}
         self._connection = connection
         self._server = connection.pgconn
         self._selector = selectors.DefaultSelector()
@@ -162,11 +162,12 @@ class Link:
         self, statements: Sequence[Statement], guarded: int, *, has_written: bool
     ) -> Script:
         forms = postgresql_script.forms_of(statements)
-        key = forms, guarded, has_written
+        # The snapshot of an EXECUTE precedes its locks, so a table that has just been rewritten
+        # would look empty. Only an open transaction can have locked its tables before.
+        prepared = self._prepared if guarded or self.is_in_transaction else None
+        key = forms, guarded, has_written, prepared is None
         if (script := self._scripts.get(key)) is None:
-            script = Script(
-                forms, self._schema, self._prepared, guarded=guarded, has_written=has_written
-            )
+            script = Script(forms, self._schema, prepared, guarded=guarded, has_written=has_written)
             if len(self._scripts) >= _KEPT_SCRIPTS:
                 self._scripts.clear()
             if not script.prepares:

@@ -61,6 +61,7 @@ _SQL: Final = {kind: re.sub(r"\$\d", "?", text) for kind, text in SQL.items()} |
     # Readers lock too: one that overtook a paused writer would make that writer's `now` stale.
     **dict.fromkeys(("begin", "setup"), _BEGIN),
     **dict.fromkeys(("shared", "exclusive", "alone", "changing", "maintained"), ""),
+    **dict.fromkeys(("keep", "own_table", "give_way"), ""),
     "exists": "SELECT 1 FROM sqlite_master WHERE name = ?",
     "create": 'CREATE TABLE "{0}" (id TEXT PRIMARY KEY, key TEXT NOT NULL, value TEXT NOT NULL)',
     "rows": 'SELECT id, value, microseconds() FROM "{0}" '

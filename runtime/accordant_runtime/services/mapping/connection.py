@@ -268,6 +268,10 @@ class _Transactions(DatabaseConnection):
                 return name
         return None
 
+    def _table_locks(self) -> list[Statement]:
+        names = ", ".join(dict.fromkeys(one.table.stored.sql for one in self._variables.values()))
+        return [*super()._table_locks(), self._sql("give_way"), self._sql("keep", names)]
+
     def _transaction(self) -> Transaction:
         return MappedTransaction(self._database, self._variables)
 

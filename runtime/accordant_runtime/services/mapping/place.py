@@ -6,7 +6,7 @@ import os
 import re
 import sys
 from collections.abc import AsyncIterator, Iterator, Mapping
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, suppress
 from functools import reduce
 from importlib import import_module
 from importlib.util import find_spec
@@ -196,11 +196,18 @@ async def _snapshot(
         with sqlite_engine.snapshot(reading, url) as found:
             yield found, sqlite.SQLite(found.run)
         return
-    from accordant_runtime.services.engines.postgresql import snapshot
+    from accordant_runtime.services.engines.postgresql import Server, snapshot
     from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL
 
     application = await _application(tables, library)
-    with snapshot(reading, url, SETTINGS) as (found, server):
+
+    def mapped_tables(server: Server) -> Iterator[str]:
+        dialect = PostgreSQL(server.run, lambda: server.path, application)
+        for rows in tables.variables.values():
+            with suppress(Misfit):  # fitting.py reports it, if the table is needed
+                yield dialect.describe(library.describe(rows.model)).sql
+
+    with snapshot(reading, url, SETTINGS, mapped_tables) as (found, server):
         server.run([(server.sql["changing"], ())])  # which lifts the limits on time
         yield found, PostgreSQL(found.run, lambda: server.path, application)
 

@@ -5,6 +5,7 @@ the commit. Each of them was open during all of it, so they are linearizable if 
 
 A transaction first locks the service's own table, which has its identity and clock. The lock is
 shared, except for a migration, and for the last repetition after a conflict, which therefore ends.
+Before its snapshot, it also keeps all tables that it may read from being rewritten.
 Operations that read `now` store the time that they have used even if they write nothing else, so it
 never decreases. They must take effect at the moment when the clock was read.
 
@@ -202,6 +203,7 @@ class DatabaseConnection:
             rests=self._takes_turns,
         )
         self._commits = ""
+        self._own_tables = ""  # as SQL
         self._turns = Turns()
         self._slow = SlowOperations()
         self._watcher = watching.Watcher(database, self._own, self._marks.query(), self._foresee)
@@ -353,6 +355,14 @@ class DatabaseConnection:
         self._outputs = names.outputs
         self._commits = names.commits
         self._upkeep.adopt(identity)
+        mapped = identity.mapped_variables
+        tables = [name for variable, name in names.variables.items() if variable not in mapped]
+        tables += [names.outputs, names.indexes] if self._upkeep.are_listed else [names.outputs]
+        self._own_tables = ", ".join(map(self._database.sql["own_table"].format, tables))
+
+    def _table_locks(self) -> list[Statement]:
+        """Return what keeps the tables that a transaction may read from being rewritten."""
+        return [self._sql("keep", self._own_tables)]
 
     def _index_step(self) -> bool:
         """Do some of the work that remains for the indexes; return whether to go on."""
@@ -650,7 +660,7 @@ class DatabaseConnection:
         first += [sql("turn", self._commits), has_turn] if has_turn else []
         if way in _WORK_LOCKS and compared:
             first.append(sql(_WORK_LOCKS[way], self._commits))
-        first.append(sql("exclusive" if exclusive else "shared"))
+        first += [sql("exclusive" if exclusive else "shared"), *self._table_locks()]
         since = sql("since", self._commits) if compared and not exclusive else None
         work = self._upkeep.layout.search_query() if searches else None
         first += filter(None, (since, work))  # `since` must precede all other reads
