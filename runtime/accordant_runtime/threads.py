@@ -70,7 +70,7 @@ Lock: Final[Callable[[], threading.Lock]] = _original("allocate_lock")
 RLock: Final[Callable[[], threading.RLock]] = _original("RLock")
 
 _thread: Final = _original("_local")()
-"""Its `program` is gevent's hub in the thread that has started this one."""
+"""Its `program` is gevent's hub in the program's thread from which this one descends."""
 _greenlets: Final[set[Any]] = set()
 _with_greenlets: Final[set[Future[None]]] = set()
 """The ends of the running threads that were started in a patched program."""
@@ -84,7 +84,7 @@ def start(target: Callable[[], object], name: str) -> Future[None]:
     refuse_eventlet()
     ended = Future[None]()
     gevent = import_module("gevent") if is_patched() else None
-    program = gevent and gevent.get_hub()
+    program = gevent and (getattr(_thread, "program", None) or gevent.get_hub())
 
     def run() -> None:
         _thread.program = program

@@ -13,7 +13,6 @@ import sqlalchemy as sa
 from accordant_runtime import Converted, Rows, Tables, start
 from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import CallRefused, ServiceError
-from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import Session, declarative_base
 
 from tests.servers.postgresql import shared
@@ -239,30 +238,6 @@ def test_versions_that_share_rows_unknowingly_do_not_run_together(sqlite, change
 
 
 # --- the application's sessions ---
-
-
-def with_tenant(url):
-    sql(url, ITEMS, "CREATE SCHEMA tenant", ITEMS.replace("items", "tenant.items"))
-    sql(url, "INSERT INTO tenant.items VALUES ('a', 100)")
-    return Rows(reflected(url, "SELECT 1")["items"])
-
-
-@pytest.mark.ci
-def test_a_search_path_that_only_the_application_has_is_refused(postgresql):
-    rows = with_tenant(postgresql)
-    address = engine_for(postgresql).url
-    by_argument = sa.create_engine(address, connect_args={"options": "-csearch_path=tenant"})
-    by_event = sa.create_engine(address)
-    sa.event.listen(by_event, "checkout", lambda raw, *_: raw.execute("SET search_path = tenant"))
-    settings = {"server_settings": {"search_path": "tenant"}}
-    on_loop = create_async_engine(
-        address.set(drivername="postgresql+asyncpg"), connect_args=settings
-    )
-    for engine in by_argument, by_event, on_loop:
-        with pytest.raises(ServiceError, match=r"finds \w+\.public\.items.*\.tenant\.items"):
-            answers(Tables(engine, stock=rows))
-    by_url = sa.create_engine(address.update_query_dict({"options": "-csearch_path=tenant"}))
-    assert answers(Tables(by_url, stock=rows), ("add", "a", 1)) == [101]
 
 
 @pytest.mark.ci

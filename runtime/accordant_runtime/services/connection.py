@@ -154,6 +154,15 @@ class Connection(Protocol):
 
 
 @runtime_checkable
+class OnApplicationTables(Protocol):
+    """A `Connection` with mapped variables."""
+
+    @property
+    def own_database(self) -> str | None:
+        """The URL for other tables of the node's; None if those there are another tenant's."""
+
+
+@runtime_checkable
 class LimitsSize(Protocol):
     """A `Connection` whose `call` raises `CallTooLarge` above some size."""
 

@@ -78,5 +78,5 @@ def check(file, url):
         connection.connection.execute("SET search_path = tenant")
 
     connection_created.connect(use_tenant)
-    with pytest.raises(ServiceError, match="own connection finds no such table"):
+    with pytest.raises(ServiceError, match="no table shop_delivery in the schema tenant"):
         asyncio.run(restock(Tables("shop", deliveries=Rows(Delivery))))

@@ -57,6 +57,7 @@ from accordant_runtime.services.connection import (
     CallTooLarge,
     Connection,
     LastAnswer,
+    OnApplicationTables,
     ServiceError,
     Unknown,
     Unreachable,
@@ -64,7 +65,7 @@ from accordant_runtime.services.connection import (
 )
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.deployment import Deployment
-from accordant_runtime.services.places import database_of, is_adapter
+from accordant_runtime.services.places import is_adapter
 from accordant_runtime.services.spellings.compared import Spellings
 from accordant_runtime.services.spellings.of_service import Registers, ServiceSpellings
 from accordant_runtime.services.sql.database_urls import as_url
@@ -159,12 +160,14 @@ class ServiceCalls:
 
         Mapped tables are given by their URL.
         """
-        found = ((name, self.places.get(name)) for name in services(self._host.module))
-        return [
-            (database_of(name, one[0]), one[1], self._connections[name].instance)
-            for name, one in found
-            if one is not None
-        ]
+        found = []
+        for name in (name for name in services(self._host.module) if name in self.places):
+            place, directory = self.places[name]
+            connection = self._connections[name]
+            if isinstance(connection, OnApplicationTables):
+                place = connection.own_database
+            found.append((place, directory, connection.instance))
+        return found
 
     async def _check_versions(
         self,

@@ -24,7 +24,12 @@ from accordant_runtime.services.copies.records import (
     this_machine,
 )
 from accordant_runtime.services.copies.sources import Miss, Source, View
-from accordant_runtime.services.engines.postgresql import Server, open_database, parse_url
+from accordant_runtime.services.engines.postgresql import (
+    Server,
+    libpq_options,
+    open_database,
+    parse_url,
+)
 from accordant_runtime.services.engines.postgresql_link import Link
 from accordant_runtime.services.engines.postgresql_session import Run
 from accordant_runtime.services.sql.transaction import Failure
@@ -121,8 +126,8 @@ class PostgreSQLSource:
         logins = []
         for source in (self, *others):
             if isinstance(source, PostgreSQLSource) and source.names(address):
-                options = parse_url(source._url)
-                login = {k: v for k, v in options.items() if k not in ("dbname", "schema")}
+                options = libpq_options(parse_url(source._url))
+                login = {k: v for k, v in options.items() if k != "dbname"}
                 if login not in logins:
                     logins.append(login)
         if logins:

@@ -41,7 +41,11 @@ from accordant_runtime.services.engines.postgresql_script import CHECK, END_PAUS
 from accordant_runtime.services.engines.postgresql_standbys import HAS_STANDBYS
 from accordant_runtime.services.snapshots import Reading, Snapshot
 from accordant_runtime.services.sql import database
-from accordant_runtime.services.sql.database_urls import RefusedOption, postgresql_address
+from accordant_runtime.services.sql.database_urls import (
+    RefusedOption,
+    opener_of,
+    postgresql_address,
+)
 from accordant_runtime.services.sql.table_names import table_names
 from accordant_runtime.services.sql.tables import table_name
 from accordant_runtime.services.sql.transaction import (
@@ -250,7 +254,8 @@ def of_service(
     declaration: Declaration, place: str, settings: Mapping[str, str] | None = None
 ) -> Server:
     """Return a service's database, whose sessions also get `settings`. Raises `ServiceError`."""
-    return _PostgreSQL(_options(declaration, place), _own_tables(declaration), settings=settings)
+    options = _options(declaration, place)
+    return _PostgreSQL(options, _own_tables(declaration), settings=settings)
 
 
 def _own_tables(declaration: Declaration) -> list[str]:
@@ -332,15 +337,34 @@ def _options(declaration: Declaration, place: str) -> dict[str, Any]:
 
 
 class Server(Database, Protocol):
-    """A database of PostgreSQL. Once it has connected, `path` is its search path."""
+    """A database of PostgreSQL.
+
+    Once it has connected, `path` is its search path, and our tables are in the `schema`.
+    """
 
     path: Sequence[str]
+    schema: str | None
 
     def is_pooled(self) -> bool:
         """Whether the latest connection has led through a pooler."""
 
     def info(self) -> psycopg.ConnectionInfo:
         """Return where the open connection has gone."""
+
+
+class Opener(Protocol):
+    """Opens connections through an application's library. Its methods raise `Failure`.
+
+    `options` are libpq's for logging in as the latest one did.
+    """
+
+    options: Mapping[str, Any]
+
+    def open(self, wanted: Mapping[str, Any]) -> tuple[psycopg.Connection[Any], Mapping[str, str]]:
+        """Return a connection with the `wanted` options of libpq, and the settings to adopt."""
+
+    def schema(self, run: postgresql_session.Run, path: Sequence[str], table: str) -> str | None:
+        """Return the schema of our `table`, if the search path must not decide that."""
 
 
 def open_database(url: str, tables: list[str]) -> Server:
@@ -351,8 +375,14 @@ def open_database(url: str, tables: list[str]) -> Server:
 def parse_url(url: str) -> dict[str, Any]:
     """Return libpq's options, and perhaps a `schema`. Raises `Unusable`.
 
-    It refuses a URL in which part of a password could pass for something that errors show.
+    It refuses a URL in which part of a password could pass for something that errors show. An
+    `ApplicationURL` has the `opener` among them. Its library may know other options.
     """
+    if (opener := opener_of(url)) is not None:
+        written = {}
+        with suppress(Unusable):
+            written = parse_url(url[:])
+        return {**written, **opener.options, "opener": opener}
     known = {option.keyword.decode() for option in Conninfo.parse(b"")}
     try:
         address = postgresql_address(url, known | {"requiressl"})
@@ -364,6 +394,11 @@ def parse_url(url: str) -> dict[str, Any]:
             if re.fullmatch("[0-9,]*", str(options.get("port", ""))):
                 return options | {"schema": address.schema}
     raise Unusable(_URL)
+
+
+def libpq_options(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the result of `parse_url` without our own entries."""
+    return {name: value for name, value in options.items() if name not in ("schema", "opener")}
 
 
 class _PostgreSQL:
@@ -381,13 +416,14 @@ class _PostgreSQL:
         self.path: Sequence[str] = ()
         self.on_connect: Callable[[Any], None] | None = None
         self._more_settings = settings or {}
+        self.schema: str | None = None  # chosen once, so that it never changes under a node
+        self._opener: Opener | None = options.get("opener")
+        given = libpq_options(options) if self._opener is None else {}
         defaults = {"connect_timeout": 10, "fallback_application_name": "accordant"}
         fixed = {"client_encoding": "UTF8", "target_session_attrs": session}
-        self._options: dict[str, Any] = defaults | options | fixed
-        self._options.pop("schema", None)
+        self._options: dict[str, Any] = defaults | given | fixed
         self._given_schema: str | None = options.get("schema")
         self._tables = tables
-        self._schema: str | None = None  # chosen once, so that it never changes under a node
         self._link: Link | None = None
         self._info: psycopg.ConnectionInfo | None = None
         self._listens = False
@@ -413,14 +449,19 @@ class _PostgreSQL:
             raise Failure(text) from None
 
     def _connect(self) -> Link:
-        connection = psycopg.connect(autocommit=True, **self._options)
+        opener = self._opener
+        adopted: Mapping[str, str] = {}
+        if opener is None:
+            connection = psycopg.connect(autocommit=True, **self._options)
+        else:
+            connection, adopted = opener.open(self._options)
         link = self._link = Link(connection)
         self._info = connection.info
         if connection.info.parameter_status("server_encoding") not in ("UTF8", "SQL_ASCII"):
             raise Unusable("its database must have the encoding UTF8")
         try:
             info = connection.info
-            session = postgresql_session.inspect(link.run, info.backend_pid, info.options)
+            session = postgresql_session.inspect(link.run, info.backend_pid, info.options, adopted)
             if self._options["target_session_attrs"] == "standby":
                 read_only = {**session.settings, "transaction_read_only": "on"}
                 session = replace(session, settings=read_only)
@@ -433,12 +474,14 @@ class _PostgreSQL:
             self._settings = session.statements()
             if not session.pooled:
                 link.run(self._settings)
-            if self._schema is None:
-                self._schema = postgresql_session.choose_schema(link.run, session, self._tables[0])
-            postgresql_session.check_tables(link.run, self._schema, self._tables)
+            if self.schema is None and opener is not None:
+                self.schema = opener.schema(link.run, session.path, self._tables[0])
+            if self.schema is None:
+                self.schema = postgresql_session.choose_schema(link.run, session, self._tables[0])
+            postgresql_session.check_tables(link.run, self.schema, self._tables)
         except Conflict as error:  # the connection must not be used without all this
             raise Failure(str(error)) from None
-        link.configure(self._schema, prepares=not session.pooled)
+        link.configure(self.schema, prepares=not session.pooled)
         if self.on_connect is not None:
             try:
                 self.on_connect(self)

@@ -87,10 +87,13 @@ class Session:
         ]
 
 
-def inspect(run: Run, process: int, options: str) -> Session:
+def inspect(run: Run, process: int, options: str, adopted: Mapping[str, str]) -> Session:
     """Examine a new connection, given the process id that it has announced and its `options`.
 
     A pooler announces an id of its own, since it must route requests to cancel a query.
+
+    The session also gets the `adopted` settings of an application. Behind a pooler that omits the
+    search path, which another client may have left in the session that the application got.
     """
     names = [*_PREFERRED, *_DIRECT, "synchronous_commit", "search_path", "statement_timeout"]
     names.append("default_transaction_read_only")
@@ -100,6 +103,9 @@ def inspect(run: Run, process: int, options: str) -> Session:
     pooled = int(actual) != process
     given = _parse_options(options)
     current = {name: setting for name, setting, _ in rows}
+    if not pooled and "search_path" in adopted:
+        current["search_path"] = adopted["search_path"]
+        run([("SELECT set_config('search_path', $1, false)", [current["search_path"]])])
     configured = {name: default for name, _, default in rows} | given if pooled else current
     preferred = _PREFERRED if pooled else _PREFERRED | _DIRECT
     settings = {
@@ -110,11 +116,12 @@ def inspect(run: Run, process: int, options: str) -> Session:
         # These undo other clients' settings. The last also fails if the pooler leads to a standby.
         settings["statement_timeout"] = configured["statement_timeout"]
         settings["transaction_read_only"] = configured["default_transaction_read_only"]
+    settings |= {name: value for name, value in adopted.items() if name != "search_path"}
     settings |= _REQUIRED
     settings |= _commit_settings(configured["synchronous_commit"])
-    user = given.get("role", user)
-    path = _parse_path(configured["search_path"], user)
-    found_path = _parse_path(current["search_path"], user)
+    user = adopted.get("role", given.get("role", user))
+    path = parse_path(configured["search_path"], user)
+    found_path = parse_path(current["search_path"], user)
     return Session(pooled, settings, path, found_path, "search_path" in given, user)
 
 
@@ -209,7 +216,7 @@ def _parse_options(options: str) -> dict[str, str]:
     return settings
 
 
-def _parse_path(path: str, user: str) -> list[str]:
+def parse_path(path: str, user: str) -> list[str]:
     """Return the schemas of a search path, except for the system's and the temporary one."""
     parts = re.findall(r'"((?:[^"]|"")*)"|([^,\s]+)', path)
     names = [quoted.replace('""', '"') or plain.lower() for quoted, plain in parts]

@@ -7,10 +7,10 @@ import json
 import re
 import sqlite3
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeAlias
 
 from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
@@ -21,7 +21,7 @@ from accordant_runtime.services.engines.sqlite_schema import note
 from accordant_runtime.services.identity import admit
 from accordant_runtime.services.snapshots import Reading, Snapshot
 from accordant_runtime.services.sql.database import DatabaseConnection
-from accordant_runtime.services.sql.database_urls import sqlite_file
+from accordant_runtime.services.sql.database_urls import opener_of, sqlite_file
 from accordant_runtime.services.sql.tables import table_name
 from accordant_runtime.services.sql.transaction import (
     SQL,
@@ -35,6 +35,10 @@ from accordant_runtime.services.sql.transaction import (
 )
 from accordant_runtime.services.sql_views.view_dialects import SQLiteViews
 from accordant_runtime.storage.locations import Locations
+
+Opener: TypeAlias = Callable[[], sqlite3.Connection | None]
+"""Opens a connection through an application's library, or returns None if ours must do. Raises
+`Unusable` and `sqlite3.Error`."""
 
 _BEGIN: Final = "BEGIN IMMEDIATE"
 _TRIGGER: Final = "work$"
@@ -148,7 +152,9 @@ def snapshot(reading: Reading, place: str) -> Iterator[Snapshot]:
             raise Unusable(f"{path}: {problem}")
         # A read-only connection would leave a new log behind, and any other would copy an old one.
         mode = "ro" if Path(f"{path}-wal").exists() else "rw"
-        with closing(sqlite3.connect(f"{path.as_uri()}?mode={mode}", uri=True)) as file:
+        opener: Opener | None = opener_of(place)
+        given = opener() if opener else None
+        with closing(given or sqlite3.connect(f"{path.as_uri()}?mode={mode}", uri=True)) as file:
             file.execute("PRAGMA query_only = ON")
             file.execute("BEGIN")
             is_used = bool(file.execute(_SQL["exists"], [table_name(declaration)]).fetchall())
@@ -177,7 +183,7 @@ def open_database(url: str, directory: Path, *, is_mapped: bool = False) -> Data
         create(path)
         if problem := other_name(path):
             raise Unusable(f"{path}: {problem}")
-        return _SQLite(path, is_mapped=is_mapped)
+        return _SQLite(path, opener_of(url), is_mapped=is_mapped)
     except OSError as error:
         raise _unusable(path, error) from None
 
@@ -208,7 +214,10 @@ def _without_triggers(
 class _SQLite:
     sql: Mapping[str, str] = _SQL
 
-    def __init__(self, path: Path, *, is_mapped: bool = False) -> None:
+    def __init__(
+        self, path: Path, opener: Opener | None = None, *, is_mapped: bool = False
+    ) -> None:
+        self._opener = opener
         self._path = path
         self._is_mapped = is_mapped
         self._location = Locations(path)
@@ -244,7 +253,7 @@ class _SQLite:
 
     def _open(self) -> SharedFile:
         self._check_locations()
-        self._file = file = SharedFile(self._path)
+        self._file = file = SharedFile(self._path, self._opener() if self._opener else None)
         file.connection.create_function("microseconds", 0, lambda: time.time_ns() // 1000)
         file.connection.set_authorizer(_without_triggers)
         if self._is_mapped:

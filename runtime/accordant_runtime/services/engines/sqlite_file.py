@@ -42,6 +42,7 @@ _WAIT: Final = 0.25
 _HEADER: Final = 32
 _MOUNTS: Final = Path("/proc/self/mountinfo")
 _PRAGMAS: Final = (
+    f"busy_timeout = {_WAIT * 1000:.0f}",
     "journal_mode = WAL",
     "synchronous = FULL",
     "fullfsync = ON",
@@ -88,14 +89,14 @@ class SharedFile:
     """An existing file, open for one thread. Statements run on `connection`, after `begin`.
 
     Methods raise `sqlite3.Error`, `OSError` and `Conflict`. `locations` are those of the log and
-    its index.
+    its index. It takes over a `given` connection to the file, which an application has opened.
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, given: sqlite3.Connection | None = None) -> None:
         self._path = real = Path(os.path.realpath(path))
         self._header: bytes | None = None
         with ExitStack() as stack:
-            self.connection = stack.enter_context(closing(self._connect()))
+            self.connection = stack.enter_context(closing(self._connect(given)))
             self._reader = stack.enter_context(closing(self._connect()))
             self._log = os.open(f"{real}-wal", os.O_RDONLY)
             stack.callback(os.close, self._log)
@@ -104,11 +105,11 @@ class SharedFile:
             sync(self._log)
             self._resources = stack.pop_all()
 
-    def _connect(self) -> sqlite3.Connection:
+    def _connect(self, given: sqlite3.Connection | None = None) -> sqlite3.Connection:
         uri = f"{self._path.as_uri()}?mode=rw"
         # A thread that forks closes it (fork_guard.py).
-        connection = sqlite3.connect(
-            uri, timeout=_WAIT, isolation_level=None, check_same_thread=False, uri=True
+        connection = given or sqlite3.connect(
+            uri, isolation_level=None, check_same_thread=False, uri=True
         )
         try:
             for pragma in _PRAGMAS:

@@ -18,7 +18,7 @@ from accordant_runtime.services.mapping.compiler import Slot
 from accordant_runtime.services.mapping.conversions import Unfit, conversion
 from accordant_runtime.services.mapping.declared import Converted
 from accordant_runtime.services.mapping.dialect import Dialect, StoredColumn, Wire
-from accordant_runtime.services.mapping.models import Convert, Field, Misfit, Model
+from accordant_runtime.services.mapping.models import Convert, Field, Misfit
 from accordant_runtime.services.spellings.splitting import canonical
 from accordant_runtime.services.sql.transaction import Violation
 from accordant_runtime.types import IntegerShape, IntShape, OptionShape, Shape
@@ -36,7 +36,6 @@ class Column:
     def __init__(
         self,
         shape: Shape,
-        model: Model,
         field: Field,
         stored: StoredColumn,
         options: Converted,
@@ -53,7 +52,7 @@ class Column:
         self.places = options.places or 0
         self._dialect = dialect
         self._respell = respell
-        self._load = dialect.loader(stored, model)
+        self._load = dialect.loader(stored, is_number=self.is_number)
         self._from_driver = field.from_driver(stored.type_code)
         self._conversion = conversion(self.shape, field, options, self._survives)
         digits = stored.fraction_digits

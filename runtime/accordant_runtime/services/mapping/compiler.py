@@ -71,7 +71,7 @@ class Compiler:
         elif use is Use.DELETE:
             request = Delete(where)
         else:
-            request = Select(tuple(field for field, _ in values), where)
+            request = Select(tuple(dialect.compared(field) for field, _ in values), where)
         return self._compiled(request, use, len(key) if use is Use.CHECK else len(values))
 
     def _compiled(self, request: Request, use: Use, given: int) -> Compiled:

@@ -31,7 +31,7 @@ from accordant_runtime.services.engines.overlaps import Way
 from accordant_runtime.services.indexing.index_rows import IndexRows
 from accordant_runtime.services.indexing.indexes import Indexes, Searcher
 from accordant_runtime.services.lazy_variables import Loader
-from accordant_runtime.services.mapping import null_keys
+from accordant_runtime.services.mapping import null_keys, tenants
 from accordant_runtime.services.mapping.changes import RowChanges
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.contention import Contention
@@ -99,8 +99,10 @@ class MappedConnection:
         database: Database,
         dialect: Dialect,
         caller: Caller,
+        url: str,
     ) -> None:
         self.instance = caller.instance
+        self._url = url
         self._retrying = asyncio.Lock()
         self._compared = compared = Compared(declaration.module, [declaration.name])
         self._spellings = compared.spellings(compared.held_by(declaration.code()))
@@ -115,6 +117,11 @@ class MappedConnection:
     def seen(self) -> str:
         """A mark of the latest state that this connection has seen."""
         return self._inner.seen
+
+    @property
+    def own_database(self) -> str | None:
+        """The URL for other tables of the node's; None if those there are another tenant's."""
+        return None if self._inner.is_other_tenant else self._url
 
     async def opened(self, views: Views) -> MappedConnection:
         """Check the mapping, and create or check the other tables. Raises `ServiceError`."""
@@ -169,6 +176,7 @@ class _Transactions(DatabaseConnection):
         spellings: Spellings,
         caller: Caller,
     ) -> None:
+        self.is_other_tenant = False
         self._given = tables.variables
         self._dialect = dialect
         self._fit = partial(fit, declaration, tables.variables, library, dialect, spellings)
@@ -184,6 +192,13 @@ class _Transactions(DatabaseConnection):
     def log_notices(self) -> None:
         name = self._declaration.name
         log_notices(self._logger, name, self._variables, self._translators, self._usage)
+        if self.is_other_tenant:
+            self._logger.warning(
+                "service's own tables are another tenant's",
+                service=name,
+                advice="this node takes no submitted requests there; give each tenant its own "
+                "search path",
+            )
 
     def _with_mapping(self, before: Identity | None, after: Identity) -> Identity:
         try:
@@ -191,8 +206,14 @@ class _Transactions(DatabaseConnection):
                 self._prepare(is_first_start=before is None)
             if before is not None:
                 self._check_history(before, after)
+            mapped = tuple(sorted({*after.mapped_variables, *self._given}))
+            format_ = max(after.format, MAPPED_FORMAT)
+            after = msgspec.structs.replace(after, format=format_, mapped=mapped)
+            self.is_other_tenant = tenants.is_other_tenant(after, self._variables, self._dialect)
         except Misfit as error:
             raise ServiceError(f"{self._declaration.name}: {error}") from None
+        if not self.is_other_tenant:
+            after = tenants.with_tables(after, self._variables, self._dialect)
         if before is not None and (shared := self._shared_with_older(before, after)):
             self._logger.warning(
                 "nodes of the previous version are locked out",
@@ -201,10 +222,7 @@ class _Transactions(DatabaseConnection):
             )
             newest = after.versions[-1]
             after = msgspec.structs.replace(after, admitted={newest: after.admitted[newest]})
-        mapped = tuple(sorted({*after.mapped_variables, *self._given}))
-        return msgspec.structs.replace(
-            after, format=max(after.format, MAPPED_FORMAT), mapped=mapped
-        )
+        return after
 
     def _prepare(self, *, is_first_start: bool) -> None:
         declaration = self._declaration

@@ -44,6 +44,16 @@ class StoredColumn:
     labels: frozenset[str] | None = None
 
 
+class TableName(NamedTuple):
+    """A table's `schema`, which is None in SQLite, and its `name` in the catalog."""
+
+    schema: str | None
+    name: str
+
+    def __str__(self) -> str:
+        return ".".join(filter(None, self))
+
+
 class Reference(NamedTuple):
     """A foreign key from the `columns` of a `table` to the `referenced` ones of its `target`.
 
@@ -84,6 +94,11 @@ class StoredTable:
     checked_at_commit: frozenset[str] = frozenset()
     is_referenced: bool = False
     resolves_conflicts: bool = False
+
+    @property
+    def location(self) -> TableName:
+        """Where it is."""
+        return TableName(self.schema, self.own_name)
 
 
 class Use(Enum):
@@ -170,6 +185,12 @@ class Dialect(Protocol):
     has_exact_decimals: bool
     """Whether a decimal has only one value in a row, and is no float near it."""
 
+    def own_schema(self) -> str | None:
+        """Return the schema of the service's own tables."""
+
+    def column_names(self, table: TableName) -> set[str]:
+        """Return the columns of a table, or none if it does not exist."""
+
     def describe(self, model: Model) -> StoredTable:
         """Return a model's table. Raises `Misfit`."""
 
@@ -182,8 +203,8 @@ class Dialect(Protocol):
     def wire(self, value: object) -> Wire:
         """Return the form of a driver's value, which is not None. It may raise anything."""
 
-    def loader(self, column: StoredColumn, model: Model) -> Convert:
-        """Return what undoes `wire` for a column."""
+    def loader(self, column: StoredColumn, *, is_number: bool) -> Convert:
+        """Return what undoes `wire` for a column, which holds an integer of the spec or not."""
 
     def exceeds(self, column: StoredColumn, value: Wire) -> bool:
         """Whether a value is plainly too large for a column, or too precise."""

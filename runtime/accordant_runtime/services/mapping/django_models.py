@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Iterable, Sequence, Set
-from contextlib import closing
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from contextlib import contextmanager
 from importlib import import_module
 from typing import Any, Final
-from zoneinfo import ZoneInfo
 
 from accordant_runtime.django_connections import call_and_close
 from accordant_runtime.services.mapping.django_statements import DjangoBuilder
+from accordant_runtime.services.mapping.library import Session
 from accordant_runtime.services.mapping.models import Choice, Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.statements import Builder
 from accordant_runtime.services.sql.database_urls import as_url
@@ -39,6 +39,8 @@ _EXPRESSIONS: Final = frozenset(
 class Django:
     """The `models` in the database of an alias, or in the one that the routers choose."""
 
+    connects = True
+
     def __init__(self, alias: object, models: Sequence[Any]) -> None:
         aliases = {_db.router.db_for_write(one) for one in models} if alias is None else [alias]
         chosen, *others = aliases
@@ -54,7 +56,8 @@ class Django:
             )
         # It only converts values and compiles statements, and never connects.
         self._connection = _db.connections.create_connection(chosen)
-        self.url = str(as_url(_db.connections[chosen].settings_dict))
+        vendor = self._connection.vendor
+        self.url = str(as_url({**self._connection.settings_dict, "ENGINE": vendor}))
 
     def describe(self, model: Any) -> Model:
         """Return what a model says about its table. Raises `Misfit`."""
@@ -71,7 +74,6 @@ class Django:
             table=_unescaped(table),
             fields=fields,
             primary_key=[field.name for field in getattr(options, "pk_fields", [options.pk])],
-            decodes_json=False,
         )
 
     def builder(self, schema: str | None, table: str, columns: Iterable[str]) -> Builder:
@@ -83,19 +85,36 @@ class Django:
         field: Any = getattr(attribute, "field", attribute)
         return field.name if any(field is one for one in model._meta.concrete_fields) else None
 
-    def ask(self, query: str) -> str | None:
-        """Return the value of a query in a new session of Django's."""
-        connection = _db.connections.create_connection(self._connection.alias)
-        # Opening the pool would leave its threads and connections to a process that may yet fork.
-        options = {**connection.settings_dict["OPTIONS"], "pool": None}
-        connection.settings_dict = {**connection.settings_dict, "OPTIONS": options}
+    @contextmanager
+    def session(self, options: Mapping[str, Any]) -> Iterator[Session]:
+        """Connect outside any pool, with some further options of libpq."""
+        alias = self._connection.alias
+        connection = _db.connections.create_connection(alias)
+        own = {**options, **connection.settings_dict["OPTIONS"]}
+        own.pop("pool", None)  # its threads and connections would stay in a process that may fork
+        connection.settings_dict = {**connection.settings_dict, "OPTIONS": own, "AUTOCOMMIT": True}
+        _db.connections[alias] = connection  # receivers of `connection_created` may look it up
 
-        def run() -> str:
-            with closing(connection), connection.cursor() as cursor:
+        def ask(query: str) -> str:
+            with connection.cursor() as cursor:
                 cursor.execute(query)
                 return str(cursor.fetchone()[0])
 
-        return call_and_close(run)
+        # Behind a pooler, Django's SET ROLE may have gone to another session than the query does.
+        role = own.get("assume_role")
+        session = Session(None, ask, {"role": role} if role else {})
+        try:
+            connection.ensure_connection()
+            session.driver = connection.connection
+            yield session
+        finally:
+            if session.is_kept:
+                connection.connection = None
+            _db.connections.close_all()  # of this thread
+
+    def adapters(self) -> Any:
+        """Return psycopg's adapters for a connection that Django has not opened."""
+        return self._connection.get_connection_params().get("context")
 
     def _field(self, field: Any) -> Field:
         connection = self._connection
@@ -117,14 +136,6 @@ class Django:
         has_sql_default = hasattr(field.default, "resolve_expression")
         default = None if has_sql_default else _default(field)
 
-        def default_for_driver() -> object:
-            """Without USE_TZ, Django relies on the time zone that it gives its own sessions."""
-            assert default is not None
-            value = to_driver(default())
-            if isinstance(value, datetime.datetime) and value.tzinfo is None:
-                return value.replace(tzinfo=ZoneInfo(connection.timezone_name))
-            return value
-
         return Field(
             column=_unescaped(field.column),
             source=field,
@@ -135,7 +146,7 @@ class Django:
             is_automatic=isinstance(field, _models.AutoField),
             uses_sql=uses_sql,
             choices=_choices(field),
-            default=None if default is None else default_for_driver,
+            default=None if default is None else lambda: to_driver(default()),
             has_sql_default=has_sql_default,
         )
 

@@ -270,7 +270,7 @@ class _Fitter:
             content = shape.content if isinstance(shape, OptionShape) else shape
             respell = partial(self._compared.canonical, content, known=self._spellings)
             named = replace(options, column=name)
-            return Column(shape, model, field, stored, named, self._dialect, respell)
+            return Column(shape, field, stored, named, self._dialect, respell)
 
     def _as_read(self, table: MappedTable, field: Field, stored: StoredColumn) -> StoredColumn:
         with _running_its_sql():

@@ -18,7 +18,13 @@ from accordant_runtime.payloads import unpack
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.compiler import Compiler, Slot
 from accordant_runtime.services.mapping.conversions import Unfit
-from accordant_runtime.services.mapping.dialect import Compiled, Dialect, Row, StoredTable, Use
+from accordant_runtime.services.mapping.dialect import (
+    Compiled,
+    Dialect,
+    Row,
+    StoredTable,
+    Use,
+)
 from accordant_runtime.services.mapping.models import Field
 from accordant_runtime.services.mapping.statements import Expression, Infix, Select
 from accordant_runtime.services.sql.tables import Keys

@@ -62,14 +62,10 @@ class Field:
 
 @dataclass(frozen=True, kw_only=True)
 class Model:
-    """A `table`, with its `fields` by each name that the user may write.
-
-    `decodes_json` is whether the fields expect the driver to decode JSON.
-    """
+    """A `table`, with its `fields` by each name that the user may write."""
 
     name: str
     schema: str | None
     table: str
     fields: Mapping[str, Field]
     primary_key: Sequence[str]
-    decodes_json: bool

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import AsyncIterator, Iterator, Mapping
-from contextlib import asynccontextmanager, contextmanager, suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from functools import reduce
 from importlib import import_module
 from importlib.util import find_spec
@@ -17,19 +17,23 @@ from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines import sqlite as sqlite_engine
-from accordant_runtime.services.mapping import null_keys, sqlite
+from accordant_runtime.services.mapping import null_keys, sqlite, sqlite_sessions, tenants
 from accordant_runtime.services.mapping.connection import MappedConnection
 from accordant_runtime.services.mapping.declared import SCHEME, Rows, Tables
-from accordant_runtime.services.mapping.dialect import Dialect
+from accordant_runtime.services.mapping.dialect import Dialect, Run
 from accordant_runtime.services.mapping.fitting import fit
 from accordant_runtime.services.mapping.layout import Variable
 from accordant_runtime.services.mapping.library import Library
-from accordant_runtime.services.mapping.models import Misfit
-from accordant_runtime.services.mapping.sessions import ApplicationSession, application_session
+from accordant_runtime.services.mapping.models import Misfit, Model
 from accordant_runtime.services.mapping.whole_state import read_variables
 from accordant_runtime.services.snapshots import Reading, Snapshot
 from accordant_runtime.services.spellings.compared import Compared
-from accordant_runtime.services.sql.database_urls import scheme, sqlite_file
+from accordant_runtime.services.sql.database_urls import (
+    ApplicationURL,
+    opener_of,
+    scheme,
+    sqlite_file,
+)
 from accordant_runtime.services.sql.transaction import Unusable
 from accordant_runtime.services.sql_views.view_dialects import PostgreSQLViews, SQLiteViews
 from accordant_runtime.user_modules import import_user_module, located, missing_module
@@ -41,20 +45,24 @@ async def connect(declaration: Declaration, place: str | Tables, caller: Caller)
         tables, library = _resolved(place)
         if declaration.is_bucket:
             raise Misfit("a bucket has no variables to map; give it a URL")
-        if scheme(library.url) == "sqlite":
-            _require_file(library.url, caller.directory)
-            file = sqlite_engine.of_service(declaration, library.url, caller, is_mapped=True)
+        url = _url(tables, library)
+        if scheme(url) == "sqlite":
+            _require_file(url, caller.directory)
+            file = sqlite_engine.of_service(declaration, url, caller, is_mapped=True)
             dialect = sqlite.SQLite(file.run)
-            opening = MappedConnection(declaration, tables, library, file, dialect, caller)
+            opening = MappedConnection(declaration, tables, library, file, dialect, caller, url)
             return await opening.opened(SQLiteViews())
         from accordant_runtime.services.engines.postgresql import of_service
         from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL
 
-        application = await _application(tables, library)
-        server = of_service(declaration, library.url, {**SETTINGS, **application.settings})
-        postgresql = PostgreSQL(server.run, lambda: server.path, application)
-        opening = MappedConnection(declaration, tables, library, server, postgresql, caller)
-        return await opening.opened(PostgreSQLViews())
+        server = of_service(declaration, url, SETTINGS)
+        postgresql = PostgreSQL(server, opener_of(url), library.adapters)
+        beside = _url(tables, library)  # with sessions of its own
+        opening = MappedConnection(declaration, tables, library, server, postgresql, caller, beside)
+        await opening.opened(PostgreSQLViews())
+        if (sessions := opener_of(beside)) is not None:
+            sessions.known_schema = server.schema
+        return opening
 
 
 async def read(reading: Reading, place: str | Tables) -> Role:
@@ -64,7 +72,7 @@ async def read(reading: Reading, place: str | Tables) -> Role:
     """
     with _refusing(reading.provisional.name):
         tables, library = _resolved(place)
-        async with _snapshot(reading, tables, library) as (snapshot, dialect):
+        with _snapshot(reading, tables, library) as (snapshot, dialect):
             if not snapshot.is_used:
                 variables = fit(reading.provisional, tables.variables, library, dialect, {})
                 values = _values(reading, variables)
@@ -78,7 +86,9 @@ async def read(reading: Reading, place: str | Tables) -> Role:
                 raise Misfit(f"its nodes have mapped {names}; give what they were given")
             compared = Compared(declaration.module, [declaration.name])
             spellings = compared.spellings(compared.held_by(declaration.code()))
-            values = _values(reading, fit(declaration, given, library, dialect, spellings))
+            variables = fit(declaration, given, library, dialect, spellings)
+            tenants.is_other_tenant(identity, variables, dialect)
+            values = _values(reading, variables)
             return _with_values(
                 reading.of_variables(snapshot.select, declaration, identity), values
             )
@@ -96,7 +106,7 @@ def _values(reading: Reading, variables: Mapping[str, Variable]) -> dict[str, An
 def url_of(service: str, place: str | Tables) -> str:
     """Return the URL of the database. Raises `ServiceError`."""
     with _refusing(service):
-        return _resolved(place)[1].url
+        return _url(*_resolved(place))
 
 
 @contextmanager
@@ -182,15 +192,34 @@ def _require_file(url: str, directory: Path) -> None:
         )
 
 
-async def _application(tables: Tables, library: Library) -> ApplicationSession:
-    return await application_session(library, [rows.model for rows in tables.variables.values()])
+def _url(tables: Tables, library: Library) -> str:
+    """Return a URL whose connections the library opens, if it can."""
+    if not library.connects:
+        return library.url
+    if scheme(library.url) == "sqlite":
+        return sqlite_sessions.url_through(library)
+    from accordant_runtime.services.mapping.postgresql import earlier_schema
+    from accordant_runtime.services.mapping.sessions import Sessions
+
+    def find_schema(run: Run, path: Sequence[str], own_table: str) -> str | None:
+        return earlier_schema(run, path, own_table, _models(tables, library))
+
+    return ApplicationURL(library.url, Sessions(library, find_schema))
 
 
-@asynccontextmanager
-async def _snapshot(
+def _models(tables: Tables, library: Library) -> dict[str, Model]:
+    models = {}
+    for name, rows in tables.variables.items():
+        with suppress(Misfit):  # fitting.py reports it, with its variable
+            models[name] = library.describe(rows.model)
+    return models
+
+
+@contextmanager
+def _snapshot(
     reading: Reading, tables: Tables, library: Library
-) -> AsyncIterator[tuple[Snapshot, Dialect]]:
-    url = library.url
+) -> Iterator[tuple[Snapshot, Dialect]]:
+    url = _url(tables, library)
     if scheme(url) == "sqlite":
         _require_file(url, reading.directory)
         with sqlite_engine.snapshot(reading, url) as found:
@@ -199,17 +228,17 @@ async def _snapshot(
     from accordant_runtime.services.engines.postgresql import Server, snapshot
     from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL
 
-    application = await _application(tables, library)
+    def dialect(server: Server) -> Dialect:
+        return PostgreSQL(server, opener_of(url), library.adapters)
 
     def mapped_tables(server: Server) -> Iterator[str]:
-        dialect = PostgreSQL(server.run, lambda: server.path, application)
-        for rows in tables.variables.values():
+        for model in _models(tables, library).values():
             with suppress(Misfit):  # fitting.py reports it, if the table is needed
-                yield dialect.describe(library.describe(rows.model)).sql
+                yield dialect(server).describe(model).sql
 
     with snapshot(reading, url, SETTINGS, mapped_tables) as (found, server):
         server.run([(server.sql["changing"], ())])  # which lifts the limits on time
-        yield found, PostgreSQL(found.run, lambda: server.path, application)
+        yield found, dialect(server)
 
 
 def _initial_code(declaration: Declaration) -> Role:

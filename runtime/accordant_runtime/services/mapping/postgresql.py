@@ -1,7 +1,7 @@
 """The application's tables in PostgreSQL, as a `Dialect`.
 
-Values travel as text, which psycopg writes and reads as it would for the application. The writes,
-and the queries that compare the tables with them, run in the block of the commit
+Values travel as text, which the adapters of the application's connection write and read. The
+writes, and the queries that compare the tables with them, run in the block of the commit
 (engines/postgresql_script.py). So no row stays locked while a node is paused, and the server logs
 no row that it has refused. The library's statements are on one row, so the block repeats them.
 """
@@ -9,6 +9,7 @@ no row that it has refused. The library's statements are on one row, so the bloc
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
@@ -20,8 +21,11 @@ from psycopg import postgres
 from psycopg.adapt import PyFormat, Transformer
 from psycopg.pq import Format
 
+from accordant_runtime.services.engines.postgresql import Server
 from accordant_runtime.services.engines.postgresql_script import VERIFY, ForEach, Json
-from accordant_runtime.services.engines.postgresql_session import check_tables, literal
+from accordant_runtime.services.engines.postgresql_session import check_tables, literal, parse_path
+from accordant_runtime.services.identity import parse_identity
+from accordant_runtime.services.mapping import tenants
 from accordant_runtime.services.mapping.dialect import (
     Batch,
     Expected,
@@ -31,13 +35,14 @@ from accordant_runtime.services.mapping.dialect import (
     Step,
     StoredColumn,
     StoredTable,
+    TableName,
     Use,
     Wire,
     not_as_written,
     quoted,
 )
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
-from accordant_runtime.services.mapping.sessions import ApplicationSession, location
+from accordant_runtime.services.mapping.sessions import Sessions
 from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
 from accordant_runtime.services.sql.transaction import Result, Statement
 
@@ -61,6 +66,10 @@ _TABLE: Final = """
     FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid,
         json_array_elements_text($2::json) WITH ORDINALITY AS path (name, position)
     WHERE relname = $1 AND nspname = path.name ORDER BY position LIMIT 1"""
+_HOLDERS: Final = """
+    SELECT nspname, has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')
+    FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
+    WHERE relname = $1 AND relkind IN ('r', 'p') ORDER BY nspname"""
 _COLUMNS: Final = """
     SELECT attname, format_type(atttypid, atttypmod), NOT attnotnull,
         atthasdef OR attidentity <> '' OR own.typdefault IS NOT NULL, attgenerated <> '',
@@ -136,46 +145,73 @@ _HEADER: Final = 4
 """The modifier of a type is so much greater than the limits that it encodes."""
 
 _LARGEST_EXPONENT: Final = 1000
+_WITHOUT_OFFSET: Final = re.compile(r"[\d-]+ [\d:.]+")
 
 _GIVEN: Final = '"given row"'
 """The name under which a check has each row that was written, as a JSON array."""
 
 
 class PostgreSQL:
-    """A database in which statements `run`. `path` returns its search path.
-
-    A table must be the one that the `application` finds.
-    """
+    """The database of a `server`, which has connected. The library has opened its `sessions`."""
 
     has_exact_sums = True
     has_exact_decimals = True
 
     def __init__(
-        self, run: Run, path: Callable[[], Sequence[str]], application: ApplicationSession
+        self, server: Server, sessions: Sessions | None, adapters: Callable[[], Any]
     ) -> None:
-        self.run = run
-        self._path = path
-        self._application = application
-        self._transformer = Transformer()
+        self.run: Run = server.run
+        self._server = server
+        self._sessions = sessions
+        self._adapters = adapters() if sessions is None else None
+        self._context: Any = None
+        self._transformers = Transformer(), Transformer()
+
+    def _dumping(self) -> Transformer:
+        return self._current()[0]
+
+    def _current(self) -> tuple[Transformer, Transformer]:
+        """Return what dumps values, also while disconnected, and what loads them."""
+        context = self._sessions.context if self._sessions else self._adapters
+        if context is not self._context:
+            self._context = context
+            self._transformers = Transformer(context.adapters), Transformer(context)
+        return self._transformers
+
+    def own_schema(self) -> str | None:
+        """Return the schema of the service's own tables."""
+        return self._server.schema
+
+    def column_names(self, table: TableName) -> set[str]:
+        """Return the columns of a table, or none if it does not exist."""
+        [found] = self.run([(_TABLE, [table.name, json.dumps([table.schema])])])
+        queries = [(_COLUMNS, [number]) for number, *_, is_plain in found if is_plain == "t"]
+        return {name for columns in self.run(queries) for name, *_ in columns}
 
     def describe(self, model: Model) -> StoredTable:
         """Return a model's table. Raises `Misfit`."""
-        path = [model.schema] if model.schema else [*self._path()]
-        [found] = self.run([(_TABLE, [model.table, json.dumps(path)])])
-        if not found:
+        path = self._server.path
+        found = _found(self.run, model, path)
+        if found is None:
             raise Misfit(
-                f"the database has no table {model.table} in the schema {' or '.join(path)}; "
-                "run the application's migrations, or correct the database or the search path in "
-                "its URL"
+                f"the database has no table {model.table} in the schema "
+                f"{model.schema or ' or '.join(path)}; run the application's migrations, or "
+                "correct the database or the search path"
             )
-        [(number, schema, name, is_plain)] = found
+        number, schema, name, is_plain = found
         if is_plain != "t":
             raise Misfit(
                 f"{name} is a view or has tables that inherit from it, so no index keeps its keys "
                 "apart; map a plain or a partitioned table"
             )
-        [[(own,)]] = self.run([(location(_qualified(schema, model.table)), ())])
-        self._application.check(model, own)
+        if self._sessions is not None and self._server.is_pooled():
+            settings = self._sessions.settings
+            user = settings.get("role", self._server.info().user)
+            if _found(self.run, model, parse_path(settings.get("search_path", ""), user)) != found:
+                raise Misfit(
+                    f"the application's session has not found {schema}.{model.table}. Behind a "
+                    "pooler, a search path may be another client's; give it with ALTER ROLE"
+                )
         check_tables(self.run, schema, [model.table])
         columns, indexes, triggers, rules = self.run(
             [(text, [number]) for text in (_COLUMNS, _INDEXES, _TRIGGERS, _HAS_RULES)]
@@ -230,15 +266,28 @@ class PostgreSQL:
             raise ValueError("too large")
         if isinstance(value, Decimal) and abs(value.adjusted()) > _LARGEST_EXPONENT:
             raise ValueError("too large")
-        dumped = self._transformer.get_dumper(value, PyFormat.TEXT).dump(value)
+        dumped = self._dumping().get_dumper(value, PyFormat.TEXT).dump(value)
         return None if dumped is None else bytes(dumped).decode()
 
-    def loader(self, column: StoredColumn, model: Model) -> Convert:
-        """Return what undoes `wire` for a column."""
-        if _type_name(column) in ("json", "jsonb") and not model.decodes_json:
-            return str
-        load = self._transformer.get_loader(column.type_code or 0, Format.TEXT).load
-        return lambda text: load(text.encode())
+    def loader(self, column: StoredColumn, *, is_number: bool) -> Convert:
+        """Return what undoes `wire` for a column.
+
+        A number needs the moment of a time, which Django's adapter drops without USE_TZ.
+        """
+        code = column.type_code or 0
+        if is_number:
+            load = Transformer().get_loader(code, Format.TEXT).load
+            return lambda text: load(text.encode())
+        has_zone = _type_name(column) == "timestamptz"
+
+        def loaded(text: str) -> object:
+            transformer = self._current()[1]
+            if has_zone and _WITHOUT_OFFSET.fullmatch(text) and transformer.connection:
+                zone = transformer.connection.info.timezone  # in which the server would read it
+                text = str(datetime.fromisoformat(text).replace(tzinfo=zone))
+            return transformer.get_loader(code, Format.TEXT).load(text.encode())
+
+        return loaded
 
     def exceeds(self, column: StoredColumn, value: Wire) -> bool:
         """Whether a value is plainly too large for a column, or too precise."""
@@ -291,7 +340,7 @@ class PostgreSQL:
             return ""
         if isinstance(value, int) and not isinstance(value, bool):
             return "int4" if value.bit_length() < _BITS["int4"] else "int8"
-        code = self._transformer.get_dumper(value, PyFormat.TEXT).oid
+        code = self._dumping().get_dumper(value, PyFormat.TEXT).oid
         found = postgres.types.get(code)
         name = "text" if found is None else found.name
         return f"pg_catalog.{name}[]" if isinstance(value, list) else f"pg_catalog.{name}"
@@ -346,6 +395,38 @@ class PostgreSQL:
         """Return the statements that write rows, and then compare the tables with them."""
         limit = _GIVE_WAY if waits else _GIVE_WAY_AT_ONCE
         return [(limit, ()), *(statement for step in steps for statement in _storing(step))]
+
+
+def _found(run: Run, model: Model, path: Sequence[str]) -> tuple[str, ...] | None:
+    schemas = json.dumps([model.schema] if model.schema else [*path])
+    return next(iter(run([(_TABLE, [model.table, schemas])])[0]), None)
+
+
+def earlier_schema(
+    run: Run, path: Sequence[str], own_table: str, models: Mapping[str, Model]
+) -> str | None:
+    """Return the schema off the start of a path, if any, that has the state of these `models`.
+
+    A state without a record of its tables is another tenant's if its schema has namesakes of ours.
+    """
+    found = {name: _found(run, model, path) for name, model in models.items()}
+    ours = {name: TableName(one[1], models[name].table) for name, one in found.items() if one}
+    [holders] = run([(_HOLDERS, [own_table])])
+    if any(schema in path[:1] for schema, _ in holders):
+        return None
+    for schema, is_readable in holders:
+        query = f"SELECT value FROM {_qualified(schema, own_table)} WHERE id = 'identity'"
+        stored = run([(query, ())])[0] if is_readable == "t" else []
+        identities = [parse_identity(own_table, text) for (text,) in stored]
+        if any(not identity.is_mapped for identity in identities):
+            continue
+        theirs = {n: t for one in identities for n, t in tenants.recorded(one, schema).items()}
+        for name, table in ours.items():
+            if name not in theirs and run([(_TABLE, [table.name, json.dumps([schema])])])[0]:
+                theirs[name] = TableName(schema, table.name)
+        if all(theirs.get(name, table) == table for name, table in ours.items()):
+            return schema
+    return None
 
 
 def _storing(step: Step) -> list[Statement]:

@@ -1,86 +1,190 @@
-"""What a session of the application's own has in PostgreSQL.
+"""Connections to PostgreSQL that the application's library opens, as an `Opener`.
 
-The node connects with the URL alone. The application may add a search path or a time zone in ways
-that no URL shows, such as `connect_args`, an event or its own backend. So one of its connections is
-asked. That comes before the node's transaction, which might hold a pooler's last session.
+So the node has the application's server, credentials, TLS, role, events and adapters. Our engine
+then takes the connection over, with its safeguards for standbys and unknown outcomes. Those need
+psycopg's interface to libpq. If the library uses another driver, psycopg connects beside it, and
+is refused unless it has the same server, user and TLS.
 """
 
 from __future__ import annotations
 
-import asyncio
 import json
-from collections.abc import Iterable, Mapping
-from contextlib import suppress
-from dataclasses import dataclass, field
+import os
+import ssl
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack, closing
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, NamedTuple, TypeAlias
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
 
 from accordant_runtime import threads
-from accordant_runtime.services.mapping.dialect import quoted
-from accordant_runtime.services.mapping.library import Library
-from accordant_runtime.services.mapping.models import Misfit, Model
-from accordant_runtime.services.sql.transaction import Failure
+from accordant_runtime.services.engines.postgresql import libpq_options, parse_url
+from accordant_runtime.services.engines.postgresql_session import Run
+from accordant_runtime.services.mapping.library import Library, connection_problem
+from accordant_runtime.services.sql.transaction import Failure, NoConnection, Unusable
+
+FindSchema: TypeAlias = Callable[[Run, Sequence[str], str], str | None]
 
 _PATIENCE: Final = 10.0
+_ADDRESS: Final = ("host", "hostaddr", "port")
+_VERIFYING: Final = ("verify-ca", "verify-full")
+
+_SETTING_NAME: Final = "concat('current_setting[(] *', chr(39), '([a-z0-9_]+[.][a-z0-9_.]+)')"
+_FACTS: Final = f"""SELECT json_build_object(
+    'place', concat_ws(' ', extract(epoch FROM pg_postmaster_start_time()), current_database(),
+        session_user),
+    'is_standby', pg_is_in_recovery(),
+    'is_read_only', current_setting('default_transaction_read_only')::bool,
+    'has_own_path', current_user <> session_user OR (
+        SELECT source IN ('client', 'session') FROM pg_catalog.pg_settings
+        WHERE name = 'search_path'),
+    'settings', (
+        SELECT json_object_agg(name, current_setting(name, true)) FROM (
+            SELECT unnest(ARRAY['role', 'search_path', 'timezone'])
+            UNION SELECT lower((regexp_matches(code, {_SETTING_NAME}, 'gi'))[1]) FROM (
+                SELECT prosrc FROM pg_catalog.pg_proc WHERE oid >= 16384
+                UNION ALL SELECT pg_get_expr(adbin, 0) FROM pg_catalog.pg_attrdef
+                WHERE strpos(adbin::text, 'VAR ') = 0
+                ) AS sources (code)
+            ) AS names (name) WHERE current_setting(name, true) <> ''))::text"""
+"""No catalog lists settings such as `app.tenant`, so their names come from the code that reads
+them, in functions and defaults."""
 
 
-@dataclass(frozen=True)
-class ApplicationSession:
-    """Its `settings` that the node must share, and the `locations` of the tables that it finds.
+class _Opened(NamedTuple):
+    connection: psycopg.Connection[Any]
+    context: Any
+    facts: dict[str, Any]
 
-    Both are empty if the mapping has only a URL, or if asking has ended with a `failure`.
+
+class Sessions:
+    """The connections of a `library`. Its tables of ours may be where `find_schema` says.
+
+    `context` is psycopg's for the values of the latest connection, and `settings` are those that
+    the application has there.
     """
 
-    settings: Mapping[str, str] = field(default_factory=dict)
-    locations: Mapping[str, str | None] = field(default_factory=dict)
-    failure: str | None = None
+    def __init__(self, library: Library, find_schema: FindSchema) -> None:
+        self.options: Mapping[str, Any] = {}
+        self.context: Any = None
+        self.settings: Mapping[str, str] = {}
+        self.known_schema: str | None = None
+        self._library = library
+        self._find_schema = find_schema
+        self._has_own_path = False
+        self._pending: threads.Future[_Opened] | None = None
 
-    def check(self, model: Model, own: str) -> None:
-        """Compare the location of the node's `own` table. Raises `Misfit` and `Failure`."""
-        if self.failure is not None:
+    def open(self, wanted: Mapping[str, Any]) -> tuple[psycopg.Connection[Any], Mapping[str, str]]:
+        """Return a connection with the `wanted` options of libpq, and the settings to adopt."""
+        connection, self.context, facts = self._awaited(wanted)
+        target = wanted["target_session_attrs"]
+        if facts["is_standby"] != (target == "standby") or (
+            facts["is_read_only"] and target == "read-write"
+        ):
+            connection.close()
             raise Failure(
-                f"the application's own connection has failed ({self.failure}), so the node cannot "
-                "check that both use the same tables"
+                "the application's session is read-only; check that it leads to the primary, with "
+                "target_session_attrs=read-write if it lists several hosts, and that "
+                "`default_transaction_read_only` is off"
             )
-        theirs = self.locations.get(_name(model), own)
-        if theirs != own:
-            raise Misfit(
-                f"the node finds {own}, but the application's own connection finds "
-                f"{theirs or 'no such table'}. The node uses only the URL, or Django's settings; "
-                "put the database and the search path there, as in ?options=-csearch_path%3Dtenant"
+        given = connection.info.get_parameters() | {"password": connection.info.password}
+        self.options = {name: one for name, one in given.items() if one and name not in _ADDRESS}
+        self.settings = {name: one for name, one in facts["settings"].items() if one != "none"}
+        self._has_own_path = facts["has_own_path"] and "search_path" not in self._library.url
+        return connection, self.settings
+
+    def schema(self, run: Run, path: Sequence[str], table: str) -> str | None:
+        """Return the schema of our `table`, if the search path must not decide that.
+
+        Nodes of earlier releases have created it on the path that the URL alone gives.
+        """
+        if self.known_schema is None and self._has_own_path:
+            return self._find_schema(run, path, table)
+        return self.known_schema
+
+    def _awaited(self, wanted: Mapping[str, Any]) -> _Opened:
+        """An attempt that takes long goes on, and serves the next call, as if it had been quick."""
+        attempt, self._pending = self._pending, None
+        if attempt is None:
+            attempt = threads.Future[_Opened]()
+            connect = partial(self._connect, wanted)
+            threads.start_in_program(partial(threads.settle, attempt, connect), "mapping")
+        if not attempt.wait(_PATIENCE):
+            self._pending = attempt
+            raise NoConnection(
+                f"the application's connection has not opened within {_PATIENCE:g} s; check that "
+                "the server runs. A pooler stays silent while its pool is full"
             )
+        try:
+            return attempt.result()
+        except Failure:
+            raise
+        except Exception as error:
+            text = connection_problem(error)
+            is_silent = "Is the server running" in text or "timeout expired" in text
+            kind = NoConnection if is_silent or isinstance(error, ConnectionError) else Failure
+            raise kind(text) from None
+
+    def _connect(self, wanted: Mapping[str, Any]) -> _Opened:
+        with self._library.session(wanted) as session:
+            facts = json.loads(session.ask(_FACTS))
+            facts["settings"] |= session.settings
+            driver = session.driver
+            if hasattr(driver, "pgconn"):
+                connection = _taken_over(driver)
+                session.is_kept = True
+                return _Opened(connection, driver, facts)
+            options = _options_beside(driver, self._library.url)
+        with ExitStack() as stack:
+            context = self._library.adapters()
+            fixed = {name: wanted[name] for name in ("client_encoding", "target_session_attrs")}
+            options = {**wanted, **options, **fixed, "context": context, "prepare_threshold": None}
+            connection = stack.enter_context(closing(psycopg.connect(autocommit=True, **options)))
+            [(own,)] = connection.execute(_FACTS).fetchall()
+            if json.loads(own)["place"] != facts["place"]:
+                raise Unusable(f"the engine's server, database or user is not its URL's. {_ADVICE}")
+            stack.pop_all()
+        return _Opened(connection, connection, facts)
 
 
-def location(name: str) -> str:
-    """Return the query for a text that tells the table of a name from any other."""
-    # That module needs psycopg, which a program with SQLite may lack.
-    from accordant_runtime.services.engines.postgresql_session import literal
-
-    return (
-        "SELECT concat(current_database(), '.', relnamespace::regnamespace, '.', relname, "
-        f"' (oid ', oid, ')') FROM pg_catalog.pg_class WHERE oid = to_regclass({literal(name)})"
-    )
+_ADVICE: Final = (
+    "A node can follow the arguments and events of an engine only with psycopg or psycopg2; put "
+    "this into the URL, or give `Tables` an engine for postgresql+psycopg"
+)
 
 
-async def application_session(library: Library, models: Iterable[Any]) -> ApplicationSession:
-    """Ask a new connection of the application's about the tables of some models."""
-    names = set[str]()
-    for model in models:
-        with suppress(Misfit):  # fitting.py reports it, with its variable
-            names.add(_name(library.describe(model)))
-    parts = ["current_setting('TimeZone')", *(f"({location(name)})" for name in sorted(names))]
-    ask = partial(library.ask, f"SELECT array_to_json(ARRAY[{', '.join(parts)}])::text")
-    asked = threads.Future[Any]()
-    threads.start_in_program(partial(threads.settle, asked, ask), "mapping")
-    try:
-        answer = await asyncio.wait_for(asyncio.wrap_future(asked), _PATIENCE)
-    except Exception as error:  # its text may have a password
-        return ApplicationSession(failure=type(error).__name__)
-    if answer is None:
-        return ApplicationSession()
-    zone, *locations = json.loads(answer)
-    return ApplicationSession({"timezone": zone}, dict(zip(sorted(names), locations, strict=True)))
+def _taken_over(driver: Any) -> psycopg.Connection[Any]:
+    """Return a synchronous connection on the same socket, without the application's handlers."""
+    connection = psycopg.Connection[Any](driver.pgconn)
+    vars(connection)["lender"] = driver  # which would warn if it were collected while open
+    connection.autocommit = True
+    # A pooler keeps these two apart for each client.
+    if connection.info.parameter_status("client_encoding") != "UTF8":
+        connection.execute("SET client_encoding = 'UTF8'")
+    if not connection.info.parameter_status("application_name"):
+        connection.execute("SET application_name = 'accordant'")
+    return connection
 
 
-def _name(model: Model) -> str:
-    return ".".join(quoted(part) for part in (model.schema, model.table) if part)
+def _options_beside(driver: Any, url: str) -> dict[str, Any]:
+    """Return libpq's options for a connection like that of another driver. Raises `Unusable`."""
+    if hasattr(driver, "dsn"):  # psycopg2, which masks the password there
+        return conninfo_to_dict(driver.dsn) | {"password": driver.info.password}
+    options = libpq_options(parse_url(url))
+    transport = getattr(driver, "_transport", None)  # asyncpg
+    channel = transport.get_extra_info("ssl_object") if transport else vars(driver).get("_usock")
+    if transport is None and channel is None:  # not pg8000 either
+        raise Unusable(f"the TLS of the engine's driver is unknown. {_ADVICE}")
+    context = getattr(channel, "context", None)
+    if context is None:
+        return options
+    mode = options.get("sslmode") or os.environ.get("PGSSLMODE")
+    if context.verify_mode == ssl.CERT_NONE:
+        return options if mode in _VERIFYING else options | {"sslmode": "require"}
+    if mode not in _VERIFYING[context.check_hostname :]:
+        raise Unusable(
+            f"the engine verifies the server's certificate, and its URL does not. {_ADVICE}"
+        )
+    return options

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import enum
-from collections.abc import Callable, Iterable
-from contextlib import closing
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from functools import cached_property, partial
 from importlib import import_module
 from typing import Any, Final
 
+from accordant_runtime.services.mapping.library import Session
 from accordant_runtime.services.mapping.models import Choice, Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.sqlalchemy_statements import (
     SQLAlchemyBuilder,
@@ -32,7 +34,7 @@ _KINDS: Final = (
 
 
 class SQLAlchemy:
-    """The tables in the database of an engine or a URL. Only `ask` uses the engine."""
+    """The tables in the database of an engine or a URL."""
 
     def __init__(self, database: Any) -> None:
         url = as_url(getattr(database, "url", database))
@@ -42,11 +44,29 @@ class SQLAlchemy:
                 "URL, as in Tables(engine, stock=Rows(…))"
             )
         self.url = url
-        self._engine = getattr(database, "sync_engine", database)
+        self._engine: Any = getattr(getattr(database, "sync_engine", database), "engine", None)
+        self.connects = self._engine is not None
         options: dict[str, Any] = getattr(database, "get_execution_options", dict)()
         self._schemas = options.get("schema_translate_map") or {}
-        driver = "sqlite.pysqlite" if scheme(url) == "sqlite" else "postgresql.psycopg"
-        self._dialect = import_module(f"sqlalchemy.dialects.{driver}").dialect(paramstyle="format")
+        self._own = getattr(self._engine, "dialect", None)
+
+    @cached_property
+    def _dialect(self) -> Any:
+        """That of the driver which runs the statements, with the engine's options for values."""
+        options = {
+            "paramstyle": "format",
+            "json_serializer": getattr(self._own, "_json_serializer", None),
+            "json_deserializer": getattr(self._own, "_json_deserializer", None),
+        }
+        if scheme(self.url) == "sqlite":
+            return import_module("sqlalchemy.dialects.sqlite.pysqlite").dialect(**options)
+        driver = getattr(self._own, "driver", None)
+        dialect = import_module("sqlalchemy.dialects.postgresql.psycopg").dialect(
+            dbapi=import_module("psycopg"), native_inet_types=driver != "psycopg2", **options
+        )
+        # Only the connections that an engine has opened with psycopg have adapters for it.
+        dialect._has_native_hstore = driver == "psycopg" and self._own._has_native_hstore
+        return dialect
 
     def describe(self, model: Any) -> Model:
         """Return what a model says about its table. Raises `Misfit`."""
@@ -63,7 +83,6 @@ class SQLAlchemy:
             table=str(table.name),
             fields=fields,
             primary_key=[names[by_column[column]] for column in table.primary_key],
-            decodes_json=True,
         )
 
     def builder(self, schema: str | None, table: str, columns: Iterable[str]) -> Builder:
@@ -76,24 +95,41 @@ class SQLAlchemy:
         found = (name for name, one in _sql.inspect(model).columns.items() if one is columns[0])
         return next(found, None)
 
-    def ask(self, query: str) -> str | None:
-        """Return the value of a query in a new session of the engine's; None if there is none."""
-        engine = getattr(self._engine, "engine", None)
-        if engine is None:
-            return None
+    @contextmanager
+    def session(self, options: Mapping[str, Any]) -> Iterator[Session]:
+        """Connect outside the engine's pool. An engine takes no further options."""
+        engine = self._engine
+        # The engine's own pool must not get a connection of another event loop, or keep one across
+        # a fork. The copy has its arguments and events.
+        pool = engine.pool.recreate()
+        with ExitStack() as stack:
+            runner = stack.enter_context(asyncio.Runner()) if engine.dialect.is_async else None
 
-        def run() -> str:
-            # The engine's own pool must not get a connection of another event loop, or keep one
-            # across a fork. The copy has its arguments and events.
-            pool = engine.pool.recreate()
-            try:
-                with closing(pool.connect()) as connection, closing(connection.cursor()) as cursor:
+            def run(function: Callable[..., Any], *arguments: object) -> Any:
+                if runner is None:
+                    return function(*arguments)
+                return runner.run(_sql.util.greenlet_spawn(function, *arguments))
+
+            def ask(query: str) -> str:
+                if engine.dialect.name == "sqlite":  # where a `begin` event may take the write lock
+                    cursor = raw.cursor()
                     cursor.execute(query)
-                    return str(cursor.fetchone()[0])
-            finally:
-                pool.dispose()
+                    [(answer,)] = cursor.fetchall()
+                else:
+                    answer = connection.exec_driver_sql(query).scalar()
+                connection.commit()  # which keeps what events have set
+                return str(answer)
 
-        return str(asyncio.run(_sql.util.greenlet_spawn(run))) if engine.dialect.is_async else run()
+            stack.callback(run, pool.dispose)
+            raw = run(pool.connect)
+            session = Session(raw.driver_connection, partial(run, ask))
+            stack.callback(run, lambda: raw.detach() if session.is_kept else raw.invalidate())
+            connection = run(_sql.engine.Connection, engine, raw)
+            yield session
+
+    def adapters(self) -> Any:
+        """Return psycopg's adapters for a connection that the engine has not opened."""
+        return self._dialect.create_connect_args(_sql.make_url("postgresql://"))[1]["context"]
 
     def _field(self, column: Any, mapper: Any) -> Field:
         dialect = self._dialect
@@ -107,6 +143,9 @@ class SQLAlchemy:
         base = type_ if isinstance(read_type, _sql.types.NullType) else read_type
         while isinstance(base, _sql.TypeDecorator):
             base = base.impl
+        stored = base
+        while type(stored).__name__ == "DOMAIN":  # the driver has the values of the underlying type
+            stored = stored.data_type
         set_by_mapper = _set_by_mapper(column, mapper)
         default = set_by_mapper or _default(column.default)
         is_sequence = getattr(column.default, "is_sequence", False) and dialect.supports_sequences
@@ -118,7 +157,7 @@ class SQLAlchemy:
         return Field(
             column=str(column.name),
             source=column,
-            kind=_kind(base),
+            kind=_kind(stored),
             to_driver=convert,
             from_driver=lambda code: read_type.result_processor(dialect, code) or same,
             is_custom=uses_sql or base is not type_ or _converts_itself(type_) or is_spelled,

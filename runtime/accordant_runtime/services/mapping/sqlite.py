@@ -28,6 +28,7 @@ from accordant_runtime.services.mapping.dialect import (
     Step,
     StoredColumn,
     StoredTable,
+    TableName,
     Use,
     Wire,
     Written,
@@ -52,7 +53,8 @@ _REFERENCES: Final = """
     FROM sqlite_master AS tables, pragma_foreign_key_list(tables.name) AS keys
     WHERE tables.type = 'table'"""
 _LINKS: Final = """
-    SELECT tables.name, keys."from", keys."table", keys."to", tables.sql LIKE '%DEFERRED%'
+    SELECT tables.name, keys."from", keys."table", keys."to",
+        upper(tables.sql) LIKE '%DEFERRED%'
     FROM sqlite_master AS tables, pragma_foreign_key_list(tables.name) AS keys
     WHERE tables.type = 'table' AND lower(?) IN (lower(tables.name), lower(keys."table"))"""
 _RESETS: Final = ("SET NULL", "SET DEFAULT")
@@ -75,6 +77,14 @@ class SQLite:
 
     def _query(self, text: str, *values: str) -> list[Any]:
         return self.run([(text, values)])[0]
+
+    def own_schema(self) -> None:
+        """Return None, since a file has no schemas."""
+
+    def column_names(self, table: TableName) -> set[str]:
+        """Return the columns of a table, or none if it does not exist."""
+        is_table = any(kind == "table" for _, kind, _ in self._query(_TABLE, table.name))
+        return {name for name, *_ in self._query(_COLUMNS, table.name) if is_table}
 
     def describe(self, model: Model) -> StoredTable:
         """Return a model's table. Raises `Misfit`."""
@@ -176,7 +186,7 @@ class SQLite:
             return bytes(value)
         raise ValueError("SQLite has no such value")
 
-    def loader(self, column: StoredColumn, model: Model) -> Convert:
+    def loader(self, column: StoredColumn, *, is_number: bool) -> Convert:
         """Return what undoes `wire` for a column."""
         return lambda value: value
 
@@ -189,8 +199,8 @@ class SQLite:
         return values
 
     def selected(self, field: Field) -> Expression:
-        """Return a column as it is."""
-        return field
+        """Return a column as an expression, to which no converter of `detect_types` applies."""
+        return self.compared(field)
 
     def rows(self, result: Result) -> list[Row]:
         """Return the rows of a query as they are."""

@@ -12,7 +12,7 @@ import os
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, Self
 from urllib.parse import quote, unquote, unquote_plus
 
 from accordant_runtime.services.sql.transaction import Unusable
@@ -70,6 +70,30 @@ class PostgreSQLAddress(NamedTuple):
 
     url: str
     schema: str | None
+
+
+class ApplicationURL(str):
+    """The URL of a database whose connections the application's own library opens.
+
+    Its text gives the kind of database, and in SQLite the file. An engine gets each connection from
+    the `opener`, which is the `Opener` of its module.
+    """
+
+    opener: Any
+
+    def __new__(cls, text: str, opener: object) -> Self:
+        """Return a URL with its opener."""
+        url = super().__new__(cls, text)
+        url.opener = opener
+        return url
+
+    def __str__(self) -> str:
+        return self  # a plain copy would connect without the application's options
+
+
+def opener_of(url: str) -> Any:
+    """Return what opens the connections to a URL, or None if its text says all."""
+    return url.opener if isinstance(url, ApplicationURL) else None
 
 
 def scheme(url: str) -> str:
@@ -137,6 +161,11 @@ def _query(options: Iterable[tuple[str, object]]) -> str:
 def _escaped(path: str) -> str:
     """Return a path as `sqlite:///FILE` has it."""
     return re.sub(r"%(?=[0-9a-fA-F]{2})|\?", lambda found: quote(found[0]), path)
+
+
+def sqlite_url(path: str) -> str:
+    """Return the URL of a file."""
+    return f"sqlite:///{_escaped(path)}"
 
 
 def sqlite_url_in(directory: str, url: str) -> str:

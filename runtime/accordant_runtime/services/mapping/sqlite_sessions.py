@@ -1,0 +1,70 @@
+"""Connections to SQLite that the application's library opens, with its functions and pragmas."""
+
+from __future__ import annotations
+
+import sqlite3
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+from accordant_runtime import threads
+from accordant_runtime.services.engines.fork_guard import ForkGuard
+from accordant_runtime.services.mapping.library import Library, connection_problem
+from accordant_runtime.services.sql.database_urls import ApplicationURL, sqlite_url
+from accordant_runtime.services.sql.transaction import Unusable
+
+_FILE: Final = "SELECT file FROM pragma_database_list WHERE name = 'main'"
+
+
+def url_through(library: Library) -> str:
+    """Return the URL of the file that the library opens. Raises `Unusable`."""
+    try:
+        with ForkGuard(lambda: True, lambda: None).using():
+            file, _ = _opened(library, keeps=False)
+    except sqlite3.Error as error:
+        raise Unusable(connection_problem(error)) from None
+    return ApplicationURL(sqlite_url(file or ":memory:"), partial(_connection, library, file))
+
+
+def _connection(library: Library, file: str) -> sqlite3.Connection | None:
+    """Return None for another driver, and for a connection that only one thread may use.
+
+    A thread that forks must be able to close it (fork_guard.py).
+    """
+    found, connection = _opened(library, keeps=True)
+    if Path(found) != Path(file):
+        raise Unusable(
+            f"the application now opens {found}, and no longer {file}; give it an absolute path"
+        )
+    if isinstance(connection, sqlite3.Connection):
+        with suppress(sqlite3.ProgrammingError):
+            connection.commit()
+            if hasattr(connection, "autocommit"):  # since Python 3.12
+                connection.autocommit = vars(sqlite3)["LEGACY_TRANSACTION_CONTROL"]
+                connection.commit()
+            connection.isolation_level = None
+            connection.row_factory = None
+            connection.text_factory = str
+            return connection
+    return None
+
+
+def _opened(library: Library, *, keeps: bool) -> tuple[str, Any]:
+    """Return the file and the driver's connection. Raises `Unusable` and `sqlite3.Error`."""
+
+    def connect() -> tuple[str, Any]:
+        with library.session({}) as session:
+            file = session.ask(_FILE)
+            session.is_kept = keeps and isinstance(session.driver, sqlite3.Connection)
+            return file, session.driver
+
+    result = threads.Future[tuple[str, Any]]()
+    threads.start(partial(threads.settle, result, connect), "mapping")
+    try:
+        return result.result()
+    except Exception as error:
+        for cause in error, error.__cause__:  # the libraries wrap the driver's errors
+            if isinstance(cause, sqlite3.Error):
+                raise cause from None
+        raise Unusable(connection_problem(error)) from None
