@@ -140,7 +140,7 @@ def test_a_default_in_sql_keeps_its_parameters(url):
         sa.Column("stock", sa.Integer, onupdate=0),
         sa.Column("number", sa.Integer, default=fresh + 1),
         sa.Column("listed", sa.Text, default=listed),
-        sa.Column("plain", sa.Text, default=sa.text("'%s 1'"), onupdate="changed"),
+        sa.Column("plain", sa.Text, default=sa.text("'%s 1'")),
     )
     tables = Tables(url, stock=Rows(table))
     assert answers(tables, ("add", "a", 1), ("add", "b", 1)) == [1, 1]

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, NamedTuple, Protocol, runtime_checkable
 
@@ -82,6 +82,8 @@ class Caller:
 
     `on_connect` gets the database after each new connection to PostgreSQL, before that is used, in
     the connection's thread. It may raise `ServiceError`, which closes the connection.
+
+    `places` are those of all services that the caller knows, by label.
     """
 
     node: NodeId
@@ -94,6 +96,7 @@ class Caller:
     is_patient: bool = True
     on_adapter_error: Callable[[BaseException], object] | None = None
     on_connect: Callable[[Any], None] | None = None
+    places: Mapping[str, object] = field(default_factory=dict, repr=False, compare=False)
 
 
 @runtime_checkable

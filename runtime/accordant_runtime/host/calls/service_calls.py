@@ -100,6 +100,7 @@ class ServiceCalls:
         self._partners = new_partners(host.logger)
         self._groups = ServiceGroups(host, self._connections, self._partners)
         self._agreed: Mapping[str, str] = {}
+        self._given: Mapping[str, object] = {}  # the places of all services
         self._used: Mapping[str, str] = {}  # the notes of instances from earlier runs
         self._open: set[asyncio.Task[None]] = set()
         self._halted = False
@@ -133,6 +134,7 @@ class ServiceCalls:
         self._seen = SeenStates(data, host.logger)
         self._agreed = founding(module, config, zero)
         self._used = {key: one for key, one in notes.items() if str(key).startswith(INSTANCE)}
+        self._given = given = {**config.services, **given_places(module, options)}
         wanted = []
         for label in labels_for(module, host.role, config, options):
             place, directory, stand_in = locate(
@@ -141,7 +143,6 @@ class ServiceCalls:
             self.places[label] = place, directory
             wanted.append(self._wanted(label, place, directory, stand_in))
         await self._allow_unproved(wanted)
-        given = {**config.services, **given_places(module, options)}
         named = {label: place for label, place in given.items() if not group_of(label)}
         deployment = Deployment(services(module), named, options.rebind)
         groups = [one for one in wanted if group_of(one.label)]
@@ -207,6 +208,7 @@ class ServiceCalls:
             went_back=partial(self._went_back, label),
             is_patient=group_of(label) is None,
             on_adapter_error=host.options.on_adapter_error,
+            places=self._given,
         )
         self._older_states.setdefault(label, 0)
         self._declarations[label] = self._declare(label, self._agreed)

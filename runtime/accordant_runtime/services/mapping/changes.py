@@ -4,8 +4,10 @@ After each call, the rows must stand for exactly the variables that the code has
 what a missing row means. So a row is created for the first value that needs one, and is deleted
 only by its table's owner. A call whose variables no row can express is refused.
 
-Only columns whose values have changed are written. A table that `has_rules` must see each call as
-if it had its own transaction: a later call must not hide what the rules refuse. So each call that
+An update writes the columns whose values have changed, and those that the model sets in any update.
+
+A table that `has_rules` must see each call as if it had its own transaction: a later call must not
+hide what the rules refuse. So each call that
 changes one begins a new step, and its statements follow the order in which it has first changed the
 rows, which is how an operation can respect a foreign key. For other tables, neither the order nor a
 state between two calls can matter, so their writes are merged.
@@ -14,8 +16,9 @@ state between two calls can matter, so their writes are merged.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any, NamedTuple
 
 from accordant_runtime.contract import Write
@@ -150,7 +153,9 @@ def _step(differences: Sequence[_Difference]) -> Step:
         is_gone = after is None
         if (table, is_gone) not in expected:
             expected[table, is_gone] = _expected(table, are_gone=is_gone)
-        expected[table, is_gone].rows.append(values if after is None else after)
+        expected[table, is_gone].rows.append(
+            values if after is None else after[: len(table.positions)]
+        )
     return Step(batches, [*expected.values()])
 
 
@@ -183,7 +188,22 @@ def _row_after(
             position = table.positions[column]
             if not _holds(column, row[position], share):
                 after[position] = column.encode_to_store(share)
+    if tuple(after) != row:
+        _check_update(table, row_id, row, after)
     return tuple(after)
+
+
+def _check_update(table: MappedTable, row_id: RowId, before: Row, after: Sequence[Wire]) -> None:
+    if table.no_update:
+        raise Violation(table.no_update, table.described(row_id))
+    for column in table.values:
+        at = table.positions[column]
+        if column.field.is_counter and before[at] == after[at]:
+            raise Violation(
+                f"{column.stored.label} is the model's version counter; let the operation raise "
+                "it with each change of the row, or leave it unmapped",
+                table.described(row_id),
+            )
 
 
 def _is_initial(variable: Variable, row: Row | None, write: Write | None) -> bool:
@@ -221,19 +241,35 @@ def _writing(difference: _Difference) -> tuple[Use, tuple[Slot, ...], Row]:
     columns = _changed_values(difference)
     if before is None:
         assert after is not None
-        defaults = dict(_default(table, field) for field in table.others if field.default)
+        defaults = dict(_filled(table, one, one.default) for one in table.others if one.default)
         return Use.INSERT, (*slots(columns), *defaults), (*after, *defaults.values())
     key = before[: len(table.key)]
     if after is None:
         return Use.DELETE, (), key
-    return Use.UPDATE, slots(columns), (*key, *(after[table.positions[one]] for one in columns))
+    touched = dict(
+        _filled(table, one, partial(_updated, table, one, before))
+        for one in table.touched
+        if one.on_update
+    )
+    values = (after[table.positions[one]] for one in columns)
+    return Use.UPDATE, (*slots(columns), *touched), (*key, *values, *touched.values())
 
 
-def _default(table: MappedTable, field: Field) -> tuple[Slot, Wire]:
-    assert field.default is not None
+def _updated(table: MappedTable, field: Field, row: Row) -> object:
+    """A row that this transaction has created has no counter yet, and nobody has seen it."""
+    assert field.on_update is not None
+    has_counter = field is table.counter and len(row) > len(table.positions)
+    if not has_counter or row[-1] is None:
+        return field.on_update(None)
+    stored = table.stored.columns[field.column]
+    load = table.dialect.loader(stored, is_number=False)
+    return field.on_update(field.from_driver(stored.type_code)(load(row[-1])))
+
+
+def _filled(table: MappedTable, field: Field, make: Callable[[], object]) -> tuple[Slot, Wire]:
     stored = table.stored.columns[field.column]
     try:
-        value = field.default()
+        value = make()
         slot = Slot(field, table.dialect.cast_of(value, None if field.uses_sql else stored))
         return slot, None if value is None else table.dialect.wire(value)
     except Exception as error:  # the application's code may raise anything
@@ -245,8 +281,11 @@ def _default(table: MappedTable, field: Field) -> tuple[Slot, Wire]:
 
 def new_batch(table: MappedTable, use: Use, others: tuple[Slot, ...]) -> Batch:
     """Return a batch without rows, which writes `others` besides the key. Raises `Misfit`."""
-    filled = table.others if use is Use.INSERT else []
-    defaults = tuple([field for field in filled if field.has_sql_default])
+    defaults: tuple[Field, ...] = ()
+    if use is Use.INSERT:
+        defaults = tuple([field for field in table.others if field.has_sql_default])
+    elif use is Use.UPDATE:
+        defaults = tuple([field for field in table.touched if field.has_sql_update])
     statement = table.compiler.for_row(use, table.key_slots, others, defaults)
     return Batch(use, table.stored, [one.stored for one in table.key], statement, [])
 

@@ -15,15 +15,16 @@ from contextlib import suppress
 from typing import Any, Final
 
 from accordant_runtime.services.mapping.compiler import Slot
-from accordant_runtime.services.mapping.conversions import Unfit, conversion
+from accordant_runtime.services.mapping.conversions import EPOCH, Unfit, conversion
 from accordant_runtime.services.mapping.declared import Converted
 from accordant_runtime.services.mapping.dialect import Dialect, StoredColumn, Wire
-from accordant_runtime.services.mapping.models import Convert, Field, Misfit
+from accordant_runtime.services.mapping.models import SESSION_ZONE, Convert, Field, Kind, Misfit
 from accordant_runtime.services.spellings.splitting import canonical
 from accordant_runtime.services.sql.transaction import Violation
 from accordant_runtime.types import IntegerShape, IntShape, OptionShape, Shape
 
 _MILLISECOND_DIGITS: Final = 3
+_UTC: Final = ("UTC", "UCT", "GMT", "GMT0", "GREENWICH", "UNIVERSAL", "ZULU")
 
 
 class Column:
@@ -55,6 +56,8 @@ class Column:
         self._load = dialect.loader(stored, is_number=self.is_number)
         self._from_driver = field.from_driver(stored.type_code)
         self._conversion = conversion(self.shape, field, options, self._survives)
+        if self.is_number and field.kind is Kind.TIMESTAMP and not self._survives(EPOCH):
+            _check_utc(dialect.time_zone() if field.zone == SESSION_ZONE else field.zone)
         digits = stored.fraction_digits
         if self.is_number and digits is not None and digits < _MILLISECOND_DIGITS:
             raise Misfit(
@@ -113,12 +116,19 @@ class Column:
                 return None
             raise Unfit("is NULL; make the spec's type an `option`, or fill the column")
         try:
+            if self._is_none(wire):
+                return None
             value = self._value_of(wire)
         except Unfit:
             raise
         except Exception as error:  # as above
             raise Unfit(f"cannot be converted ({type(error).__name__})") from None
         return self._respell(value) if type(value) is bytes else value
+
+    def _is_none(self, wire: Wire) -> bool:
+        """Whether a form other than NULL stands for `none`."""
+        may_be = self.is_optional and self.field.has_json_null
+        return may_be and self._from_driver(self._load(wire)) is None
 
     def is_found_by(self, value: Any, wire: Wire) -> bool:
         """Whether the database finds a form equal to that of its value.
@@ -152,3 +162,13 @@ class Column:
 
     def _refusal(self, reason: str) -> Violation:
         return Violation(f"a value for {self.stored.label} ({self.stored.type}) {reason}")
+
+
+def _check_utc(zone: str | None) -> None:
+    """Local times repeat when the clocks go back, so no conversion of them would be exact."""
+    if zone is not None and zone.upper().removeprefix("ETC/") not in _UTC:
+        raise Misfit(
+            f"the application stores local times there ({zone}), and the spec's times are in UTC; "
+            "store them with their offset or in UTC, as Django does with USE_TZ, or use an opaque "
+            "type"
+        )

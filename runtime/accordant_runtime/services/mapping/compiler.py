@@ -56,8 +56,8 @@ class Compiler:
     ) -> Compiled:
         """Return a statement on one row, whose parameters are the `key` and then the `others`.
 
-        A check has only the key as parameters, and selects all. An insert also has the SQL
-        `defaults` of some fields.
+        A check has only the key as parameters, and selects all. An insert or an update also has
+        the model's SQL for the fields of `defaults`.
         """
         dialect = self._dialect
         slots = enumerate((*key, *others), 1)
@@ -67,7 +67,7 @@ class Compiler:
         if use is Use.INSERT:
             request = Insert(values, defaults)
         elif use is Use.UPDATE:
-            request = Update(values[len(key) :], where)
+            request = Update(values[len(key) :], where, defaults)
         elif use is Use.DELETE:
             request = Delete(where)
         else:

@@ -33,11 +33,16 @@ from accordant_runtime.services.indexing.indexes import Indexes, Searcher
 from accordant_runtime.services.lazy_variables import Loader
 from accordant_runtime.services.mapping import null_keys, tenants
 from accordant_runtime.services.mapping.changes import RowChanges
-from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.contention import Contention
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.dialect import Dialect
-from accordant_runtime.services.mapping.fitting import apply_usage, check_writes, fit
+from accordant_runtime.services.mapping.fitting import (
+    Neighbour,
+    apply_usage,
+    check_forms,
+    check_writes,
+    fit,
+)
 from accordant_runtime.services.mapping.layout import Variable
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.models import Misfit
@@ -47,7 +52,7 @@ from accordant_runtime.services.mapping.searches import MappedSearcher
 from accordant_runtime.services.mapping.transaction import MappedTransaction
 from accordant_runtime.services.mapping.usage import usage_of
 from accordant_runtime.services.mapping.whole_state import read_variables
-from accordant_runtime.services.spellings.compared import Compared, Spellings
+from accordant_runtime.services.spellings.compared import Compared
 from accordant_runtime.services.sql.database import (
     Answers,
     Begun,
@@ -100,6 +105,7 @@ class MappedConnection:
         dialect: Dialect,
         caller: Caller,
         url: str,
+        neighbours: Sequence[Neighbour],
     ) -> None:
         self.instance = caller.instance
         self._url = url
@@ -109,9 +115,9 @@ class MappedConnection:
         operations = declaration.operations.items()
         self._shapes = {name: TupleShape((*one.parameters.values(),)) for name, one in operations}
         self._may_vary = {name: compared.detector(shape) for name, shape in self._shapes.items()}
-        self._inner = _Transactions(
-            declaration, tables, library, database, dialect, self._spellings, caller
-        )
+        given = tables.variables
+        fitting = partial(fit, declaration, given, library, dialect, self._spellings, neighbours)
+        self._inner = _Transactions(declaration, tables, fitting, database, dialect, caller)
 
     @property
     def seen(self) -> str:
@@ -170,16 +176,15 @@ class _Transactions(DatabaseConnection):
         self,
         declaration: Declaration,
         tables: Tables,
-        library: Library,
+        fitting: Callable[[], dict[str, Variable]],
         database: Database,
         dialect: Dialect,
-        spellings: Spellings,
         caller: Caller,
     ) -> None:
         self.is_other_tenant = False
         self._given = tables.variables
         self._dialect = dialect
-        self._fit = partial(fit, declaration, tables.variables, library, dialect, spellings)
+        self._fit = fitting
         self._variables: dict[str, Variable] = {}
         self._entries: dict[str, Table] = {}
         self._translators: dict[int, Translator] = {}
@@ -234,9 +239,9 @@ class _Transactions(DatabaseConnection):
         for index in Indexes(declaration):
             if (found := translator(declaration, index, variables)) is not None:
                 self._translators[index.number] = found
-        checked = set[Column]()
-        for one in self._translators.values():
-            one.check_forms(checked)
+        for table in dict.fromkeys(variable.table for variable in variables.values()):
+            searches = (one for one in self._translators.values() if one.table is table)
+            check_forms(table, [column for one in searches for column in one.columns])
         for name in sorted({scan.variable for scan in self._usage.scans} & variables.keys()):
             if problem := null_keys.unintended(variables[name]):
                 if is_first_start:

@@ -23,7 +23,7 @@ from accordant_runtime.types import (
     Shape,
 )
 
-_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECOND: Final = timedelta(milliseconds=1)
 _MOST_PLACES: Final = 38
 _CLASSES: Final[Mapping[Kind, type]] = {
@@ -99,7 +99,7 @@ def _number(
     if field.kind is Kind.DECIMAL:
         return _scaled(options)
     if field.kind is Kind.TIMESTAMP:
-        return _time(_EPOCH if survives(_EPOCH) else _EPOCH.replace(tzinfo=None), options)
+        return _time(EPOCH if survives(EPOCH) else EPOCH.replace(tzinfo=None), options)
     return None
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import Any, NamedTuple, Protocol, TypeAlias
@@ -26,6 +26,7 @@ class StoredColumn:
     that its `type` can stand behind; if it is empty, any can. `type_code`, `cast` and `modifier`
     describe that type to PostgreSQL, and `labels` are its members if it is an enum. It
     `is_numbered` by a sequence. A timestamp may keep only so many `fraction_digits` of a second.
+    `default_sql` is the expression of its default.
     """
 
     name: str
@@ -33,6 +34,7 @@ class StoredColumn:
     type: str
     is_nullable: bool
     has_default: bool
+    default_sql: str | None
     is_generated: bool
     is_numbered: bool = False
     fraction_digits: int | None = None
@@ -60,26 +62,36 @@ class Reference(NamedTuple):
     It `deletes` its rows with the target's, or `resets` their columns. It `follows` an update.
     """
 
-    table: str
+    table: TableName
     columns: Sequence[str]
-    target: str
+    target: TableName
     referenced: Sequence[str]
     deletes: bool
     resets: bool
     follows: bool
 
 
+class Trigger(NamedTuple):
+    """A trigger or a rule of a `table`, which runs some `code` for the `events`."""
+
+    table: TableName
+    name: str
+    events: Sequence[Use]
+    code: str
+
+
 @dataclass(frozen=True, kw_only=True)
 class StoredTable:
     """A table as the catalog has it, with its `name` for messages.
 
-    A statement names it by its `schema` and its `own_name`, and a `Reference` by `sql`.
+    A statement names it by its `schema` and its `own_name`, or as `sql`.
 
     `unique` has the columns of each index that rules out equal keys. `indexed` are the columns with
     which some index begins. It `has_rules` if a constraint besides NOT NULL and its only unique
     index, or a trigger, may refuse a write. `checked_at_commit` are its columns at either end of a
     foreign key that nothing but the commit can check. It `is_referenced` if one leads to it. It
-    `resolves_conflicts` if a constraint may replace or skip rows instead of refusing them.
+    `resolves_conflicts` if a constraint may replace or skip rows instead of refusing them. It
+    `is_rewritten` if PostgreSQL has a rule for it.
     """
 
     name: str
@@ -89,11 +101,11 @@ class StoredTable:
     columns: Mapping[str, StoredColumn]
     unique: Sequence[Sequence[str]]
     indexed: frozenset[str]
-    triggers: Sequence[str]
     has_rules: bool
     checked_at_commit: frozenset[str] = frozenset()
     is_referenced: bool = False
     resolves_conflicts: bool = False
+    is_rewritten: bool = False
 
     @property
     def location(self) -> TableName:
@@ -182,6 +194,9 @@ class Dialect(Protocol):
     has_exact_sums: bool
     """Whether `number` exists."""
 
+    compares_values: bool
+    """Whether a query finds a value in each of its forms."""
+
     has_exact_decimals: bool
     """Whether a decimal has only one value in a row, and is no float near it."""
 
@@ -198,7 +213,19 @@ class Dialect(Protocol):
         """Return a column with the type of a query that converts it, and has no row."""
 
     def references(self) -> list[Reference]:
-        """Return the foreign keys that change rows by themselves."""
+        """Return all foreign keys."""
+
+    def partitions(self, table: TableName) -> set[TableName]:
+        """Return a table and its partitions, as a `Reference` names them; none if it is missing.
+
+        A table without a schema is looked for on the search path.
+        """
+
+    def triggers(self, tables: Collection[TableName]) -> list[Trigger]:
+        """Return those of some tables."""
+
+    def time_zone(self) -> str:
+        """Return the zone in which the database gives a column the present time."""
 
     def wire(self, value: object) -> Wire:
         """Return the form of a driver's value, which is not None. It may raise anything."""
@@ -244,6 +271,9 @@ class Dialect(Protocol):
 
     def has_other_form(self, field: Field, places: int) -> Expression | None:
         """Return what is true of such a form, or None if a column cannot have one."""
+
+    def other_forms(self, value: Wire, field: Field) -> Sequence[Wire]:
+        """Return some usual forms that a lookup of a value would miss."""
 
     def number(self, field: Field, places: int) -> Expression:
         """Return the spec's integer in a column, on which sums never overflow."""

@@ -31,6 +31,7 @@ _KINDS: Final = (
 _CONVERSIONS: Final = frozenset(
     {"from_db_value", "get_prep_value", "get_db_prep_value", "get_db_prep_save"}
 )
+_SIGNALS: Final = ("pre_save", "post_save", "pre_delete", "post_delete")
 _EXPRESSIONS: Final = frozenset(
     {"get_placeholder", "get_placeholder_sql", "select_format", "get_col"}
 )
@@ -74,6 +75,8 @@ class Django:
             table=_unescaped(table),
             fields=fields,
             primary_key=[field.name for field in getattr(options, "pk_fields", [options.pk])],
+            no_delete=_no_delete(model),
+            hooks=_hooks(model),
         )
 
     def builder(self, schema: str | None, table: str, columns: Iterable[str]) -> Builder:
@@ -130,11 +133,14 @@ class Django:
             return value
 
         target = field
+        targets = []
         while target.is_relation:
             target = target.target_field
+            targets.append((target.model._meta.db_table.strip('"').split('"."')[-1], target.column))
         uses_sql = _uses_sql(field) or _uses_sql(target)
         has_sql_default = hasattr(field.default, "resolve_expression")
         default = None if has_sql_default else _default(field)
+        is_touched = getattr(field, "auto_now", False)
 
         return Field(
             column=_unescaped(field.column),
@@ -145,9 +151,13 @@ class Django:
             is_custom=uses_sql or _overrides(target, _CONVERSIONS),
             is_automatic=isinstance(field, _models.AutoField),
             uses_sql=uses_sql,
+            is_required=default is None and _fills_itself(field),
             choices=_choices(field),
             default=None if default is None else lambda: to_driver(default()),
             has_sql_default=has_sql_default,
+            on_update=(lambda _: to_driver(default())) if is_touched and default else None,
+            zone=connection.timezone_name,
+            targets=targets,
         )
 
 
@@ -170,8 +180,47 @@ def _uses_sql(field: object) -> bool:
 
 
 def _choices(field: Any) -> list[Choice]:
+    """A field keeps only the values and labels of an enum, so its members' names are looked up."""
     with _translation.override(None):
-        return [Choice(value, [str(value), str(label)]) for value, label in field.flatchoices]
+        labels = {value: str(label) for value, label in field.flatchoices if value is not None}
+        names = {value: [str(value), label] for value, label in labels.items()}
+        classes = [_models.Choices] if labels else []
+        for class_ in classes:
+            classes += class_.__subclasses__()
+            if {member.value: str(member.label) for member in class_} == labels:
+                for member in class_:
+                    names[member.value].append(member.name)
+    return [Choice(*choice) for choice in names.items()]
+
+
+def _fills_itself(field: object) -> bool:
+    return _overrides(field, {"pre_save"})
+
+
+def _no_delete(model: Any) -> str | None:
+    """A foreign key refuses to leave a related row behind. Without one, nothing would."""
+    options = model._meta.concrete_model._meta
+    for parent in options.parents:
+        return (
+            f"{model.__name__} inherits from {parent.__name__}, whose row an operation would leave "
+            "behind; keep the row, or let the application delete it"
+        )
+    for one in options.get_fields(include_hidden=True):
+        is_reverse = getattr(one, "on_delete", None) not in (None, _models.DO_NOTHING)
+        if (is_reverse and not one.field.db_constraint) or hasattr(one, "bulk_related_objects"):
+            return (
+                f"Django would also see to the rows of {one.related_model.__name__}, which refer "
+                "to it without a foreign key in the database; keep the row, or add that constraint"
+            )
+    return None
+
+
+def _hooks(model: Any) -> list[str]:
+    classes = [one for one in model.__mro__ if not one.__module__.startswith("django.")]
+    hooks = [name for name in ("save", "delete") if any(name in vars(one) for one in classes)]
+    hooks += [name for name in _SIGNALS if getattr(_models.signals, name).has_listeners(model)]
+    fields = model._meta.concrete_fields
+    return [*hooks, *(f"{field.name}.pre_save" for field in fields if _fills_itself(field))]
 
 
 def _default(field: Any) -> Callable[[], object] | None:
@@ -186,6 +235,6 @@ def _default(field: Any) -> Callable[[], object] | None:
         return lambda: call_and_close(field.get_default)
     is_left_to_database = getattr(field, "generated", False) or field.db_returning
     # A field that fills itself when it is saved, like a slug, would not stay empty.
-    if is_left_to_database or _overrides(field, {"pre_save"}) or field.get_default() is None:
+    if is_left_to_database or _fills_itself(field) or field.get_default() is None:
         return None
     return lambda: field.get_default()  # the empty text

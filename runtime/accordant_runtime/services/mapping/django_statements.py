@@ -74,7 +74,7 @@ class DjangoBuilder:
                 query = _sql.InsertQuery(self._model)
                 instance = SimpleNamespace(**{own.name: value for own, value in row.items()})
                 query.insert_values([*row], [instance], raw=True)
-            case Update(values, where):
+            case Update(values, where, _):  # Django has no SQL that fills a column in an update
                 query = self._rows(where).query.chain(_sql.UpdateQuery)
                 changes = {self._own(field).name: self._saved(field, one) for field, one in values}
                 query.add_update_values(changes)

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.mapping.changes import new_batch
@@ -15,7 +15,6 @@ from accordant_runtime.services.mapping.compiler import Compiler
 from accordant_runtime.services.mapping.declared import Converted, Rows
 from accordant_runtime.services.mapping.dialect import (
     Dialect,
-    Reference,
     StoredColumn,
     Use,
     reason_of,
@@ -31,10 +30,12 @@ from accordant_runtime.services.mapping.layout import (
 )
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.models import Field, Kind, Misfit, Model
+from accordant_runtime.services.mapping.queries import Where
+from accordant_runtime.services.mapping.relations import Relations
 from accordant_runtime.services.mapping.statements import NEVER, Expression, Select
 from accordant_runtime.services.mapping.usage import Usage
 from accordant_runtime.services.spellings.compared import Compared, Spellings
-from accordant_runtime.services.sql.transaction import Failure, Statement
+from accordant_runtime.services.sql.transaction import Failure, Statement, Violation
 from accordant_runtime.services.stored_values import field_names
 from accordant_runtime.types import (
     ClassShape,
@@ -49,12 +50,21 @@ from accordant_runtime.types import (
 )
 
 
+class Neighbour(NamedTuple):
+    """Another service with mapped variables in the same database."""
+
+    declaration: Declaration
+    given: Mapping[str, Rows]
+    library: Library
+
+
 def fit(
     declaration: Declaration,
     given: Mapping[str, Rows],
     library: Library,
     dialect: Dialect,
     spellings: Spellings,
+    neighbours: Iterable[Neighbour] = (),
 ) -> dict[str, Variable]:
     """Return the mapped variables, given the `spellings` of constants. Raises `Misfit`."""
     fitter = _Fitter(declaration, library, dialect, spellings)
@@ -67,13 +77,22 @@ def fit(
             variables[name] = fitter.variable(name, rows)
     tables = [*fitter.tables.values()]
     _check_opaque_types(tables)
-    references = dialect.references()
+    relations = Relations(dialect, [*tables, *_tables_of(neighbours, dialect)])
+    relations.check_opaque_types(tables)
     for table in tables:
-        table.no_delete = _cascade(table, tables, references)
-        _check_updates(table, references)
+        relations.restrict(table)
     # These fail if the user lacks a right, or if a policy would hide rows.
     dialect.run([_trial(table, table.selected) for table in tables])
     return variables
+
+
+def _tables_of(neighbours: Iterable[Neighbour], dialect: Dialect) -> Iterator[MappedTable]:
+    for declaration, given, library in neighbours:
+        fitter = _Fitter(declaration, library, dialect, {})
+        for name in given.keys() & declaration.variables.keys():
+            with suppress(Misfit):  # that service reports it
+                fitter.variable(name, given[name]).name = f"{declaration.name}.{name}"
+        yield from (table for table in fitter.tables.values() if table.variables)
 
 
 def apply_usage(variables: Mapping[str, Variable], usage: Usage, sets: Mapping[str, Any]) -> None:
@@ -81,6 +100,8 @@ def apply_usage(variables: Mapping[str, Variable], usage: Usage, sets: Mapping[s
     for name, variable in variables.items():
         table = variable.table
         variable.initial = usage.initial.get(name, Unstated.VALUE)
+        if name in usage.assigns and table.no_update:
+            raise Misfit(f"`{usage.assigns[name]}` assigns to `{name}`, but {table.no_update}")
         if not variable.is_owner:
             continue
         if sets.get(name) or variable.initial not in (None, Unstated.VALUE):
@@ -99,9 +120,31 @@ def check_writes(variables: Mapping[str, Variable]) -> None:
     for table in dict.fromkeys(variable.table for variable in variables.values()):
         if not table.no_insert and any(field.has_sql_default for field in table.others):
             new_batch(table, Use.INSERT, slots(table.values))
+        if table.values and any(field.has_sql_update for field in table.touched):
+            new_batch(table, Use.UPDATE, slots(table.values))
         for column in (column for column in table.values if column.field.uses_sql):
             with _about(column.stored.label), _running_its_sql():
                 table.dialect.explain(new_batch(table, Use.UPDATE, (column.slot,)))
+
+
+def check_forms(table: MappedTable, searched: Iterable[Column]) -> None:
+    """Raise `Misfit` if a lookup or a search of some columns would misjudge a row.
+
+    A read refuses such a row, but a query may pass over it, and no index could find it first.
+    """
+    dialect = table.dialect
+    for column in dict.fromkeys([*table.key, *searched]):
+        condition = dialect.has_other_form(column.field, column.places)
+        if condition is None or column.field.is_custom:
+            continue
+        where = Where(table)
+        where.conditions.append(condition)
+        for row in dialect.rows(dialect.run([where.rows(limit=1)])[0]):
+            try:
+                table.read(row, column)
+            except Violation as error:
+                query = "lookup" if column in table.key else "search"
+                raise Misfit(f"a {query} would go wrong, since {error}") from None
 
 
 def _trial(table: MappedTable, columns: tuple[Expression, ...]) -> Statement:
@@ -176,6 +219,7 @@ class _Fitter:
         variable = Variable(name, table, keys, value, is_owner, rows.skip_null_keys)
         table.variables.append(variable)
         _plan_inserts(table, model)
+        _plan_changes(table, model)
         return variable
 
     def _keys(
@@ -388,6 +432,23 @@ def _plan_inserts(table: MappedTable, model: Model) -> None:
             )
 
 
+def _plan_changes(table: MappedTable, model: Model) -> None:
+    """Find what the model sets in an update, or why a row cannot be changed or deleted."""
+    mapped = {column.stored.name for column in (*table.key, *table.values)}
+    unmapped = table.stored.columns.keys() - mapped
+    fields = [field for field in dict.fromkeys(model.fields.values()) if field.column in unmapped]
+    table.touched = [field for field in fields if field.on_update or field.has_sql_update]
+    table.no_update = model.no_update
+    table.no_delete = table.no_delete or model.no_delete
+    table.hooks = model.hooks
+    for field in fields:
+        if field.is_counter and field not in table.touched:
+            table.no_update = (
+                f"the application itself sets the version counter {field.column} of {model.name}; "
+                "give the model a `version_id_generator`, or map that column and raise it"
+            )
+
+
 def _check_opaque_types(tables: Sequence[MappedTable]) -> None:
     """The values of one type must be able to go from any of its columns into any other."""
     first: dict[str, Column] = {}
@@ -403,38 +464,3 @@ def _check_opaque_types(tables: Sequence[MappedTable]) -> None:
                     f"{other.field.kind.value}, and in {column.stored.label}, which holds "
                     f"{field.kind.value}; map columns of one kind, or use two types"
                 )
-
-
-def _cascade(
-    start: MappedTable, tables: Sequence[MappedTable], references: Sequence[Reference]
-) -> str | None:
-    """Explain if deleting a row can change mapped rows besides, also through other tables."""
-    mapped = {table.stored.sql: table for table in tables}
-    reached = [start.stored.sql]
-    for target in reached:
-        for one in (one for one in references if one.target == target):
-            table = mapped.get(one.table)
-            if table is not None and (one.deletes or (one.resets and _maps(table, one.columns))):
-                return (
-                    f"deleting a row of {start.stored.name} would also change "
-                    f"`{table.variables[0].name}`, through the foreign key of "
-                    f"{table.stored.name}.{one.columns[0]}; take its ON DELETE action out, or keep "
-                    "the row"
-                )
-            if one.deletes and one.table not in reached:
-                reached.append(one.table)
-    return None
-
-
-def _maps(table: MappedTable, names: Sequence[str]) -> bool:
-    return any(column.stored.name in names for column in table.positions)
-
-
-def _check_updates(table: MappedTable, references: Sequence[Reference]) -> None:
-    """Keys never change, so only a foreign key to a value's column can pass an update on."""
-    for one in (one for one in references if one.follows and one.target == table.stored.sql):
-        for column in (column for column in table.values if column.stored.name in one.referenced):
-            raise Misfit(
-                f"writing {column.stored.label} would also change {one.table}.{one.columns[0]}; "
-                "take the ON UPDATE action out of that foreign key, or leave the column unmapped"
-            )

@@ -126,8 +126,11 @@ class Variable:
 class MappedTable:
     """A `stored` table. A `Row` of it has the `key`, and then the `values` of all `variables`.
 
-    `others` are the remaining fields that the model gives a default. `no_insert` and `no_delete`
-    say why no row can be created or deleted, if that is so.
+    `others` are the remaining fields that the model gives a default, and `touched` those that it
+    sets in an update. A row that was read ends with its `counter`, if that is among them.
+
+    `no_insert`, `no_update` and `no_delete` say why no row can be created, changed or deleted, if
+    that is so. A write fires the `triggers`, but runs none of the model's `hooks`.
     """
 
     stored: StoredTable
@@ -137,8 +140,17 @@ class MappedTable:
     values: list[Column] = field(default_factory=list)
     variables: list[Variable] = field(default_factory=list)
     others: list[Field] = field(default_factory=list)
+    touched: list[Field] = field(default_factory=list)
     no_insert: str | None = None
+    no_update: str | None = None
     no_delete: str | None = None
+    triggers: set[str] = field(default_factory=set)
+    hooks: Sequence[str] = ()
+
+    @cached_property
+    def counter(self) -> Field | None:
+        """The version counter that an update raises."""
+        return next((one for one in self.touched if one.is_counter and one.on_update), None)
 
     @cached_property
     def owner(self) -> Variable | None:
@@ -153,7 +165,8 @@ class MappedTable:
     @cached_property
     def selected(self) -> tuple[Expression, ...]:
         """What a query for rows selects."""
-        return tuple(self.dialect.selected(column.field) for column in self.positions)
+        fields = *(column.field for column in self.positions), self.counter
+        return tuple(self.dialect.selected(one) for one in fields if one is not None)
 
     @cached_property
     def key_slots(self) -> tuple[Slot, ...]:

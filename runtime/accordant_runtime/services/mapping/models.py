@@ -5,9 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 Convert: TypeAlias = Callable[[Any], Any]
+
+SESSION_ZONE: Final = "the session's"
+"""The `zone` of a field whose times the database fills in."""
 
 
 class Misfit(Exception):
@@ -44,6 +47,14 @@ class Field:
 
     A new row gets the driver's value that `default` returns, unless the field `has_sql_default`. If
     it `is_required`, the application cannot read a row that has got neither.
+
+    A changed row gets the driver's value that `on_update` returns, unless the field
+    `has_sql_update`. If it `is_counter`, every update must change it, and that function gets its
+    present value.
+
+    `zone` is that of its times without an offset, if it is known. If it `has_json_null`, the
+    application also writes None as JSON's null. `targets` are the tables and columns to which it
+    refers, also indirectly.
     """
 
     column: str
@@ -58,14 +69,27 @@ class Field:
     choices: Sequence[Choice] = ()
     default: Callable[[], object] | None = None
     has_sql_default: bool = False
+    on_update: Convert | None = None
+    has_sql_update: bool = False
+    is_counter: bool = False
+    zone: str | None = None
+    has_json_null: bool = False
+    targets: Sequence[tuple[str, str]] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
 class Model:
-    """A `table`, with its `fields` by each name that the user may write."""
+    """A `table`, with its `fields` by each name that the user may write.
+
+    `no_update` and `no_delete` say why such a statement would break a rule of the model, if that is
+    so. `hooks` names the code that its library would run for a write.
+    """
 
     name: str
     schema: str | None
     table: str
     fields: Mapping[str, Field]
     primary_key: Sequence[str]
+    no_update: str | None = None
+    no_delete: str | None = None
+    hooks: Sequence[str] = ()

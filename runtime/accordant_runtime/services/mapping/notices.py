@@ -1,4 +1,4 @@
-"""What a node logs about mapped tables when it starts: whole reads, inserts, and triggers."""
+"""What a node logs about mapped tables when it starts: whole reads, inserts, triggers and hooks."""
 
 from __future__ import annotations
 
@@ -44,13 +44,21 @@ def log_notices(
                 reason=variable.table.no_insert,
             )
     for table in dict.fromkeys(variable.table for variable in variables.values()):
-        if table.stored.triggers:
+        if table.triggers:
             logger.warning(
                 "mapped table has triggers",
                 service=service,
                 table=table.stored.name,
-                triggers=[*table.stored.triggers],
+                triggers=sorted(table.triggers),
                 advice="make sure that they change no mapped column of another row",
+            )
+        if table.hooks:
+            logger.warning(
+                "operations do not run the model's code",
+                service=service,
+                table=table.stored.name,
+                code=[*table.hooks],
+                advice="make sure that no row depends on it, or do its work in the operation",
             )
 
 

@@ -14,14 +14,15 @@ from pathlib import Path
 from typing import Any
 
 from accordant_runtime.contract import Role
+from accordant_runtime.groups import service_of
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines import sqlite as sqlite_engine
 from accordant_runtime.services.mapping import null_keys, sqlite, sqlite_sessions, tenants
 from accordant_runtime.services.mapping.connection import MappedConnection
-from accordant_runtime.services.mapping.declared import SCHEME, Rows, Tables
+from accordant_runtime.services.mapping.declared import SCHEME, Rows, Tables, is_mapped
 from accordant_runtime.services.mapping.dialect import Dialect, Run
-from accordant_runtime.services.mapping.fitting import fit
+from accordant_runtime.services.mapping.fitting import Neighbour, fit
 from accordant_runtime.services.mapping.layout import Variable
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.models import Misfit, Model
@@ -46,11 +47,14 @@ async def connect(declaration: Declaration, place: str | Tables, caller: Caller)
         if declaration.is_bucket:
             raise Misfit("a bucket has no variables to map; give it a URL")
         url = _url(tables, library)
+        neighbours = [*_neighbours(declaration, library, caller)]
         if scheme(url) == "sqlite":
             _require_file(url, caller.directory)
             file = sqlite_engine.of_service(declaration, url, caller, is_mapped=True)
             dialect = sqlite.SQLite(file.run)
-            opening = MappedConnection(declaration, tables, library, file, dialect, caller, url)
+            opening = MappedConnection(
+                declaration, tables, library, file, dialect, caller, url, neighbours
+            )
             return await opening.opened(SQLiteViews())
         from accordant_runtime.services.engines.postgresql import of_service
         from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL
@@ -58,11 +62,24 @@ async def connect(declaration: Declaration, place: str | Tables, caller: Caller)
         server = of_service(declaration, url, SETTINGS)
         postgresql = PostgreSQL(server, opener_of(url), library.adapters)
         beside = _url(tables, library)  # with sessions of its own
-        opening = MappedConnection(declaration, tables, library, server, postgresql, caller, beside)
+        opening = MappedConnection(
+            declaration, tables, library, server, postgresql, caller, beside, neighbours
+        )
         await opening.opened(PostgreSQLViews())
         if (sessions := opener_of(beside)) is not None:
             sessions.known_schema = server.schema
         return opening
+
+
+def _neighbours(declaration: Declaration, library: Library, caller: Caller) -> Iterator[Neighbour]:
+    for label, place in caller.places.items():
+        name = service_of(label)
+        if name != declaration.name and isinstance(place, str | Tables) and is_mapped(place):
+            with suppress(Misfit):  # that service reports it
+                tables, theirs = _resolved(place)
+                if theirs.url == library.url:
+                    other = Reading(declaration.module, name).provisional
+                    yield Neighbour(other, tables.variables, theirs)
 
 
 async def read(reading: Reading, place: str | Tables) -> Role:

@@ -10,11 +10,12 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 from decimal import Decimal
 from functools import lru_cache
+from itertools import groupby
 from typing import Any, Final
 
 from psycopg import postgres
@@ -36,6 +37,7 @@ from accordant_runtime.services.mapping.dialect import (
     StoredColumn,
     StoredTable,
     TableName,
+    Trigger,
     Use,
     Wire,
     not_as_written,
@@ -70,27 +72,33 @@ _HOLDERS: Final = """
     SELECT nspname, has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')
     FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
     WHERE relname = $1 AND relkind IN ('r', 'p') ORDER BY nspname"""
-_COLUMNS: Final = """
+_DOMAINS: Final = """LATERAL (
+    WITH RECURSIVE chain AS (
+        SELECT t.* FROM pg_catalog.pg_type AS t WHERE t.oid = own.oid
+        UNION ALL SELECT t.* FROM pg_catalog.pg_type AS t JOIN chain ON t.oid = chain.typbasetype)
+    SELECT max(oid::int8) FILTER (WHERE typbasetype = 0)::oid AS base, max(typtypmod) AS modifier
+    FROM chain) AS domains
+    JOIN pg_catalog.pg_type AS base ON base.oid = domains.base
+    JOIN pg_catalog.pg_namespace AS n ON base.typnamespace = n.oid"""
+"""The `base` type below the type `own`, which may be a domain over a domain."""
+_COLUMNS: Final = f"""
     SELECT attname, format_type(atttypid, atttypmod), NOT attnotnull,
         atthasdef OR attidentity <> '' OR own.typdefault IS NOT NULL, attgenerated <> '',
         base.oid, (SELECT json_agg(enumlabel) FROM pg_catalog.pg_enum WHERE enumtypid = base.oid),
         quote_ident(nspname) || '.' || quote_ident(base.typname),
-        greatest(atttypmod, own.typtypmod), coalesce(collisdeterministic, true),
-        attidentity <> '' OR coalesce((
+        greatest(atttypmod, domains.modifier), coalesce(collisdeterministic, true),
+        attidentity <> '', coalesce((
             SELECT pg_get_expr(adbin, adrelid) FROM pg_catalog.pg_attrdef
-            WHERE adrelid = attrelid AND adnum = attnum), own.typdefault) LIKE '%nextval(%'
+            WHERE adrelid = attrelid AND adnum = attnum), own.typdefault)
     FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type AS own ON own.oid = atttypid
-        JOIN pg_catalog.pg_type AS base ON base.oid = coalesce(nullif(own.typbasetype, 0), own.oid)
-        JOIN pg_catalog.pg_namespace AS n ON base.typnamespace = n.oid
+        CROSS JOIN {_DOMAINS}
         LEFT JOIN pg_catalog.pg_collation AS c ON c.oid = attcollation
     WHERE attrelid = $1::oid AND attnum > 0 AND NOT attisdropped"""
-_TYPE_OF: Final = """
+_TYPE_OF: Final = f"""
     SELECT base.oid, quote_ident(nspname) || '.' || quote_ident(base.typname),
         (SELECT json_agg(enumlabel) FROM pg_catalog.pg_enum WHERE enumtypid = base.oid)
-    FROM pg_catalog.pg_type AS own
-        JOIN pg_catalog.pg_type AS base ON base.oid = coalesce(nullif(own.typbasetype, 0), own.oid)
-        JOIN pg_catalog.pg_namespace AS n ON base.typnamespace = n.oid
-    WHERE own.oid = pg_typeof(({query}))"""
+    FROM pg_catalog.pg_type AS own CROSS JOIN {_DOMAINS}
+    WHERE own.oid = pg_typeof(({{query}}))"""
 _INDEXES: Final = """
     SELECT indisunique AND indimmediate AND indpred IS NULL, (
         SELECT json_agg(attname ORDER BY position)
@@ -98,9 +106,32 @@ _INDEXES: Final = """
             LEFT JOIN pg_catalog.pg_attribute ON attrelid = indrelid AND attnum = number
         WHERE position <= indnkeyatts)
     FROM pg_catalog.pg_index WHERE indrelid = $1::oid AND indisvalid"""
+_PARTITIONS: Final = """
+    SELECT nspname, relname
+    FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
+    WHERE c.oid = ANY ($1::oid || ARRAY(SELECT relid::oid FROM pg_partition_tree($1::oid)))"""
 _TRIGGERS: Final = """
-    SELECT tgname FROM pg_catalog.pg_trigger
-    WHERE tgrelid = $1::oid AND NOT tgisinternal AND tgenabled <> 'D' ORDER BY tgname"""
+    WITH RECURSIVE tables AS (
+        SELECT c.oid AS id, nspname, relname
+        FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
+        WHERE (relname, nspname) IN (
+            SELECT one ->> 1, one ->> 0 FROM json_array_elements($1::json) AS one)
+    ), actions (id, name, events, code) AS (
+        SELECT tgrelid, tgname, tgtype::int, prosrc
+        FROM pg_catalog.pg_trigger JOIN pg_catalog.pg_proc AS p ON p.oid = tgfoid
+        WHERE tgrelid IN (SELECT id FROM tables) AND tgenabled <> 'D' AND p.proname !~ '^RI_FKey'
+            AND p.proname <> 'unique_key_recheck'
+        UNION SELECT ev_class, rulename, CASE ev_type WHEN '3' THEN 4 WHEN '4' THEN 8 ELSE 16 END,
+            substring(pg_get_ruledef(oid) FROM ' DO .*')
+        FROM pg_catalog.pg_rewrite
+        WHERE ev_class IN (SELECT id FROM tables) AND ev_enabled <> 'D' AND ev_type <> '1'
+        UNION SELECT id, name, events, prosrc FROM actions, pg_catalog.pg_proc AS p
+        WHERE p.oid >= 16384 AND strpos(lower(code), lower(proname || '(')) > 0)
+    SELECT nspname, relname, name, events, string_agg(code, ';')
+    FROM actions JOIN tables USING (id) GROUP BY 1, 2, 3, 4 ORDER BY 3"""
+"""The code includes the application's functions that it calls."""
+_EVENT_BITS: Final = {Use.INSERT: 4, Use.DELETE: 8, Use.UPDATE: 16}
+_IS_REWRITTEN: Final = "SELECT FROM pg_catalog.pg_rewrite WHERE ev_class = $1::oid"
 _HAS_RULES: Final = """
     WITH tables (id) AS (
         SELECT $1::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree($1::oid))
@@ -125,7 +156,7 @@ _REFERENCES: Final = """
             WHERE attrelid = confrelid AND attnum = ANY (confkey)),
         confdeltype, confupdtype
     FROM pg_catalog.pg_constraint
-    WHERE contype = 'f' AND (confdeltype IN ('c', 'n', 'd') OR confupdtype IN ('c', 'n', 'd'))"""
+    WHERE contype = 'f'"""
 
 _BITS: Final = {"int2": 16, "int4": 32, "int8": 64}
 _EXACT: Final = (
@@ -156,6 +187,7 @@ class PostgreSQL:
 
     has_exact_sums = True
     has_exact_decimals = True
+    compares_values = True
 
     def __init__(
         self, server: Server, sessions: Sessions | None, adapters: Callable[[], Any]
@@ -212,9 +244,11 @@ class PostgreSQL:
                     f"the application's session has not found {schema}.{model.table}. Behind a "
                     "pooler, a search path may be another client's; give it with ALTER ROLE"
                 )
-        check_tables(self.run, schema, [model.table])
-        columns, indexes, triggers, rules = self.run(
-            [(text, [number]) for text in (_COLUMNS, _INDEXES, _TRIGGERS, _HAS_RULES)]
+        partitions = sorted(self.partitions(TableName(schema, model.table)))
+        for home, group in groupby(partitions, lambda one: one.schema):
+            check_tables(self.run, str(home), [one.name for one in group])
+        columns, indexes, rewriting, rules = self.run(
+            [(text, [number]) for text in (_COLUMNS, _INDEXES, _IS_REWRITTEN, _HAS_RULES)]
         )
         parts = [(is_unique == "t", json.loads(names)) for is_unique, names in indexes]
         return StoredTable(
@@ -225,8 +259,8 @@ class PostgreSQL:
             columns={row[0]: _column(name, row) for row in columns},
             unique=[names for is_unique, names in parts if is_unique],
             indexed=frozenset(names[0] for _, names in parts),
-            triggers=[trigger for (trigger,) in triggers],
             has_rules=bool(rules),
+            is_rewritten=bool(rewriting),
         )
 
     def as_read(self, column: StoredColumn, query: Statement) -> StoredColumn:
@@ -245,13 +279,13 @@ class PostgreSQL:
         )
 
     def references(self) -> list[Reference]:
-        """Return the foreign keys that change rows by themselves."""
+        """Return all foreign keys."""
         [found] = self.run([(_REFERENCES, ())])
         return [
             Reference(
-                _qualified(*json.loads(table)),
+                TableName(*json.loads(table)),
                 json.loads(columns),
-                _qualified(*json.loads(target)),
+                TableName(*json.loads(target)),
                 json.loads(referenced),
                 deletes=on_delete == "c",
                 resets=on_delete in ("n", "d"),
@@ -260,9 +294,33 @@ class PostgreSQL:
             for table, columns, target, referenced, on_delete, on_update in found
         ]
 
+    def partitions(self, table: TableName) -> set[TableName]:
+        """Return a table and its partitions; none if it is missing."""
+        schemas = json.dumps([table.schema] if table.schema else [*self._server.path])
+        [found] = self.run([(_TABLE, [table.name, schemas])])
+        results = self.run([(_PARTITIONS, [number]) for number, *_ in found])
+        return {TableName(schema, name) for rows in results for schema, name in rows}
+
+    def triggers(self, tables: Collection[TableName]) -> list[Trigger]:
+        """Return the triggers and rules of some tables."""
+        [found] = self.run([(_TRIGGERS, [json.dumps([*tables])])])
+        return [
+            Trigger(
+                TableName(schema, table),
+                name,
+                [use for use, bit in _EVENT_BITS.items() if int(events) & bit],
+                code,
+            )
+            for schema, table, name, events, code in found
+        ]
+
+    def time_zone(self) -> str:
+        """Return the zone of the session."""
+        return self.run([("SELECT current_setting('timezone')", ())])[0][0][0]
+
     def wire(self, value: object) -> Wire:
         """Return the text of a driver's value. It refuses what would make a query fail."""
-        if isinstance(value, int) and value.bit_length() >= _BITS["int8"]:
+        if isinstance(value, int) and max(value, ~value).bit_length() >= _BITS["int8"]:
             raise ValueError("too large")
         if isinstance(value, Decimal) and abs(value.adjusted()) > _LARGEST_EXPONENT:
             raise ValueError("too large")
@@ -374,6 +432,10 @@ class PostgreSQL:
         """Return None, for the same reason."""
         return None
 
+    def other_forms(self, value: Wire, field: Field) -> Sequence[Wire]:
+        """Return none, for the same reason."""
+        return ()
+
     def number(self, field: Field, places: int) -> Expression:
         """Return the spec's integer in a column, on which sums never overflow."""
         if field.kind is not Kind.TIMESTAMP:
@@ -456,7 +518,7 @@ def _built_in(code: int) -> str:
 
 def _column(table: str, row: Sequence[str]) -> StoredColumn:
     name, type_, nullable, default, generated, code, labels, cast, *rest = row
-    modifier, deterministic, numbered = rest
+    modifier, deterministic, identity, default_sql = rest
     built_in = _built_in(int(code))
     is_rounded = built_in in ("timestamp", "timestamptz") and int(modifier) >= 0
     return StoredColumn(
@@ -466,7 +528,8 @@ def _column(table: str, row: Sequence[str]) -> StoredColumn:
         is_nullable=nullable == "t",
         has_default=default == "t",
         is_generated=generated == "t",
-        is_numbered=numbered == "t",
+        is_numbered=identity == "t" or "nextval(" in default_sql,
+        default_sql=default_sql or None,
         fraction_digits=int(modifier) if is_rounded else None,
         compares_exactly=bool(labels) or (built_in in _EXACT and deterministic == "t"),
         kinds=_KINDS.get(built_in, ()),
@@ -492,7 +555,7 @@ def _given(position: int, cast: str) -> str:
 
 def _writing(batch: Batch) -> Statement:
     text = batch.statement.text
-    if batch.use is Use.INSERT:
+    if batch.use is Use.INSERT and not batch.table.is_rewritten:  # a rule excludes the clause
         # If another transaction has just inserted the key, this clause makes that a serialization
         # failure, which is repeated. A duplicate in any other column remains a violation. Django
         # has no such clause for chosen columns.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import islice, product
 from typing import Any, Final
 
 from accordant_runtime.services.mapping.columns import Column
@@ -68,6 +69,21 @@ def lookup(table: MappedTable, key: Sequence[Any]) -> Statement:
     """Return the query for the row with some values in the key's columns. Raises `Violation`."""
     pairs = zip(table.key, key, strict=True)
     return table.lookup.bound([column.encode_to_find(value) for column, value in pairs])
+
+
+def refuse_other_forms(table: MappedTable, shares: Mapping[Column, Any]) -> None:
+    """Raise `Violation` if a row has some values of its key in a form that no query would find."""
+    dialect = table.dialect
+    if dialect.compares_values:
+        return
+    wires = {column: column.encode_to_find(value) for column, value in shares.items()}
+    forms = [[wire, *dialect.other_forms(wire, column.field)] for column, wire in wires.items()]
+    for values in islice(product(*forms), 1, None):
+        where = Where(table)
+        for column, wire in zip(wires, values, strict=True):
+            where.conditions.append(Infix(where.column(column), "=", where.parameter(column, wire)))
+        for row in dialect.rows(dialect.run([where.rows(limit=1)])[0]):
+            table.row_id(row)
 
 
 def pages(table: MappedTable, shares: Mapping[Column, Any]) -> Iterator[list[Row]]:

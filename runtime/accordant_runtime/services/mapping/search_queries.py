@@ -18,7 +18,7 @@ from accordant_runtime.services.indexing.indexes import Index, Query
 from accordant_runtime.services.mapping import symbolic
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.layout import MappedTable, Variable
-from accordant_runtime.services.mapping.models import Kind, Misfit
+from accordant_runtime.services.mapping.models import Kind
 from accordant_runtime.services.mapping.queries import Where, is_null
 from accordant_runtime.services.mapping.statements import Expression, Infix, Order, Term
 from accordant_runtime.services.mapping.symbolic import (
@@ -102,29 +102,6 @@ class Translator:
 
         found = symbolic.paths(self.table, key_if_matching)
         return [self._alternative(tests, key) for tests, key in found if key is not None]
-
-    def check_forms(self, checked: set[Column]) -> None:
-        """Raise `Misfit` if the searches would misjudge a row, in a column that is not `checked`.
-
-        A read refuses such a row, but a query may pass over it, and no index could find it first.
-        """
-        dialect = self.table.dialect
-        for column in self.columns:
-            field = column.field
-            if column in checked or field.is_custom:
-                continue
-            checked.add(column)
-            if not (column.is_number or dialect.finds_equal(field)):
-                continue  # a key, whose form is checked when it is read
-            if (condition := dialect.has_other_form(field, column.places)) is None:
-                continue
-            where = Where(self.table)
-            where.conditions.append(condition)
-            for row in dialect.rows(dialect.run([where.rows(limit=1)])[0]):
-                try:
-                    self.table.read(row, column)
-                except Violation as error:
-                    raise Misfit(f"a search would go wrong, since {error}") from None
 
     def _entry(self, row: UnknownRow) -> Any:
         for variable in self.table.variables:

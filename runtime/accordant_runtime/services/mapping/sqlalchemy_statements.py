@@ -79,10 +79,11 @@ class SQLAlchemyBuilder:
                 # As parameters, these would be hidden from the planner.
                 return query.limit(_sql.literal_column(str(limit))).offset(_sql.literal_column("0"))
             case Insert(values, defaults):
-                row = {self._columns[one.column]: sql_default(one.source) for one in defaults}
+                row = dict(self._computed(one, one.source.default) for one in defaults)
                 return _sql.insert(table).values(self._saved(values) | row)
-            case Update(values, where):
-                changing = _sql.update(table).values(self._saved(values))
+            case Update(values, where, computed):
+                row = dict(self._computed(one, one.source.onupdate) for one in computed)
+                changing = _sql.update(table).values(self._saved(values) | row)
                 return changing.where(*map(self._expression, where))
             case Delete(where):
                 return _sql.delete(table).where(*map(self._expression, where))
@@ -112,6 +113,17 @@ class SQLAlchemyBuilder:
         # SQLAlchemy takes `op` to bind least, so it would write `NOT a IS NULL` as it stands.
         return _untyped(_sql.sql.expression.Grouping(selected(typed, self._dialect)))
 
+    def _computed(self, field: Field, default: Any) -> tuple[Any, Any]:
+        """Return a column and the SQL of a default, which may read the row's columns."""
+
+        def own(element: Any) -> Any:
+            if not isinstance(element, _sql.Column) or element.table is not field.source.table:
+                return None
+            return _sql.type_coerce(self._columns[element.name], element.type)
+
+        sql = default.next_value() if default.is_sequence else default.arg
+        return self._columns[field.column], _sql.sql.visitors.replacement_traverse(sql, {}, own)
+
     def _saved(self, values: Iterable[tuple[Field, Term]]) -> dict[Any, Any]:
         return {
             self._columns[field.column]: (
@@ -133,12 +145,6 @@ def to_driver(type_: Any, dialect: Any) -> Convert:
     """Return what converts the value of a parameter."""
     convert: Convert = type_.dialect_impl(dialect).bind_processor(dialect) or same
     return convert
-
-
-def sql_default(column: Any) -> Any:
-    """Return the expression for a column's default, which is a sequence or SQL."""
-    default = column.default
-    return default.next_value() if default.is_sequence else default.arg
 
 
 def same(value: object) -> object:

@@ -3,15 +3,27 @@
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import enum
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+import re
+import sys
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from datetime import datetime
 from functools import cached_property, partial
 from importlib import import_module
 from typing import Any, Final
 
 from accordant_runtime.services.mapping.library import Session
-from accordant_runtime.services.mapping.models import Choice, Field, Kind, Misfit, Model
+from accordant_runtime.services.mapping.models import (
+    SESSION_ZONE,
+    Choice,
+    Field,
+    Kind,
+    Misfit,
+    Model,
+)
 from accordant_runtime.services.mapping.sqlalchemy_statements import (
     SQLAlchemyBuilder,
     same,
@@ -31,6 +43,11 @@ _KINDS: Final = (
     (_sql.DateTime, Kind.TIMESTAMP),
     (_sql.String, Kind.TEXT),
 )
+_LOCAL_CLOCKS: Final = (datetime.now, datetime.today)
+_SESSION_CLOCK: Final = re.compile(r"now\(\)|current_timestamp|localtimestamp", re.IGNORECASE)
+_EVENTS: Final = [
+    f"{at}_{do}" for at in ("before", "after") for do in ("insert", "update", "delete")
+]
 
 
 class SQLAlchemy:
@@ -72,7 +89,8 @@ class SQLAlchemy:
         """Return what a model says about its table. Raises `Misfit`."""
         table = _table(model)
         mapper = _sql.inspect(model)
-        by_column = {column: self._field(column, mapper) for column in table.columns}
+        mappers = _mappers(table)
+        by_column = {column: self._field(column, mapper, mappers) for column in table.columns}
         fields = {column.name: field for column, field in by_column.items()}
         attributes = mapper.columns.items()
         fields |= {name: by_column[one] for name, one in attributes if one in by_column}
@@ -83,6 +101,9 @@ class SQLAlchemy:
             table=str(table.name),
             fields=fields,
             primary_key=[names[by_column[column]] for column in table.primary_key],
+            no_update=_no_update(table, mappers),
+            no_delete=_no_delete(mapper),
+            hooks=_hooks(mapper),
         )
 
     def builder(self, schema: str | None, table: str, columns: Iterable[str]) -> Builder:
@@ -131,7 +152,7 @@ class SQLAlchemy:
         """Return psycopg's adapters for a connection that the engine has not opened."""
         return self._dialect.create_connect_args(_sql.make_url("postgresql://"))[1]["context"]
 
-    def _field(self, column: Any, mapper: Any) -> Field:
+    def _field(self, column: Any, mapper: Any, mappers: Sequence[Any]) -> Field:
         dialect = self._dialect
         type_ = column.type.dialect_impl(dialect)
         # An expression may give the parameter and the result other types, which then convert them.
@@ -146,12 +167,13 @@ class SQLAlchemy:
         stored = base
         while type(stored).__name__ == "DOMAIN":  # the driver has the values of the underlying type
             stored = stored.data_type
-        set_by_mapper = _set_by_mapper(column, mapper)
-        default = set_by_mapper or _default(column.default)
+        counting = next((one for one in mappers if one.version_id_col is column), None)
+        count = counting and counting.version_id_generator
+        set_by_mapper = partial(count, None) if count else _set_by_mapper(column, mapper)
+        default = set_by_mapper or _in_python(column.default)
+        updated = _in_python(column.onupdate)
+        on_update = count or (updated and (lambda _: updated()))
         is_sequence = getattr(column.default, "is_sequence", False) and dialect.supports_sequences
-        is_computed = getattr(column.default, "is_clause_element", False) or (
-            is_sequence and not column.default.optional
-        )
         # It reads a text from several forms, like a custom type.
         is_spelled = isinstance(base, _sql.Uuid) and not base.as_uuid and dialect.name == "sqlite"
         return Field(
@@ -166,7 +188,13 @@ class SQLAlchemy:
             is_required=column is getattr(mapper, "polymorphic_on", None),
             choices=_choices(column.type),
             default=None if default is None else lambda: convert(default()),
-            has_sql_default=is_computed and not set_by_mapper,
+            has_sql_default=_is_sql(column.default, dialect) and not set_by_mapper,
+            on_update=(lambda old: convert(on_update(old))) if on_update else None,
+            has_sql_update=_is_sql(column.onupdate, dialect) and not count,
+            is_counter=counting is not None and bool(count or not _counts_itself(column)),
+            zone=_zone(column, default),
+            has_json_null=isinstance(base, _sql.JSON) and not base.none_as_null,
+            targets=[(one.table.name, one.name) for one in _targets(column)],
         )
 
     def _parameter_type(self, column: Any) -> Any:
@@ -223,16 +251,94 @@ def _converts_itself(type_: Any) -> bool:
 
 
 def _set_by_mapper(column: Any, mapper: Any) -> Callable[[], object] | None:
-    """Return what the ORM puts into a new row's discriminator or version counter."""
+    """Return what a new object has as its discriminator, or as a field of a dataclass."""
     if column is getattr(mapper, "polymorphic_on", None):
         identity = mapper.polymorphic_identity
         return None if identity is None else lambda: identity
-    if column is getattr(mapper, "version_id_col", None) and mapper.version_id_generator:
-        return lambda: mapper.version_id_generator(None)
+    class_ = getattr(mapper, "class_", None)
+    for field in dataclasses.fields(class_) if dataclasses.is_dataclass(class_) else ():
+        if mapper.columns.get(field.name) is not column:
+            continue
+        if field.default_factory is not dataclasses.MISSING:
+            return field.default_factory
+        # The library marks a default that it keeps in the column with an enum of its own.
+        is_marker = type(field.default).__module__.startswith(("sqlalchemy.", "dataclasses"))
+        if field.default is not None and not is_marker:
+            return partial(same, field.default)
     return None
 
 
-def _default(default: Any) -> Callable[[], object] | None:
+def _in_python(default: Any) -> Callable[[], object] | None:
     if getattr(default, "is_callable", False):
-        return lambda: default.arg(None)  # there is no context, since SQLAlchemy runs no statement
-    return (lambda: default.arg) if getattr(default, "is_scalar", False) else None
+        return partial(default.arg, None)  # there is no context, since SQLAlchemy runs no statement
+    return partial(same, default.arg) if getattr(default, "is_scalar", False) else None
+
+
+def _is_sql(default: Any, dialect: Any) -> bool:
+    if getattr(default, "is_sequence", False):
+        return bool(dialect.supports_sequences and not default.optional)
+    return bool(getattr(default, "is_clause_element", False))
+
+
+def _zone(column: Any, default: object) -> str | None:
+    """Only a default shows that a column's times are local. Otherwise they count as UTC."""
+    rules = column.default, column.onupdate, column.server_default
+    for source in default, *(getattr(rule, "arg", None) for rule in rules):
+        if callable(source) and getattr(source, "__wrapped__", source) in _LOCAL_CLOCKS:
+            return time.tzname[-1]
+        if isinstance(source, _sql.ClauseElement) and _SESSION_CLOCK.fullmatch(str(source)):
+            return SESSION_ZONE
+    return None
+
+
+def _targets(column: Any) -> list[Any]:
+    found = [column]
+    for one in found:
+        for key in one.foreign_keys:
+            with suppress(_sql.exc.NoReferenceError):  # the catalog has it, if it exists
+                if len(key.constraint.columns) == 1 and key.column not in set(found):
+                    found.append(key.column)
+    return found[1:]
+
+
+def _mappers(table: Any) -> list[Any]:
+    """Return the mappers of a table, whose version counter also counts if only it is given."""
+    registries = getattr(sys.modules.get("sqlalchemy.orm.mapper"), "_all_registries", set)()
+    return [one for registry in registries for one in registry.mappers if table in one.tables]
+
+
+def _counts_itself(column: Any) -> bool:
+    """Whether the database changes a version counter that has no generator."""
+    return bool(column.system or column.server_onupdate or column.server_default is not None)
+
+
+def _no_update(table: Any, mappers: Sequence[Any]) -> str | None:
+    for mapper in mappers:
+        counter = mapper.version_id_col
+        if counter is not None and mapper.local_table is table and counter.table is not table:
+            return (
+                f"{mapper.class_.__name__} has its version counter in {counter.table.name}, which "
+                f"an update of {table.name} would not raise; leave that table unmapped"
+            )
+    return None
+
+
+def _no_delete(mapper: Any) -> str | None:
+    """A foreign key refuses to leave a related row behind. Without one, nothing would."""
+    for one in getattr(mapper, "relationships", ()):
+        pairs = one.local_remote_pairs
+        is_guarded = one.direction.name == "ONETOMANY" and any(b.references(a) for a, b in pairs)
+        if one.cascade.delete and not one.viewonly and not is_guarded and one.secondary is None:
+            return (
+                f"the relationship {one} cascades deletions, which an operation would not do; keep "
+                "the row, or take that cascade out"
+            )
+    return None
+
+
+def _hooks(mapper: Any) -> list[str]:
+    if not hasattr(mapper, "class_"):
+        return []
+    hooks = [f"@validates({name!r})" for name in mapper.validators]
+    hooks += [event for event in _EVENTS if getattr(mapper.dispatch, event)]
+    return [*hooks, "__post_init__"] if hasattr(mapper.class_, "__post_init__") else hooks

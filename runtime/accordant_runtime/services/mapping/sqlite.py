@@ -12,11 +12,12 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from decimal import Decimal
 from functools import reduce
-from itertools import groupby
+from itertools import groupby, product
 from typing import Any, Final, cast
+from uuid import UUID
 
 from accordant_runtime.services.mapping.conversions import Unfit
 from accordant_runtime.services.mapping.dialect import (
@@ -29,6 +30,7 @@ from accordant_runtime.services.mapping.dialect import (
     StoredColumn,
     StoredTable,
     TableName,
+    Trigger,
     Use,
     Wire,
     Written,
@@ -45,13 +47,14 @@ _INDEXES: Final = """
     SELECT list.name, list."unique" AND NOT list.partial, part.name, upper(part.coll)
     FROM pragma_index_list(?) AS list, pragma_index_xinfo(list.name) AS part
     WHERE part.key ORDER BY list.name, part.seqno"""
-_TRIGGERS: Final = (
-    "SELECT name FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE"
+_TRIGGERS: Final = "SELECT tbl_name, name, sql FROM sqlite_master WHERE type = 'trigger'"
+_TRIGGER: Final = re.compile(
+    r"\b(INSERT|UPDATE|DELETE)\s+(?:ON|OF)\b(.*)", re.IGNORECASE | re.DOTALL
 )
 _REFERENCES: Final = """
-    SELECT tables.name, keys."from", keys."table", keys."to", on_delete, on_update
+    SELECT tables.name, keys."from", keys."table", keys."to", on_delete, on_update, keys.id
     FROM sqlite_master AS tables, pragma_foreign_key_list(tables.name) AS keys
-    WHERE tables.type = 'table'"""
+    WHERE tables.type = 'table' ORDER BY tables.name, keys.id, keys.seq"""
 _LINKS: Final = """
     SELECT tables.name, keys."from", keys."table", keys."to",
         upper(tables.sql) LIKE '%DEFERRED%'
@@ -61,6 +64,9 @@ _RESETS: Final = ("SET NULL", "SET DEFAULT")
 _BITS: Final = 64
 _ONE_FORM: Final = (Kind.INTEGER, Kind.BOOLEAN, Kind.TEXT, Kind.UUID)
 _TIME: Final = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d{3,6})?", re.ASCII)
+_MOMENT: Final = re.compile(r"((?:[\d-]{10} )?\d\d:\d\d:\d\d)\.?(\d*)", re.ASCII)
+_DATE: Final = re.compile(r"\d{4}-\d\d-\d\d", re.ASCII)
+_UUID: Final = re.compile("[0-9a-fA-F]{8}(-?[0-9a-fA-F]{4}){4}[0-9a-fA-F]{8}")
 _MOST_UNITS: Final = 1e14
 _DRIFT: Final = 1e-4
 """A float may differ from a decimal by so much of its last place."""
@@ -71,6 +77,7 @@ class SQLite:
 
     has_exact_sums = False  # one that overflows becomes a float
     has_exact_decimals = False
+    compares_values = False
 
     def __init__(self, run: Run) -> None:
         self.run = run
@@ -97,16 +104,21 @@ class SQLite:
         name, kind, definition = found[0]
         if kind != "table":
             raise Misfit(f"{name} is a {kind}, so no index keeps its keys apart; map a table")
+        spellings = {_folded(field.column): field.column for field in model.fields.values()}
+
+        def spelled(column: Any) -> Any:
+            return column and spellings.get(_folded(column), column)
+
         unique: list[Sequence[str]] = []
         indexed: set[str] = set()
         inexact: set[str] = set()
         for (_, is_unique), group in groupby(self._query(_INDEXES, name), lambda row: row[:2]):
-            parts = [(column, collation) for _, _, column, collation in group]
+            parts = [(spelled(column), collation) for _, _, column, collation in group]
             indexed.add(parts[0][0])
             if is_unique:
                 unique.append([column for column, _ in parts])
                 inexact.update(column for column, collation in parts if collation != "BINARY")
-        rows = self._query(_COLUMNS, name)
+        rows = [(spelled(column), *rest) for column, *rest in self._query(_COLUMNS, name)]
         primary = [(column, type_.upper()) for column, type_, _, _, is_key, _ in rows if is_key]
         row_id = primary[0][0] if [type_ for _, type_ in primary] == ["INTEGER"] else None
         if row_id is not None:  # which needs no index
@@ -119,16 +131,17 @@ class SQLite:
                 type=type_,
                 is_nullable=not is_required and column != row_id,
                 has_default=default is not None or column == row_id or bool(hidden),
+                default_sql=default,
                 is_generated=bool(hidden),
                 compares_exactly=column not in inexact,
             )
             for column, type_, is_required, default, _, hidden in rows
         }
-        triggers = [trigger for (trigger,) in self._query(_TRIGGERS, name)]
+        triggers = self.triggers([TableName(None, _folded(name))])
         links = self._query(_LINKS, name)
         has_checks = _mentions(definition, "CHECK") or any(hidden for *_, hidden in rows)
         deferred = [link for *link, is_deferred in links if is_deferred]
-        referring = [column for table, column, _, _ in deferred if table == name]
+        referring = [spelled(column) for table, column, _, _ in deferred if table == name]
         referenced = [
             column.lower()
             for _, _, target, named in deferred
@@ -144,7 +157,6 @@ class SQLite:
             columns=columns,
             unique=unique,
             indexed=frozenset(indexed),
-            triggers=triggers,
             has_rules=bool(has_checks or triggers or links or len(unique) > 1),
             checked_at_commit=frozenset(linked),
             is_referenced=bool(referenced),
@@ -157,26 +169,46 @@ class SQLite:
         return column
 
     def references(self) -> list[Reference]:
-        """Return the foreign keys that change rows by themselves, with one column each."""
-        return [
-            Reference(
-                _folded(table),
-                [column],
-                _folded(target),
-                [referenced] if referenced else self._primary_key(target),
+        """Return all foreign keys."""
+        found = []
+        for _, group in groupby(self._query(_REFERENCES), lambda row: (row[0], row[-1])):
+            rows = [*group]
+            table, _, target, named, on_delete, on_update, _ = rows[0]
+            reference = Reference(
+                TableName(None, _folded(table)),
+                [row[1] for row in rows],
+                TableName(None, _folded(target)),
+                [row[3] for row in rows] if named else self._primary_key(target),
                 deletes=on_delete == "CASCADE",
                 resets=on_delete in _RESETS,
                 follows=on_update in ("CASCADE", *_RESETS),
             )
-            for table, column, target, referenced, on_delete, on_update in self._query(_REFERENCES)
+            found.append(reference)
+        return found
+
+    def partitions(self, table: TableName) -> set[TableName]:
+        """Return only the table, since SQLite has no partitions."""
+        return {TableName(None, _folded(table.name))}
+
+    def triggers(self, tables: Collection[TableName]) -> list[Trigger]:
+        """Return those of some tables."""
+        return [
+            Trigger(table, name, [Use(parts[1].lower())], parts[2])
+            for own, name, definition in self._query(_TRIGGERS)
+            if (table := TableName(None, _folded(own))) in tables
+            and (parts := _TRIGGER.search(definition))
         ]
+
+    def time_zone(self) -> str:
+        """Return the zone of CURRENT_TIMESTAMP."""
+        return "UTC"
 
     def _primary_key(self, table: str) -> list[str]:
         return [column for column, *_, is_key, _ in self._query(_COLUMNS, table) if is_key]
 
     def wire(self, value: object) -> Wire:
         """Return a driver's value as SQLite holds it."""
-        if isinstance(value, int) and value.bit_length() < _BITS:
+        if isinstance(value, int) and max(value, ~value).bit_length() < _BITS:
             return int(value)
         if isinstance(value, str):
             return value.encode().decode()  # which refuses a lone surrogate
@@ -273,6 +305,27 @@ class SQLite:
             is_no_number = Infix(call("typeof", field), "IN", Term("('text', 'blob')"))
             return Infix(is_no_number, "OR", Infix(drift, ">", Term("0.03")))
         return None
+
+    def other_forms(self, value: Wire, field: Field) -> Sequence[Wire]:
+        """Return the forms in which other libraries and SQLite itself write a value."""
+        if field.kind is Kind.TEXT and not field.is_custom:
+            return ()
+        forms: list[Wire] = []
+        if isinstance(value, float):
+            forms = [value + steps * math.ulp(value) for steps in range(-4, 5)]
+        elif not isinstance(value, str):
+            return ()
+        elif moment := _MOMENT.fullmatch(value):
+            digits = moment[2].rstrip("0")
+            fractions = {f".{digits:0<{length}}".rstrip(".") for length in (0, 3, 6)}
+            starts = moment[1], moment[1].replace(" ", "T")
+            forms = [*map("".join, product(starts, fractions, ("", "Z", "+00:00")))]
+        elif _DATE.fullmatch(value):
+            forms = [f"{value} 00:00:00", f"{value} 00:00:00.000000", f"{value}T00:00:00"]
+        elif _UUID.fullmatch(value):
+            forms = [UUID(value).hex, str(UUID(value))]
+            forms += [*map(str.upper, forms), UUID(value).bytes]
+        return [form for form in dict.fromkeys(forms) if form != value]
 
     def number(self, field: Field, places: int) -> Expression:
         """Raise an error; see `has_exact_sums`."""

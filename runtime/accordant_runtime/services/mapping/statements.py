@@ -66,10 +66,11 @@ class Insert(NamedTuple):
 
 
 class Update(NamedTuple):
-    """The row `where` all conditions hold gets `values`. Its other columns stay as they are."""
+    """The row `where` all conditions hold gets `values`, and the model's SQL for `computed`."""
 
     values: Sequence[tuple[Field, Term]]
     where: Sequence[Expression]
+    computed: Sequence[Field]
 
 
 class Delete(NamedTuple):

@@ -111,6 +111,8 @@ class UnknownRow:
 
     def _new_value(self, column: Column) -> Any:
         shape = column.shape
+        if column.field.has_json_null:
+            raise TypeError("`none` has two forms")
         if column.is_optional and self.holds(IsNull(column, holds=True)):
             return None
         if isinstance(shape, BoolShape | EnumShape):

@@ -68,6 +68,7 @@ class MappedTransaction(Transaction):
             return super().scan(table, prefix)
         self._used.add(Read(table, prefix))
         if (variable.name, prefix) not in self._scans:
+            queries.refuse_other_forms(variable.table, variable.shares(prefix))
             self._scans[variable.name, prefix] = {
                 variable.keys_of(self.keep(variable.table, row)): variable.read(row)
                 for page in queries.pages(variable.table, variable.shares(prefix))
@@ -104,4 +105,6 @@ class MappedTransaction(Transaction):
                 "type that the model has",
                 table.described(row_id),
             )
+        if row is None:
+            queries.refuse_other_forms(table, dict(zip(table.key, row_id, strict=True)))
         self._rows[table][row_id] = row

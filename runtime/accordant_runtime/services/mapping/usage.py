@@ -42,7 +42,7 @@ class Scan(NamedTuple):
 
 @dataclass
 class Usage:
-    """The `initial` entries of maps, and the operations that plainly add or remove, by variable.
+    """The `initial` entries of maps, and the operations that add, remove or assign, by variable.
 
     `fills` has each operation and map where the one plainly gives a value to a key without any.
     """
@@ -51,6 +51,7 @@ class Usage:
     scans: list[Scan] = field(default_factory=list)
     adds: dict[str, str] = field(default_factory=dict)
     removes: dict[str, str] = field(default_factory=dict)
+    assigns: dict[str, str] = field(default_factory=dict)
     fills: set[tuple[str, str]] = field(default_factory=set)
 
 
@@ -169,6 +170,7 @@ class _Reader:
         statement = self._parents[entry]
         if isinstance(statement, ast.Assign) and ast.unparse(statement.value) != "None":
             self.assigned.add((operation, name))
+            self.usage.assigns[name] = operation
             lookup = f"{ast.unparse(entry.value)}.get({ast.unparse(entry.slice)})"
             if self._is_none_at(statement, lookup):
                 self.usage.fills.add((operation, name))

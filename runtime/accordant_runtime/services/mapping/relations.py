@@ -1,0 +1,175 @@
+"""What a write reaches through partitions, foreign keys, triggers and rules.
+
+A write that would delete or change other mapped rows is refused, also if they are another
+service's. What a trigger writes is read off its code, which may be conditional. So only its
+deletions are refused, which no row of the operation's would show. Its other writes are logged.
+
+Columns are compared without case, as SQLite does. In PostgreSQL that can only refuse more.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Sequence
+from functools import cache
+from itertools import combinations
+from typing import Final, NamedTuple
+
+from accordant_runtime.services.mapping.columns import Column
+from accordant_runtime.services.mapping.dialect import Dialect, TableName, Trigger, Use
+from accordant_runtime.services.mapping.layout import MappedTable
+from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.types import OpaqueShape
+
+_NAME: Final = r'(?:"[^"]+"|[\w$]+)'
+_WRITE: Final = re.compile(
+    rf"\b(INTO|UPDATE|DELETE\s+FROM|TRUNCATE)\s+(?:(?:OR\s+\w+|TABLE|ONLY)\s+)*"
+    rf"(?:({_NAME})\.)?({_NAME})",
+    re.IGNORECASE,
+)
+_COMMENT: Final = re.compile(r"--[^\n]*|/\*.*?\*/", re.DOTALL)
+_USES: Final = {"I": Use.INSERT, "U": Use.UPDATE, "D": Use.DELETE, "T": Use.DELETE}
+_WORDS: Final = {Use.INSERT: "creating", Use.UPDATE: "changing", Use.DELETE: "deleting"}
+
+
+class _Write(NamedTuple):
+    """A `use` of a `table` and its partitions. An update changes some `columns`, if they are known.
+
+    `cause` is the last link that leads to it. It `is_certain` unless a trigger may make it only for
+    another event.
+    """
+
+    table: TableName
+    use: Use
+    columns: frozenset[str] | None = None
+    cause: str = ""
+    is_certain: bool = True
+
+
+class Relations:
+    """The relations around the `mapped` tables of all services in a database."""
+
+    def __init__(self, dialect: Dialect, mapped: Sequence[MappedTable]) -> None:
+        self._mapped = mapped
+        self._references = dialect.references()
+        self._partitions = cache(dialect.partitions)
+        self._triggers = cache(lambda table: dialect.triggers(self._partitions(table)))
+
+    def restrict(self, table: MappedTable) -> None:
+        """Note why a table cannot be written, and its triggers. Raises `Misfit`."""
+        location = table.stored.location
+        own = self._partitions(location)
+        for other in self._mapped:
+            if other.stored.sql != table.stored.sql and own & self._of(other):
+                raise Misfit(
+                    f"{table.stored.name} and {other.stored.name} have the same rows, since one is "
+                    "a partition of the other; map only one of them"
+                )
+        written = frozenset(column.stored.name.lower() for column in table.values)
+        for one in (one for one in self._references if one.follows and one.target in own):
+            for name in written.intersection(map(str.lower, one.referenced)):
+                raise Misfit(
+                    f"writing {table.stored.name}.{name} would also change "
+                    f"{one.table}.{one.columns[0]}; take the ON UPDATE action out of that foreign "
+                    "key, or leave the column unmapped"
+                )
+        table.no_insert = table.no_insert or self._harm(table, _Write(location, Use.INSERT))
+        table.no_update = table.no_update or self._harm(
+            table, _Write(location, Use.UPDATE, written)
+        )
+        table.no_delete = self._harm(table, _Write(location, Use.DELETE)) or table.no_delete
+
+    def _of(self, table: MappedTable) -> set[TableName]:
+        return self._partitions(table.stored.location)
+
+    def _harm(self, start: MappedTable, first: _Write) -> str | None:
+        """Explain if a write changes mapped rows besides. Note the triggers that it reaches."""
+        reached = [first]
+        problem = None
+        for write in reached:
+            triggers = [one for one in self._triggers(write.table) if write.use in one.events]
+            for one in triggers:
+                is_own = one.table in self._of(start)
+                start.triggers.add(one.name if is_own else f"{one.name} on {one.table}")
+            reached += [one for one in {*self._following(write, triggers)} if one not in reached]
+            for table in self._mapped if write is not first else ():
+                if self._of(table) & self._partitions(write.table) and _changes(write, table):
+                    problem = problem or (
+                        f"{_WORDS[first.use]} a row of {start.stored.name} would also change "
+                        f"`{table.variables[0].name}`, through {write.cause}"
+                    )
+        return problem
+
+    def _following(self, write: _Write, triggers: Sequence[Trigger]) -> Iterator[_Write]:
+        tables = self._partitions(write.table)
+        for one in (one for one in self._references if one.target in tables):
+            action = "ON DELETE" if write.use is Use.DELETE else "ON UPDATE"
+            cause = (
+                f"the foreign key of {one.table}.{one.columns[0]}; take its {action} action out, "
+                "or keep the row"
+            )
+            columns = frozenset(map(str.lower, one.columns))
+            if write.use is Use.DELETE and one.deletes:
+                yield _Write(one.table, Use.DELETE, None, cause, write.is_certain)
+            elif (write.use is Use.DELETE and one.resets) or (
+                one.follows and _overlap(write.columns, one.referenced)
+            ):
+                yield _Write(one.table, Use.UPDATE, columns, cause, write.is_certain)
+        for trigger in triggers:
+            code = _COMMENT.sub(" ", trigger.code)
+            is_shared = len(trigger.events) > 1 and "tg_op" in code.lower()
+            is_plain = write.use is Use.DELETE or not is_shared
+            cause = f"{trigger.name} on {trigger.table}; drop that, and let the operation do it"
+            for verb, schema, name in _WRITE.findall(code):
+                use = _USES[verb[0].upper()]
+                table = TableName(_unquoted(schema) or None, _unquoted(name))
+                yield _Write(table, use, None, cause, write.is_certain and is_plain)
+
+    def check_opaque_types(self, tables: Sequence[MappedTable]) -> None:
+        """Refuse a type whose columns identify rows in different ways. Raises `Misfit`."""
+        columns = [
+            (column, self._targets(table, column))
+            for table in tables
+            for column in table.positions
+            if isinstance(column.shape, OpaqueShape)
+        ]
+        for (one, ones), (other, others) in combinations(columns, 2):
+            if one.shape != other.shape or not set(ones).isdisjoint(others):
+                continue
+            refers = [len(ones) > 1, len(others) > 1]
+            is_numbered = [c.field.is_automatic or c.stored.is_numbered for c in (one, other)]
+            is_beside_target = ones[-1][0] == others[-1][0]
+            if all(refers) or (any(refers) and (any(is_numbered) or is_beside_target)):
+                assert isinstance(one.shape, OpaqueShape)
+                raise Misfit(
+                    f"the type {one.shape.name} stands for {'.'.join(ones[-1])} in "
+                    f"{one.stored.label}, and for {'.'.join(others[-1])} in {other.stored.label}; "
+                    "map columns that refer to the same column, or use two types"
+                )
+
+    def _targets(self, table: MappedTable, column: Column) -> list[tuple[str, str]]:
+        """Return a column, and then those to which it refers, by the model or by the catalog."""
+        named = (table.stored.own_name, column.stored.name), *column.field.targets
+        found = [(own.lower(), name.lower()) for own, name in named]
+        places = [(self._of(table), found[0][1])]
+        for tables, name in places:
+            for one in self._references:
+                if one.table in tables and [*map(str.lower, one.columns)] == [name]:
+                    for target in map(str.lower, one.referenced[:1]):
+                        if (place := ({one.target}, target)) not in places:
+                            places.append(place)
+                            found.append((one.target.name.lower(), target))
+        return [*dict.fromkeys(found)]
+
+
+def _changes(write: _Write, table: MappedTable) -> bool:
+    names = [column.stored.name for column in table.positions]
+    return write.is_certain and (write.use is Use.DELETE or _overlap(write.columns, names))
+
+
+def _overlap(columns: frozenset[str] | None, names: Collection[str]) -> bool:
+    return columns is not None and not columns.isdisjoint(map(str.lower, names))
+
+
+def _unquoted(name: str) -> str:
+    return name.strip('"') if name.startswith('"') else name.lower()

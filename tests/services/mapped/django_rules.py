@@ -1,0 +1,128 @@
+"""Models of Django with rules of their own. A process can call one of these functions, once."""
+
+from __future__ import annotations
+
+import asyncio
+import datetime
+import sys
+from types import ModuleType
+
+import django
+import pytest
+from accordant_runtime import Rows, ServiceError, Tables
+from accordant_runtime.payloads import pack
+from accordant_runtime.services.connection import CallRefused
+from django.conf import settings
+from django.db import connection, models
+from django.db.backends.postgresql import base
+
+from tests.services.mapped.support import django_database, opened, service_in, sql
+
+NOON = datetime.datetime.fromisoformat("2027-07-01 12:00")
+
+
+def model(name, parent=models.Model, options=None, **fields):
+    if parent is models.Model:
+        fields.setdefault("id", models.TextField(primary_key=True))
+    meta = type("Meta", (), {"app_label": "mapped", **(options or {})})
+    made = type(name, (parent,), {**fields, "Meta": meta, "__module__": __name__})
+    with connection.schema_editor() as editor:
+        editor.create_model(made)
+    return made
+
+
+def run(file, tables, *calls, log=None):
+    async def main():
+        async with opened(service_in(file), tables, log) as store:
+            return [await store.call(name, tuple(rest)) for name, *rest in calls]
+
+    return asyncio.run(main())
+
+
+def in_sqlite(values, shop, url):
+    database = django_database(url)
+    settings.configure(
+        DATABASES={"default": database},
+        INSTALLED_APPS=[__package__],
+        USE_TZ=False,
+        TIME_ZONE="Asia/Tokyo",
+    )
+    django.setup()
+
+    condition = "condition" if django.VERSION >= (5, 1) else "check"
+    digits = models.CheckConstraint(name="digits", **{condition: models.Q(kept__regex="^[0-9]+$")})
+    room = model("Room", options={"constraints": [digits]}, kept=models.TextField())
+    assert run(values, Tables(kept=Rows(room)), ("put", "a", "7"), ("get", "a")) == [None, "7"]
+    with pytest.raises(CallRefused, match="digits"):
+        run(values, Tables(kept=Rows(room)), ("put", "a", "x"))
+
+    local = model("Local", stock=models.DateTimeField())
+    with pytest.raises(ServiceError, match=r"local\.stock: .* local times there \(Asia/Tokyo\)"):
+        run(shop, Tables(stock=Rows(local)))
+
+    cafe = model("Cafe", model("Place"))
+    guarded = model("Guarded")
+    model("Guard", to=models.ForeignKey(guarded, models.PROTECT, db_constraint=False))
+    for rows, reason in (Rows(cafe), "Cafe inherits from Place"), (Rows(guarded), "rows of Guard"):
+        with pytest.raises(ServiceError, match=f"`leave` removes from `open`, but .*{reason}"):
+            run(shop, Tables(open=rows))
+
+    class Status(models.TextChoices):
+        QUEUED = "q", "Waiting"
+        DONE = "d", "Over"
+
+    class Misleading(models.TextChoices):
+        QUEUED = "1", "Done"
+        DONE = "2", "Queued"
+
+    def jobs(name, choices):
+        status = models.TextField(choices=choices)
+        changed = models.DateTimeField(auto_now=True)
+        return model(name, status=status, due=models.BigIntegerField(), changed=changed, save=None)
+
+    with pytest.raises(ServiceError, match="say which of its values stands for each member"):
+        run(shop, Tables(tasks=Rows(jobs("Swapped", Misleading))))
+    job = jobs("Job", Status)
+    log = []
+    job.objects.bulk_create([job(id="a", status="q", due=0)])
+    job.objects.update(changed=NOON.replace(year=2001))
+    assert run(shop, Tables(tasks=Rows(job)), ("take",), log=log) == ["a"]
+    assert (job.objects.get().status, job.objects.get().changed.year > 2001) == ("d", True)
+    assert [one["code"] for one in log if "code" in one] == [["save"]]
+
+
+def in_postgresql(values, url):
+    sys.modules["mydbengine"] = ModuleType("mydbengine")
+    sys.modules["mydbengine.base"] = backend = ModuleType("mydbengine.base")
+    backend.DatabaseWrapper = type("DatabaseWrapper", (base.DatabaseWrapper,), {})
+    sql(url, "CREATE EXTENSION hstore")
+    settings.configure(
+        DATABASES={"default": django_database(url) | {"ENGINE": "mydbengine"}},
+        INSTALLED_APPS=["django.contrib.postgres"],
+        USE_TZ=False,
+        TIME_ZONE="Europe/Berlin",
+    )
+    django.setup()
+    from django.contrib.postgres.fields import HStoreField
+
+    cases = {
+        HStoreField: {"a": "b"},
+        models.GenericIPAddressField: "192.0.2.1",
+        models.DateTimeField: NOON,
+    }
+    for field, value in cases.items():
+        rows = model(f"With{field.__name__}", kept=field())
+        rows.objects.create(id="old", kept=value)
+        calls = ("get", "old"), ("has", pack(value)), ("put", "new", pack(value))
+        assert run(values, Tables(kept=Rows(rows)), *calls) == [pack(value), True, None]
+        assert rows.objects.get(id="new").kept == value
+        sql(url, f"DROP TABLE {rows._meta.db_table}")
+
+    times = model("Times", kept=models.DateTimeField())
+    times.objects.create(id="a", kept=NOON)
+    sql(url, *(f"DROP TABLE {name} CASCADE" for (name,) in sql(url, OWN_TABLES)))
+    moment = NOON.replace(hour=10, tzinfo=datetime.UTC).timestamp() * 1000
+    assert run(values, Tables(price=Rows(times, value="kept")), ("cost", "a")) == [moment]
+
+
+OWN_TABLES = "SELECT quote_ident(tablename) FROM pg_tables WHERE tablename LIKE 'values%'"
