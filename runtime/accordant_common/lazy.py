@@ -51,9 +51,19 @@ def lazy_exports(package: str) -> tuple[Callable[[str], object], Callable[[], li
         complete, known = has_compiler(), sources()
         return sorted(n for n in known if complete or not known[n][0].startswith("accordant."))
 
+    def is_installed(name: str) -> bool:
+        """A name may need an optional package, such as Hypothesis."""
+        try:
+            get(name)
+        except ModuleNotFoundError as error:
+            if (error.name or "accordant").startswith("accordant"):
+                raise
+            return False
+        return True
+
     def get(name: str) -> object:
         if name == "__all__":
-            return available()
+            return [*filter(is_installed, available())]
         if name not in (known := sources()):
             raise AttributeError(f"module {package!r} has no attribute {name!r}")
         module, original = known[name]
