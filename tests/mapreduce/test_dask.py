@@ -1,5 +1,6 @@
 """A job gives the same bytes on a real Dask cluster, whose processes are on this machine."""
 
+import json
 import os
 import runpy
 import signal
@@ -109,6 +110,50 @@ def test_a_killed_worker_does_not_change_the_output(tmp_path):
     assert Path("out").read_bytes() == expected
     with pytest.raises(ProcessLookupError):
         os.kill(its_job, 0)
+
+
+RANDOM = """
+import random
+
+def map(name, text):
+    for line in text.splitlines():
+        yield random.randrange(64), int(line)
+
+def reduce(key, values):
+    return values
+"""
+
+
+@pytest.mark.ci
+def test_all_partitions_use_one_attempt_of_a_random_map_task(address, monkeypatch, capsys):
+    def with_a_lost_result(client, plan, splits):
+        """As after a death, the last partition gets its shares from map tasks that ran again."""
+        *remarks, results = submit(client, plan, splits)
+        if not runs:
+            results[-1] = submit(client, plan, splits)[-1][-1]
+        runs.append(plan)
+        return *remarks, results
+
+    submit = on_dask._submit
+    runs = []
+    monkeypatch.setattr(on_dask, "_submit", with_a_lost_result)
+    Path("in/a").write_text("".join(f"{number}\n" for number in range(200)))
+    assert command("--workers", address, "--partitions", "2", "--splits", "1", job=RANDOM) == 0
+    lines = [
+        number for line in Path("out").read_text().splitlines() for number in json.loads(line)[1]
+    ]
+    assert sorted(lines) == [*range(200)]
+    assert "that run is discarded" in capsys.readouterr().err
+
+
+@pytest.mark.ci
+def test_each_task_checks_the_build_of_its_worker(address, monkeypatch, capsys):
+    """The comparison on connecting passes, as it does before a worker joins."""
+    monkeypatch.setattr(on_dask, "_BUILD", "another build")
+    Path("in/a").write_text("tea")
+    assert command("--workers", address, job=WORDS) == 2
+    assert "has a different accordant" in capsys.readouterr().err
+    assert not Path("out").exists()
 
 
 @pytest.mark.slow

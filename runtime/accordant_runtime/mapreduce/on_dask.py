@@ -3,22 +3,29 @@
 The job is a graph in which each reduce task depends on its partition of each map task's result.
 Dask schedules the tasks, moves those results, and computes again what it loses with a worker. The
 tasks are those of a local run, in the same kind of process, so the output is the same.
+
+A map task that is computed again may give another result, if `map` is random. Partitions that have
+taken their shares from different attempts would lose some pairs and double others. So each share
+has the digest of its whole result, and the job runs again unless all partitions have the same.
 """
 
 from __future__ import annotations
 
+import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, CancelledError, Future, wait
 from contextlib import closing, contextmanager
 from functools import partial
+from hashlib import sha256
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 from uuid import uuid4
 
 from accordant_common.processes import deaf_to_interrupts
 from accordant_common.workers.dask_cluster import Machines
+from accordant_common.workers.identity import IDENTITY
 from accordant_common.workers.pool import WorkerPoolError
 from dask.delayed import delayed
 from distributed import KilledWorker, Reschedule, get_worker
@@ -41,7 +48,10 @@ NO_WORKERS_SECONDS = 30.0
 """A job ends when the cluster has had no worker for so long. Dask itself would wait for ever."""
 MOST_PRINTED: Final = 1 << 20
 """So many of the last bytes that a task prints are sent to the client."""
+ATTEMPTS: Final = 3
+"""A job fails if its partitions have mixed the attempts of a map task so many times."""
 _POLL_SECONDS: Final = 0.5
+_BUILD: Final = f"{IDENTITY} on Python {sys.version_info.major}.{sys.version_info.minor}"
 
 
 class _Remarks(NamedTuple):
@@ -50,10 +60,19 @@ class _Remarks(NamedTuple):
 
 
 class _Result(NamedTuple):
-    """The `files` of a map task are one for each partition, and a reduce task has one."""
+    """The `files` of a map task are one for each partition, and a reduce task has one.
+
+    `digest` tells the results of the map tasks from which they come from any others.
+    """
 
     files: list[bytes]
     remarks: _Remarks
+    digest: bytes
+
+
+class _File(NamedTuple):
+    content: bytes
+    digest: bytes
 
 
 # --- on the client ---------------------------------------------------------------------------
@@ -80,6 +99,24 @@ def run_on_dask(
 ) -> Finished:
     """Run a job, and fetch its results into a directory. Raises `JobFailed` and `BadInput`."""
     began = time.monotonic()
+    for _ in range(ATTEMPTS):
+        if paths := _attempt(machines, plan, splits, directory, show):
+            return Finished(output_lines(paths, directory), "", time.monotonic() - began)
+        say("note: Dask has repeated a map task, which gave another result; that run is discarded")
+    raise JobFailed(
+        f"in each of {ATTEMPTS} runs, Dask has lost the result of a map task and computed another "
+        "one; let `map` give the same pairs each time, or use workers that stay"
+    )
+
+
+def _attempt(
+    machines: Machines,
+    plan: Plan,
+    splits: Sequence[list[Input]],
+    directory: Path,
+    show: Callable[[Progress], None],
+) -> list[Path] | None:
+    """Return the results of the partitions, unless they come from different map results."""
     of_maps, of_reduces, results = _submit(machines.client, plan, splits)
     waiter = _Waiter(machines)
     mapping = set(map(machines.fetch, of_maps))
@@ -97,9 +134,12 @@ def run_on_dask(
             say(remarks.printed.removesuffix("\n"))
         warnings.show(remarks.warnings)
     paths = [directory / f"{RESULT}-{number}" for number in range(plan.partitions)]
+    digests = set()
     for path, result in zip(paths, results, strict=True):  # one at a time, to bound the memory
-        path.write_bytes(waiter.first({machines.fetch(result)})[1])
-    return Finished(output_lines(paths, directory), "", time.monotonic() - began)
+        content, digest = waiter.first({machines.fetch(result)})[1]
+        path.write_bytes(content)
+        digests.add(digest)
+    return paths if len(digests) == 1 else None
 
 
 def _submit(
@@ -109,7 +149,8 @@ def _submit(
 
     def task(name: str, function: Callable[..., object], *inputs: Any) -> Any:
         # Other arguments are bound by `partial`, so that Dask does not search them for tasks.
-        return delayed(function, pure=False)(*inputs, dask_key_name=f"{name}-{uuid4().hex}")
+        checked = partial(_on_same_build, _BUILD, function)
+        return delayed(checked, pure=False)(*inputs, dask_key_name=f"{name}-{uuid4().hex}")
 
     maps = [task("map", partial(_map, plan, split)) for split in splits]
     reduces = []
@@ -165,26 +206,42 @@ class _Waiter:
 # --- on a worker -----------------------------------------------------------------------------
 
 
+def _on_same_build(build: str, function: Callable[..., object], *inputs: object) -> object:
+    """A worker may have joined since the client has compared them all."""
+    if build != _BUILD:
+        raise BadInput(
+            f"the Dask worker {get_worker().address} has a different accordant: {_BUILD}\n"
+            f"this is {build}; install the same version there"
+        )
+    return function(*inputs)
+
+
 def _map(plan: Plan, inputs: list[Input]) -> _Result:
     with _scratch() as scratch:
         place = scratch / "map"
         printed = _do(plan, MapTask(inputs), place)
         paths = (partition_file(place, partition) for partition in range(plan.partitions))
         files = [path.read_bytes() if path.exists() else b"" for path in paths]
-        return _Result(files, _Remarks(printed, (place / WARNINGS).read_text("utf-8")))
+        remarks = _Remarks(printed, (place / WARNINGS).read_text("utf-8"))
+        return _Result(files, remarks, _digest(files))
 
 
-def _reduce(plan: Plan, partition: int, *shares: bytes) -> _Result:
+def _reduce(plan: Plan, partition: int, *shares: _File) -> _Result:
     with _scratch() as scratch:
         with partition_file(scratch, partition).open("wb") as file:
-            file.writelines(shares)
+            file.writelines(share.content for share in shares)
         place = scratch / "reduce"
         printed = _do(plan, ReduceTask(partition, [scratch]), place)
-        return _Result([(place / RESULT).read_bytes()], _Remarks(printed, ""))
+        digest = _digest(share.digest for share in shares)
+        return _Result([(place / RESULT).read_bytes()], _Remarks(printed, ""), digest)
 
 
-def _file(number: int, result: _Result) -> bytes:
-    return result.files[number]
+def _digest(parts: Iterable[bytes]) -> bytes:
+    return sha256(b"".join(sha256(part).digest() for part in parts)).digest()
+
+
+def _file(number: int, result: _Result) -> _File:
+    return _File(result.files[number], result.digest)
 
 
 def _remarks(result: _Result) -> _Remarks:
