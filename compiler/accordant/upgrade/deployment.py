@@ -8,6 +8,7 @@ from accordant.emit.interface.open_roles import fixed_roles
 from accordant.emit.scopes import build_names
 from accordant.frontend import Compiled
 from accordant.typecheck.tree import checked
+from accordant.typecheck.tree.types import MapType, RecordType, SetType, components
 from accordant.upgrade.composition import Composed
 from accordant.upgrade.service_changes import migrations_of
 from accordant.upgrade.texts import Spec
@@ -27,6 +28,11 @@ def limits(composed: Composed) -> Iterator[str]:
             f"if {service} runs on an adapter, migrate its data yourself during the stop, after "
             "the last call of the old version has taken effect"
         )
+    if composed.steps[-1].mode != "stop" and (changed := _changed_rows(old, new)):
+        yield (
+            f"on the application's own tables, the change of {', '.join(changed)} may need a full "
+            "stop, also to roll back; see docs/reference/runtime/mapped-tables.md#upgrades"
+        )
     # The argument of `open_roles` has to hold for the whole run: old code and migrations too.
     still = _fixed(new)
     for role, why in _fixed(composed.protocol).items():
@@ -35,6 +41,27 @@ def limits(composed: Composed) -> Iterator[str]:
                 f"the proof does not cover nodes of {role} that join the cluster, although the new "
                 f"version admits them: {why}"
             )
+
+
+def _changed_rows(old: checked.Protocol, new: checked.Protocol) -> list[str]:
+    """Return the maps and sets of services that are added or removed, or that gain fields."""
+
+    def columns(protocol: checked.Protocol, service: str) -> dict[str, list[int]]:
+        [role] = (role for role in protocol.roles if role.type.name == service)
+        return {
+            f"{service}.{one.name}": [
+                len(part.fields) for part in components(one.type) if isinstance(part, RecordType)
+            ]
+            for one in role.variables
+            if isinstance(one.type, MapType | SetType) and not role.bucket
+        }
+
+    services = [{r.type.name for r in one.roles if r.service} for one in (old, new)]
+    changed: list[str] = []
+    for service in sorted(services[0] & services[1]):
+        before, after = columns(old, service), columns(new, service)
+        changed += (name for name in before | after if before.get(name) != after.get(name))
+    return changed
 
 
 def migrates_services(old: Compiled, new: Compiled) -> bool:

@@ -163,14 +163,16 @@ class Endpoint(ABC):
         except TimeoutError as error:
             if not limit.expired():
                 raise
+            reason = getattr(error.__context__, "last_failure", None)
+            reason = f". The task's latest call has failed: {reason}" if reason else ""
             if NOT_STEPPED in getattr(error.__context__, "__notes__", ()):
                 raise Unavailable(
                     f"{self.id}: {type(request).__name__} has not run: its turn did not come "
-                    f"within {seconds:g} s"
+                    f"within {seconds:g} s{reason}"
                 ) from None
             late = self._late(
                 f"{self.id} {failure} {show(request):.120} within {seconds:g} s; the request may "
-                "still take effect",
+                f"still take effect{reason}",
                 error,
             )
             if (raised := getattr(error.__context__, "adapter_error", None)) is not None:

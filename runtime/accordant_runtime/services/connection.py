@@ -29,6 +29,10 @@ class Unknown(AccordantError):
     """The exception that an adapter has raised, if that is the reason."""
 
 
+class OutOfOrder(Unknown):
+    """A call has not run, and none can until somebody repairs the place. Then they run again."""
+
+
 class ServiceError(StorageError):
     """This node cannot use a service until somebody acts; the message says what to do."""
 
@@ -159,6 +163,10 @@ class Connection(Protocol):
 @runtime_checkable
 class OnApplicationTables(Protocol):
     """A `Connection` with mapped variables."""
+
+    @property
+    def problem(self) -> str | None:
+        """Why it is `OutOfOrder`, if it is; from any thread."""
 
     @property
     def own_database(self) -> str | None:

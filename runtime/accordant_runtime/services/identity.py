@@ -44,6 +44,13 @@ _UNPROVED: Final = "unproved upgrade "
 """With a position in `Identity.versions`, the entry of `Identity.founding` which says that this
 version has taken over without a proof."""
 
+_MAY_RETURN: Final = "may return "
+"""With the hash of the previous version, the entry of `Identity.founding` that has its settings. It
+is there if rolling back is proved, but the versions cannot share the application's tables."""
+
+_LOCKED_OUT: Final = "locked out"
+"""The entry that has the hash of the newest version, after the previous one has returned."""
+
 
 class OtherState(BrokenPlace):
     """A place does not have the instance that its caller has used. It has `found`, or nothing."""
@@ -103,6 +110,15 @@ def admit(
     founding = _founding(declaration, old)
     last = old.versions[-1]
     upgrade = upgrade_from(module, last)
+    if founding.get(_LOCKED_OUT) == own:
+        _compare(name, old.admitted[own], settings)
+        del founding[_LOCKED_OUT]
+        return msgspec.structs.replace(old, admitted={own: settings}, founding=founding), True
+    if own not in old.admitted and upgrade is None and _MAY_RETURN + own in founding:
+        _compare(name, founding[_MAY_RETURN + own], settings)
+        founding[_LOCKED_OUT] = last
+        admitted = old.admitted | {own: settings}
+        return msgspec.structs.replace(old, admitted=admitted, founding=founding), True
     if own in old.admitted and not (upgrade and _is_revert(name, upgrade, old)):
         _compare(name, old.admitted[own], settings)
         return msgspec.structs.replace(old, founding=founding), founding != old.founding
@@ -131,6 +147,7 @@ def admit(
             "that was never stored; build the module again"
         )
     _compare(name, old.admitted[last], settings)
+    founding = {k: v for k, v in founding.items() if not k.startswith((_MAY_RETURN, _LOCKED_OUT))}
     return msgspec.structs.replace(
         _with_new_types(declaration, upgrade, old),
         versions=(*old.versions, own),
@@ -140,6 +157,34 @@ def admit(
         founding=founding,
         removed=(*old.removed, *(one for one in old.variables if one not in variables)),
     ), True
+
+
+def with_way_back(declaration: Declaration, before: Identity, after: Identity) -> Identity:
+    """Return the identity `after`, to which the previous version can return if that is proved."""
+    *earlier, newest = after.versions
+    if not earlier or earlier[-1] in after.admitted or len(earlier) in overrides(after):
+        return after
+    upgrade = upgrade_from(declaration.module, earlier[-1])
+    if upgrade is None or upgrade.proved != "rolling" or not upgrade.rollback:
+        return after
+    settings = before.admitted.get(earlier[-1], after.admitted[newest])
+    founding = {_MAY_RETURN + earlier[-1]: settings} | after.founding
+    return msgspec.structs.replace(after, founding=founding)
+
+
+def check_still_admitted(declaration: Declaration, stored: Identity) -> None:
+    """Raise `ServiceError` if another version has locked a running node out. It must not return."""
+    own = declaration.module.SPEC_SHA256
+    if stored.founding.get(_LOCKED_OUT) == own:
+        raise ServiceError(
+            f"{declaration.name}: it has been rolled back to version {stored.versions[-2][:12]} of "
+            "the spec, which cannot share its tables with this one; stop all nodes to upgrade again"
+        )
+    if own not in stored.admitted and _MAY_RETURN + own in stored.founding:
+        raise ServiceError(
+            f"{declaration.name}: version {stored.versions[-1][:12]} of the spec cannot share its "
+            "tables with this one; use the newer module, or stop all nodes to roll back"
+        )
 
 
 def without_settings(identity: Identity) -> Identity:

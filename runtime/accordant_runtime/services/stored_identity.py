@@ -23,6 +23,8 @@ The identity is a JSON object with these fields:
   took over. The state of a group has its name in `group`, and `service NAME.GROUP` records the
   instance of a group. `places` says where the service and its partners were seen
   (copies/records.py), and `probe` is a random value that a client has looked for elsewhere.
+  `table of VARIABLE` says where a mapped one is (mapping/tenants.py). `may return VERSION` and
+  `locked out` record a rollback between versions that cannot share mapped tables (identity.py).
 """
 
 from __future__ import annotations

@@ -25,10 +25,10 @@ ROOT = Path(__file__).parents[3]
 
 
 @cache
-def built(text, before=None):
+def built(text, before=None, *, rollback=False):
     """Return the file of a spec's module, since a mapping reads its source.
 
-    It upgrades from the spec `before`, as if that had been proved safe to roll.
+    It upgrades from the spec `before`, as if that had been proved safe to roll, and to `rollback`.
     """
     from accordant.emit import Previous, emit
     from accordant.upgrade import migrations
@@ -44,7 +44,9 @@ def built(text, before=None):
         old, new = versions(before, text)
         protocol = new.protocol
         moves = migrations(old, new).moves
-        upgrades.append(Previous(old.protocol, "rolling", "", False, moves, None, ()))
+        upgrades.append(
+            Previous(old.protocol, "rolling", "", rollback, moves, None, (), ("Store",))
+        )
     path = directory / "module.py"
     source = emit(protocol, spec_path="test.accord", proved=False, upgrades=upgrades)
     path.write_text(source, "utf-8")

@@ -58,6 +58,7 @@ from accordant_runtime.services.connection import (
     Connection,
     LastAnswer,
     OnApplicationTables,
+    OutOfOrder,
     ServiceError,
     Unknown,
     Unreachable,
@@ -410,14 +411,19 @@ class ServiceCalls:
                 request, outcome = await self._answer(call), "answered"
                 self._waits.pop(label, None)
                 self._unanswered.pop(label, None)
+                self._note_failure(call, None)
                 if self._refused:
                     self._refused.pop(call.task, None)
             except Unknown as error:
                 request, outcome = call.unknown(), "unknown"
                 self._log(call, str(error))
                 self._note_outage(call, error.adapter_error)
+                self._note_failure(call, str(error))
+                if isinstance(error, OutOfOrder):
+                    self._out_of_order(call, error)
             except (CallTooLarge, CallRefused) as error:
                 request, outcome = call.unknown(), "unknown"
+                self._note_failure(call, str(error))
                 await self._refuse(call, error)
             self._counts[label, site.operation, outcome] += 1
             self._seconds[label, site.operation, outcome] += monotonic() - began
@@ -436,6 +442,20 @@ class ServiceCalls:
             run.met_outage = True
             if adapter_error is not None:
                 run.adapter_error = adapter_error
+
+    def _note_failure(self, call: Call, reason: str | None) -> None:
+        if (run := self._host.callers.tasks.waiting_for(call)) is not None:
+            run.last_failure = reason
+
+    def _out_of_order(self, call: Call, error: OutOfOrder) -> None:
+        """Give callers the reason, once their task has repeated its call for a second or so."""
+        label = self._label(call)
+        del self._unanswered[label]  # the connection itself knows when that is over
+        if (run := self._host.callers.tasks.waiting_for(call)) is not None:
+            is_repeated = run.problem is not None
+            run.problem = str(error)
+            if is_repeated and self._waits.get(label) == _LONGEST_WAIT:
+                self._host.callers.give_up(run, "cannot run at present, until it can")
 
     @asynccontextmanager
     async def _attempt(self, label: str) -> AsyncIterator[None]:
@@ -530,6 +550,14 @@ class ServiceCalls:
         ]
         working = {service_of(one) for one in self._connections.copy() if one not in labels}
         return [label for label in labels if service_of(label) not in working]
+
+    def problems(self) -> list[str]:
+        """Return why services cannot be used at present; from any thread."""
+        mapped = (
+            c for c in self._connections.copy().values() if isinstance(c, OnApplicationTables)
+        )
+        found = [f"no call to {name} is answered" for name in self.failing()]
+        return [*found, *filter(None, (connection.problem for connection in mapped))]
 
     def halt(self) -> None:
         """Make no more calls, and report no more outcomes."""

@@ -63,7 +63,7 @@ class Origin:
     so there it is any call whose unknown outcome was the run's last step. It has `met_outage` once
     it has waited for a service whose latest outcome was unknown. `context` is its caller's, and
     `adapter_error` the latest exception that an adapter has raised for it. `refused` has the
-    different calls that could not be made.
+    different calls that could not be made, and `last_failure` says why its latest call has failed.
     """
 
     request: Message | None
@@ -74,6 +74,7 @@ class Origin:
     refused: list[Call] = field(default_factory=list)
     ended_by_unknown: str | None = None
     met_outage: bool = False
+    last_failure: str | None = None
     context: Context | None = None
     adapter_error: BaseException | None = None
     at_end: dict[object, Callable[[], object]] = field(default_factory=dict)

@@ -139,6 +139,8 @@ class Callers:
         except asyncio.CancelledError as error:
             if waiting.follows is not None:  # for the `TimeoutError` that this may become
                 vars(error)["adapter_error"] = waiting.follows.adapter_error
+            runs = [waiting.follows] if waiting.follows else self.tasks.in_the_way(request)
+            vars(error)["last_failure"] = runs[0].last_failure if runs else None
             raise
         finally:
             for by_values, values in places:

@@ -51,7 +51,7 @@ def health(host: Any, loop: asyncio.AbstractEventLoop, *, keys: bool) -> Health:
     elif not _responds(loop):
         problems.append(f"the node's event loop did not respond within {_PATIENCE:g} s")
     else:
-        problems += (f"no call to {name} is answered" for name in host.service_calls.failing())
+        problems += host.service_calls.problems()
         if host.submissions.problem is not None:
             problems.append(f"submitted requests cannot be run: {host.submissions.problem}")
     counts = host.submissions.counts

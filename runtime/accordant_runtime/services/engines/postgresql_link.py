@@ -57,7 +57,7 @@ _ADVICE: Final = {
 _NOT_NULL: Final = "23502"
 _OF_DATA: Final = ("22", "23", "54", "42601")
 """Some types report a text that they cannot parse as a syntax error."""
-_OF_STATEMENTS: Final = "42"
+_OF_STATEMENTS: Final = ("42", "3F")
 _KEPT_SCRIPTS: Final = 256
 _CANCEL_WAITS: Final = (0.1, 0.5)
 """Seconds to wait after each request to cancel. One that overtakes its statement has no effect."""
@@ -269,10 +269,10 @@ class Link:
         text = one_line(message.decode(errors="replace"))
         if code == _DENIED:  # rights can come back, so this does not stop a running node
             return Failure(f"{text}; {RIGHTS}")
-        if code in _ADVICE:
-            return Unusable(f"{text}; {_ADVICE[code]}")
         self.has_missed_lock |= code == LOCK_TIMEOUT
         failure = Conflict(text) if code in CONFLICTS else Failure(text)
+        if code in _ADVICE:
+            failure = Unusable(f"{text}; {_ADVICE[code]}")
         failure.is_about_data = code.startswith(_OF_DATA)
         failure.is_about_statement = code.startswith(_OF_STATEMENTS)
         return failure

@@ -10,6 +10,8 @@ a database. These things differ:
 - A column chooses the spelling of a decimal or a time, so a register of spellings could not tell
   the code how a row will be read. All compared values get a canonical spelling instead.
 - Other code writes without leaving a mark, so an idle node cannot skip its calls (watching.py).
+- A migration may take a table or a column away, and bring it back. So when a statement cannot run,
+  the mapping is checked again. Until it fits, the service is `OutOfOrder`, and the node runs on.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractAsyncContextManager, nullcontext
+from contextlib import AbstractAsyncContextManager, nullcontext, suppress
 from functools import partial
 from typing import Any, Final, cast
 
@@ -25,17 +27,25 @@ import msgspec
 
 from accordant_runtime.calls import Values
 from accordant_runtime.contract import Role
-from accordant_runtime.services.connection import Caller, CallRefused, ServiceError, State, Unknown
+from accordant_runtime.services.connection import (
+    Caller,
+    CallRefused,
+    OutOfOrder,
+    ServiceError,
+    State,
+    Unknown,
+)
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines.overlaps import Way
+from accordant_runtime.services.identity import with_way_back
 from accordant_runtime.services.indexing.index_rows import IndexRows
 from accordant_runtime.services.indexing.indexes import Indexes, Searcher
 from accordant_runtime.services.lazy_variables import Loader
-from accordant_runtime.services.mapping import null_keys, tenants
+from accordant_runtime.services.mapping import null_keys, tenants, upgrades
 from accordant_runtime.services.mapping.changes import RowChanges
 from accordant_runtime.services.mapping.contention import Contention
 from accordant_runtime.services.mapping.declared import Tables
-from accordant_runtime.services.mapping.dialect import Dialect
+from accordant_runtime.services.mapping.dialect import Dialect, reason_of
 from accordant_runtime.services.mapping.fitting import (
     Neighbour,
     apply_usage,
@@ -66,6 +76,7 @@ from accordant_runtime.services.sql.outcomes import Draft
 from accordant_runtime.services.sql.tables import Table, table_name
 from accordant_runtime.services.sql.transaction import (
     Changes,
+    Conflict,
     Database,
     Failure,
     Locked,
@@ -80,6 +91,10 @@ from accordant_runtime.types import TupleShape
 LOCK_PATIENCE = 3.0
 """For so many seconds a call is tried again while the application has locked one of its rows."""
 
+FULL_STOP = 5.0
+"""A version that was locked out can return once the other has not written for so many seconds."""
+
+_RECHECK: Final = 1.0
 _FIRST_PAUSE: Final = 0.02
 _LONGEST_PAUSE: Final = 0.5
 _IMPATIENCE: Final = 1.0
@@ -89,6 +104,14 @@ the thread would wait again for each call that wants the row."""
 
 class _RowLocked(Unknown):
     """A call has not run, and can be tried again."""
+
+
+class _Outdated(Failure):
+    """A statement does not fit the database any more. Its transaction has had no effect."""
+
+
+class _Refusal(ServiceError):
+    """The mapping does not fit the database."""
 
 
 class MappedConnection:
@@ -110,6 +133,7 @@ class MappedConnection:
         self.instance = caller.instance
         self._url = url
         self._retrying = asyncio.Lock()
+        self._rechecking: asyncio.Task[None] | None = None
         self._compared = compared = Compared(declaration.module, [declaration.name])
         self._spellings = compared.spellings(compared.held_by(declaration.code()))
         operations = declaration.operations.items()
@@ -123,6 +147,11 @@ class MappedConnection:
     def seen(self) -> str:
         """A mark of the latest state that this connection has seen."""
         return self._inner.seen
+
+    @property
+    def problem(self) -> str | None:
+        """Why it is `OutOfOrder`, if it is; from any thread."""
+        return self._inner.problem
 
     @property
     def own_database(self) -> str | None:
@@ -149,12 +178,23 @@ class MappedConnection:
             try:
                 async with turn:
                     return await self._inner.call(operation, arguments)
+            except OutOfOrder:
+                if self._rechecking is None or self._rechecking.done():
+                    self._rechecking = asyncio.create_task(self._recheck())
+                raise
             except _RowLocked:
                 if time.monotonic() >= deadline:
                     raise
             turn = self._retrying  # so that other calls queue behind only one of those that wait
             await asyncio.sleep(pause)
             pause = min(2 * pause, _LONGEST_PAUSE)
+
+    async def _recheck(self) -> None:
+        """A node that says it is unhealthy may get no more calls."""
+        while self.problem is not None:
+            await asyncio.sleep(_RECHECK)
+            with suppress(Unknown, ServiceError):  # the next call reports it
+                await self._inner.recheck()
 
     async def update_identity(self, change: Callable[[Identity], Identity]) -> None:
         """Replace the stored identity atomically; see `Connection`."""
@@ -166,6 +206,8 @@ class MappedConnection:
 
     async def close(self) -> None:
         """Make the open calls unknown, and disconnect."""
+        if self._rechecking is not None:
+            self._rechecking.cancel()
         await self._inner.close()
 
 
@@ -181,7 +223,10 @@ class _Transactions(DatabaseConnection):
         dialect: Dialect,
         caller: Caller,
     ) -> None:
+        self.problem: str | None = None
         self.is_other_tenant = False
+        self._is_fitted = False
+        self._last_write: int | None = None  # of the newer version, while this one waits to return
         self._given = tables.variables
         self._dialect = dialect
         self._fit = fitting
@@ -205,29 +250,73 @@ class _Transactions(DatabaseConnection):
                 "search path",
             )
 
+    async def recheck(self) -> None:
+        """Check the mapping again, unless it fits. Raises `Unknown` and `ServiceError`."""
+        await self._ask(self._refit)
+
+    def _refit(self) -> None:
+        if not self._is_fitted:
+            try:
+                self._open_state()
+            except _Refusal as error:
+                self.problem = str(error)
+                raise OutOfOrder(self.problem) from None
+        self.problem = None
+
     def _with_mapping(self, before: Identity | None, after: Identity) -> Identity:
+        declaration = self._declaration
         try:
-            if not self._variables:
+            if not self._is_fitted:
                 self._prepare(is_first_start=before is None)
-            if before is not None:
-                self._check_history(before, after)
             mapped = tuple(sorted({*after.mapped_variables, *self._given}))
             format_ = max(after.format, MAPPED_FORMAT)
             after = msgspec.structs.replace(after, format=format_, mapped=mapped)
+            if before is not None:
+                self._check_history(before, after)
+                after = self._with_versions(before, after)
             self.is_other_tenant = tenants.is_other_tenant(after, self._variables, self._dialect)
         except Misfit as error:
-            raise ServiceError(f"{self._declaration.name}: {error}") from None
-        if not self.is_other_tenant:
-            after = tenants.with_tables(after, self._variables, self._dialect)
-        if before is not None and (shared := self._shared_with_older(before, after)):
+            self._is_fitted = False
+            raise _Refusal(f"{declaration.name}: {error}") from None
+        except Failure as error:
+            if error.is_about_statement:  # a migration has come between two of the checks
+                raise _Refusal(f"{declaration.name}: {reason_of(error)}") from None
+            raise
+        if self.is_other_tenant:
+            return after
+        return tenants.with_tables(after, self._variables, self._dialect)
+
+    def _with_versions(self, before: Identity, after: Identity) -> Identity:
+        declaration = self._declaration
+        if shared := upgrades.shared_with_older(declaration, self._variables, before, after):
             self._logger.warning(
                 "nodes of the previous version are locked out",
-                service=self._declaration.name,
+                service=declaration.name,
                 reason=f"the versions would change `{shared}` for each other through its rows",
             )
             newest = after.versions[-1]
             after = msgspec.structs.replace(after, admitted={newest: after.admitted[newest]})
-        return after
+        elif before.versions == after.versions and after.admitted.keys() - before.admitted.keys():
+            self._await_full_stop()
+            self._logger.warning(
+                "nodes of the newer version are locked out", service=declaration.name
+            )
+        return with_way_back(declaration, before, after)
+
+    def _await_full_stop(self) -> None:
+        """Keep a node that is merely restarted during an upgrade from undoing that."""
+        marks, [(*_, clock)] = self._database.run(
+            [self._marks.query(), self._sql("rows", "", ["identity"])]
+        )
+        last_write = max((int(mark) for _, mark in marks), default=0)
+        if self._last_write not in (None, last_write):
+            raise Misfit(
+                "nodes of the newer version are still writing, and the two cannot share its "
+                "tables; to roll back, stop them all first"
+            )
+        self._last_write = last_write
+        if int(clock) - last_write < FULL_STOP * 1_000_000:
+            raise Conflict("nodes of the newer version have just written")
 
     def _prepare(self, *, is_first_start: bool) -> None:
         declaration = self._declaration
@@ -236,6 +325,7 @@ class _Transactions(DatabaseConnection):
         sets = getattr(declaration.code(), "_sets", None)
         apply_usage(variables, self._usage, sets.initial if sets else {})
         check_writes(variables)
+        self._translators = {}
         for index in Indexes(declaration):
             if (found := translator(declaration, index, variables)) is not None:
                 self._translators[index.number] = found
@@ -250,6 +340,7 @@ class _Transactions(DatabaseConnection):
                 self._logger.warning("rows have no key", service=declaration.name, advice=problem)
         self._entries = {name: Table(declaration, name, None) for name in variables}
         self._variables = variables
+        self._is_fitted = True
 
     def _check_history(self, before: Identity, after: Identity) -> None:
         """A variable stays where it was first stored, or its rows would seem to be gone."""
@@ -270,26 +361,6 @@ class _Transactions(DatabaseConnection):
                 "its `on upgrade` cannot run on the application's tables; take that out of the "
                 "spec, and change those tables with the application's migrations"
             )
-
-    def _shared_with_older(self, before: Identity, after: Identity) -> str | None:
-        """Return a mapped variable that makes a rolling upgrade unsound, if this is one.
-
-        Its proof assumes that a version leaves alone what it does not know. But a row that it
-        creates or deletes has all columns, and a deletion may cascade. The table of a variable that
-        is gone was never recorded, so it may be any.
-        """
-        if before.versions == after.versions or len(after.admitted) == 1:
-            return None
-        old = [name for name in before.variables if name in before.mapped_variables]
-        for name in old:
-            if name not in self._variables or before.records_of(name) != after.records_of(name):
-                return name
-        tables = {self._variables[name].table for name in old}
-        may_cascade = any(table.no_delete for table in tables)
-        for name, variable in self._variables.items():
-            if name not in old and (may_cascade or variable.table in tables):
-                return name
-        return None
 
     def _table_locks(self) -> list[Statement]:
         names = ", ".join(dict.fromkeys(one.table.stored.sql for one in self._variables.values()))
@@ -348,6 +419,9 @@ class _Transactions(DatabaseConnection):
         except Failure as error:
             if error.is_about_data:  # its message may quote the value
                 raise Violation("the database cannot read a value or a row", str(error)) from None
+            if error.is_about_statement:
+                self._is_fitted = False
+                raise _Outdated(reason_of(error)) from None
             raise
         self._changes = None  # which would keep all rows that were read
         if not steps:
@@ -361,10 +435,23 @@ class _Transactions(DatabaseConnection):
         if isinstance(error, Locked) and self._has_waited:
             self._waits_from = time.monotonic() + _IMPATIENCE
 
+    def _fitting(self, body: Callable[[bool], SeenDraft[Answers]]) -> Answers:
+        """Commit a transaction, with the mapping checked again if a statement is outdated."""
+        for _ in range(2):
+            self._refit()
+            try:
+                return self._commit(body)
+            except _Outdated as error:
+                reason = f"{self._declaration.name}: {error}"
+        raise OutOfOrder(reason)
+
+    def _public(self, error: Exception) -> Exception:
+        return error if isinstance(error, OutOfOrder) else super()._public(error)
+
     def _run_calls(self, calls: Sequence[QueuedCall]) -> Answers:
         """A single call is tried again too, since a race can violate a unique index once."""
         try:
-            return self._commit(partial(self._transact, calls))
+            return self._fitting(partial(self._transact, calls))
         except Violation as error:
             self._note_lock(error)
             for call in calls:
@@ -377,7 +464,7 @@ class _Transactions(DatabaseConnection):
         name = f"{self._declaration.name}.{call.operation}"
         outcome: Exception
         try:
-            return self._commit(lambda _: self._transact([call], again=True))
+            return self._fitting(lambda _: self._transact([call], again=True))
         except Locked as error:
             self._note_lock(error)
             outcome = _RowLocked(

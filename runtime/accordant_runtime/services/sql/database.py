@@ -58,7 +58,14 @@ from accordant_runtime.services.connection import (
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines import overlaps
 from accordant_runtime.services.engines.overlaps import Footprint, SlowOperations, Turns, Way
-from accordant_runtime.services.identity import INDEXED_FORMAT, Identity, admit, check_unmapped
+from accordant_runtime.services.identity import (
+    INDEXED_FORMAT,
+    Identity,
+    admit,
+    check_still_admitted,
+    check_unmapped,
+    parse_identity,
+)
 from accordant_runtime.services.indexing.index_building import IndexBuilder
 from accordant_runtime.services.indexing.index_rows import Behind, IndexRows, columns
 from accordant_runtime.services.indexing.index_upkeep import IndexChanges, IndexUpkeep
@@ -625,6 +632,8 @@ class DatabaseConnection:
         """Return the stored identity, if this running node may still use it."""
         identity, is_new = admit(self._declaration, stored, self.instance)
         if is_new:
+            if stored:
+                check_still_admitted(self._declaration, parse_identity(self._own, stored))
             raise Unusable("its state has gone back to an earlier version; restart this node")
         self._follow(identity, stored or identity.text)
         return identity
