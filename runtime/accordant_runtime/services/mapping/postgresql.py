@@ -18,7 +18,7 @@ from functools import lru_cache
 from itertools import groupby
 from typing import Any, Final
 
-from psycopg import postgres
+from psycopg import abc, postgres
 from psycopg.adapt import PyFormat, Transformer
 from psycopg.pq import Format
 
@@ -199,12 +199,9 @@ class PostgreSQL:
         self._context: Any = None
         self._transformers = Transformer(), Transformer()
 
-    def _dumping(self) -> Transformer:
-        return self._current()[0]
-
-    def _current(self) -> tuple[Transformer, Transformer]:
+    def _current(self) -> tuple[abc.Transformer, abc.Transformer]:
         """Return what dumps values, also while disconnected, and what loads them."""
-        context = self._sessions.context if self._sessions else self._adapters
+        context: Any = self._sessions.context if self._sessions else self._adapters
         if context is not self._context:
             self._context = context
             self._transformers = Transformer(context.adapters), Transformer(context)
@@ -324,7 +321,7 @@ class PostgreSQL:
             raise ValueError("too large")
         if isinstance(value, Decimal) and abs(value.adjusted()) > _LARGEST_EXPONENT:
             raise ValueError("too large")
-        dumped = self._dumping().get_dumper(value, PyFormat.TEXT).dump(value)
+        dumped = self._current()[0].get_dumper(value, PyFormat.TEXT).dump(value)
         return None if dumped is None else bytes(dumped).decode()
 
     def loader(self, column: StoredColumn, *, is_number: bool) -> Convert:
@@ -398,7 +395,7 @@ class PostgreSQL:
             return ""
         if isinstance(value, int) and not isinstance(value, bool):
             return "int4" if value.bit_length() < _BITS["int4"] else "int8"
-        code = self._dumping().get_dumper(value, PyFormat.TEXT).oid
+        code = self._current()[0].get_dumper(value, PyFormat.TEXT).oid
         found = postgres.types.get(code)
         name = "text" if found is None else found.name
         return f"pg_catalog.{name}[]" if isinstance(value, list) else f"pg_catalog.{name}"

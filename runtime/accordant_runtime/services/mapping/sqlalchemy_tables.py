@@ -65,7 +65,7 @@ class SQLAlchemy:
         self.connects = self._engine is not None
         options: dict[str, Any] = getattr(database, "get_execution_options", dict)()
         self._schemas = options.get("schema_translate_map") or {}
-        self._own = getattr(self._engine, "dialect", None)
+        self._own: Any = getattr(self._engine, "dialect", None)
 
     @cached_property
     def _dialect(self) -> Any:
@@ -172,7 +172,7 @@ class SQLAlchemy:
         set_by_mapper = partial(count, None) if count else _set_by_mapper(column, mapper)
         default = set_by_mapper or _in_python(column.default)
         updated = _in_python(column.onupdate)
-        on_update = count or (updated and (lambda _: updated()))
+        on_update = count or (updated and partial(_ignoring, updated))
         is_sequence = getattr(column.default, "is_sequence", False) and dialect.supports_sequences
         # It reads a text from several forms, like a custom type.
         is_spelled = isinstance(base, _sql.Uuid) and not base.as_uuid and dialect.name == "sqlite"
@@ -274,6 +274,10 @@ def _in_python(default: Any) -> Callable[[], object] | None:
     return partial(same, default.arg) if getattr(default, "is_scalar", False) else None
 
 
+def _ignoring(make: Callable[[], object], _old: object) -> object:
+    return make()
+
+
 def _is_sql(default: Any, dialect: Any) -> bool:
     if getattr(default, "is_sequence", False):
         return bool(dialect.supports_sequences and not default.optional)
@@ -303,7 +307,9 @@ def _targets(column: Any) -> list[Any]:
 
 def _mappers(table: Any) -> list[Any]:
     """Return the mappers of a table, whose version counter also counts if only it is given."""
-    registries = getattr(sys.modules.get("sqlalchemy.orm.mapper"), "_all_registries", set)()
+    registries: Iterable[Any] = getattr(
+        sys.modules.get("sqlalchemy.orm.mapper"), "_all_registries", set
+    )()
     return [one for registry in registries for one in registry.mappers if table in one.tables]
 
 

@@ -17,7 +17,7 @@ from typing import Any, Final
 from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.mapping.columns import Column
-from accordant_runtime.services.mapping.dialect import Dialect
+from accordant_runtime.services.mapping.dialect import Dialect, Wire
 from accordant_runtime.services.mapping.layout import Group, Part, Variable, spread
 from accordant_runtime.services.stored_identity import Identity
 from accordant_runtime.services.stored_values import by_class, field_names
@@ -79,7 +79,7 @@ def _gets(column: Column, value: Any, dialect: Dialect) -> bool:
     stored, field = column.stored, column.field
     if field.has_sql_default or field.uses_sql or field.on_update or field.has_sql_update:
         return False
-    forms = []
+    forms: list[Wire] = []
     if stored.default_sql is None or stored.default_sql.upper().startswith("NULL"):
         forms += [None] if stored.is_nullable else []
     elif _CONSTANT.fullmatch(stored.default_sql):
