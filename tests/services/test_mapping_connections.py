@@ -301,5 +301,6 @@ def test_a_state_that_the_url_alone_has_led_to_is_kept(postgresql):
     unrecorded = "(value::jsonb #- '{founding,table of stock}')::text"
     sql(postgresql, f"UPDATE shop__store SET value = {unrecorded} WHERE id = 'identity'")
     engine = engine_of(postgresql, connect_args={"options": "-csearch_path=app"})
-    for _ in range(2):
-        assert call(Tables(engine, stock=stock("app")), "calls") == 1
+    assert call(Tables(engine, stock=stock("app")), "calls") == 1
+    sql(postgresql, "ALTER TABLE app.items RENAME TO goods")
+    assert call(Tables(engine, stock=stock("app", "goods")), "calls") == 1

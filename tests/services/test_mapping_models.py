@@ -131,6 +131,25 @@ def test_a_deletion_that_only_the_orm_would_cascade_is_refused(sqlite):
     assert "Order.address cascades deletions" in refusal(Tables(sqlite, open=Rows(Order)))
 
 
+def test_a_model_whose_relatives_are_not_imported_yet_works(sqlite):
+    base = declarative_base()
+
+    class Order(base):
+        __tablename__ = "orders"
+        id = sa.Column(sa.Text, primary_key=True)
+        lines = relationship("Line", cascade="all")
+
+    base.metadata.create_all(engine_for(sqlite))
+    assert call(Tables(sqlite, open=Rows(Order)), "enter", "a") is None
+
+    class Line(base):
+        __tablename__ = "lines"
+        id = sa.Column(sa.ForeignKey(Order.id), primary_key=True)
+
+    assert Order(id="b").lines == []
+    assert call(Tables(sqlite, open=Rows(Order)), "leave", "a") is None
+
+
 # --- values ---
 
 

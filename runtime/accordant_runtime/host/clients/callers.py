@@ -305,7 +305,8 @@ class Callers:
         if waiting.follows.problem is not None:
             error = TaskEnded(f"{text}. {waiting.follows.problem}")
         elif waiting.only_own or any(task.exclusive.issuperset(waiting.kinds) for task in tasks):
-            error = TaskEnded(text)
+            reason = waiting.follows.last_failure
+            error = TaskEnded(f"{text}. {reason}" if reason else text)
         else:
             return
         error.adapter_error = waiting.follows.adapter_error

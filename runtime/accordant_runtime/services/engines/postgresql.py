@@ -323,7 +323,7 @@ def _begin_reading(server: Server, level: str, tables: Sequence[str]) -> None:
             server.run([(text, ()) for text in texts])
             return
         except Conflict as error:
-            server.rollback()
+            server.run([("ROLLBACK", ())])
             if time.monotonic() > deadline:
                 raise Failure(f"{error}; try again when no migration locks its tables") from None
 

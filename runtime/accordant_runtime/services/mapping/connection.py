@@ -20,7 +20,7 @@ import asyncio
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext, suppress
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, Final, cast
 
 import msgspec
@@ -60,7 +60,7 @@ from accordant_runtime.services.mapping.notices import log_notices
 from accordant_runtime.services.mapping.search_queries import Translator, translator
 from accordant_runtime.services.mapping.searches import MappedSearcher
 from accordant_runtime.services.mapping.transaction import MappedTransaction
-from accordant_runtime.services.mapping.usage import usage_of
+from accordant_runtime.services.mapping.usage import Usage, usage_of
 from accordant_runtime.services.mapping.whole_state import read_variables
 from accordant_runtime.services.spellings.compared import Compared
 from accordant_runtime.services.sql.database import (
@@ -239,6 +239,11 @@ class _Transactions(DatabaseConnection):
         self._has_waited = False
         super().__init__(declaration, database, caller, tables.variables)
 
+    @cached_property
+    def _usage(self) -> Usage:
+        """It is read once, since a deployment may replace the module's file."""
+        return usage_of(self._declaration)
+
     def log_notices(self) -> None:
         name = self._declaration.name
         log_notices(self._logger, name, self._variables, self._translators, self._usage)
@@ -321,7 +326,6 @@ class _Transactions(DatabaseConnection):
     def _prepare(self, *, is_first_start: bool) -> None:
         declaration = self._declaration
         variables = self._fit()
-        self._usage = usage_of(declaration)
         sets = getattr(declaration.code(), "_sets", None)
         apply_usage(variables, self._usage, sets.initial if sets else {})
         check_writes(variables)

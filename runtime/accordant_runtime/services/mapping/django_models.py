@@ -96,7 +96,10 @@ class Django:
         own = {**options, **connection.settings_dict["OPTIONS"]}
         own.pop("pool", None)  # its threads and connections would stay in a process that may fork
         connection.settings_dict = {**connection.settings_dict, "OPTIONS": own, "AUTOCOMMIT": True}
-        _db.connections[alias] = connection  # receivers of `connection_created` may look it up
+        # A greenlet has its thread's connections, if gevent was applied after Django's import.
+        is_alone = not _db.connections.all(initialized_only=True)
+        if is_alone:
+            _db.connections[alias] = connection  # receivers of `connection_created` may look it up
 
         def ask(query: str) -> str:
             with connection.cursor() as cursor:
@@ -113,7 +116,8 @@ class Django:
         finally:
             if session.is_kept:
                 connection.connection = None
-            _db.connections.close_all()  # of this thread
+            for one in _db.connections.all(initialized_only=True) if is_alone else [connection]:
+                one.close()
 
     def adapters(self) -> Any:
         """Return psycopg's adapters for a connection that Django has not opened."""
@@ -182,15 +186,14 @@ def _uses_sql(field: object) -> bool:
 def _choices(field: Any) -> list[Choice]:
     """A field keeps only the values and labels of an enum, so its members' names are looked up."""
     with _translation.override(None):
-        labels = {value: str(label) for value, label in field.flatchoices if value is not None}
-        names = {value: [str(value), label] for value, label in labels.items()}
+        labels = [(value, str(label)) for value, label in field.flatchoices if value is not None]
+        names = [[str(value), label] for value, label in labels]
         classes = [_models.Choices] if labels else []
         for class_ in classes:
             classes += class_.__subclasses__()
-            if {member.value: str(member.label) for member in class_} == labels:
-                for member in class_:
-                    names[member.value].append(member.name)
-    return [Choice(*choice) for choice in names.items()]
+            if [(member.value, str(member.label)) for member in class_] == labels:
+                names = [[*own, member.name] for own, member in zip(names, class_, strict=True)]
+    return [Choice(value, own) for (value, _), own in zip(labels, names, strict=True)]
 
 
 def _fills_itself(field: object) -> bool:

@@ -445,7 +445,8 @@ def _plan_changes(table: MappedTable, model: Model) -> None:
         if field.is_counter and field not in table.touched:
             table.no_update = (
                 f"the application itself sets the version counter {field.column} of {model.name}; "
-                "give the model a `version_id_generator`, or map that column and raise it"
+                "give the model a `version_id_generator`, or map that column and raise it. If a "
+                "trigger raises it, give it server_onupdate=FetchedValue()"
             )
 
 

@@ -466,7 +466,8 @@ def earlier_schema(
 ) -> str | None:
     """Return the schema off the start of a path, if any, that has the state of these `models`.
 
-    A state without a record of its tables is another tenant's if its schema has namesakes of ours.
+    A state is another tenant's if it has recorded other tables that still exist. Without a record,
+    it is if its schema has namesakes of ours.
     """
     found = {name: _found(run, model, path) for name, model in models.items()}
     ours = {name: TableName(one[1], models[name].table) for name, one in found.items() if one}
@@ -479,11 +480,12 @@ def earlier_schema(
         identities = [parse_identity(own_table, text) for (text,) in stored]
         if any(not identity.is_mapped for identity in identities):
             continue
-        theirs = {n: t for one in identities for n, t in tenants.recorded(one, schema).items()}
-        for name, table in ours.items():
-            if name not in theirs and run([(_TABLE, [table.name, json.dumps([schema])])])[0]:
-                theirs[name] = TableName(schema, table.name)
-        if all(theirs.get(name, table) == table for name, table in ours.items()):
+        recorded = {n: t for one in identities for n, t in tenants.recorded(one, schema).items()}
+        theirs = {
+            name: recorded.get(name, TableName(schema, one.name)) for name, one in ours.items()
+        }
+        others = (table for name, table in theirs.items() if table != ours[name])
+        if not any(run([(_TABLE, [one.name, json.dumps([one.schema])]) for one in others])):
             return schema
     return None
 

@@ -315,7 +315,9 @@ def _mappers(table: Any) -> list[Any]:
 
 def _counts_itself(column: Any) -> bool:
     """Whether the database changes a version counter that has no generator."""
-    return bool(column.system or column.server_onupdate or column.server_default is not None)
+    return bool(
+        column.system or column.server_onupdate or type(column.server_default) is _sql.FetchedValue
+    )
 
 
 def _no_update(table: Any, mappers: Sequence[Any]) -> str | None:
@@ -330,15 +332,21 @@ def _no_update(table: Any, mappers: Sequence[Any]) -> str | None:
 
 
 def _no_delete(mapper: Any) -> str | None:
-    """A foreign key refuses to leave a related row behind. Without one, nothing would."""
-    for one in getattr(mapper, "relationships", ()):
-        pairs = one.local_remote_pairs
-        is_guarded = one.direction.name == "ONETOMANY" and any(b.references(a) for a, b in pairs)
-        if one.cascade.delete and not one.viewonly and not is_guarded and one.secondary is None:
-            return (
-                f"the relationship {one} cascades deletions, which an operation would not do; keep "
-                "the row, or take that cascade out"
-            )
+    """A foreign key refuses to leave a related row behind. Without one, nothing would.
+
+    The public list of relationships would configure all mappers, which fails for good if the
+    application has not imported them all yet.
+    """
+    for one in getattr(mapper, "_props", {}).values():
+        if not isinstance(one, _sql.orm.RelationshipProperty) or not one.cascade.delete:
+            continue
+        with suppress(_sql.exc.SQLAlchemyError):
+            keys = (key for table in one.mapper.tables for key in table.foreign_keys)
+            if not any(key.references(mapper.local_table) for key in keys):
+                return (
+                    f"the relationship {one} cascades deletions, which an operation would not do; "
+                    "keep the row, or take that cascade out"
+                )
     return None
 
 

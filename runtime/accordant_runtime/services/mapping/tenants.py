@@ -50,7 +50,8 @@ def is_other_tenant(
         if variable is None or variable.table.stored.location == theirs:
             continue
         columns = [*variable.table.key, *(columns_of(variable.value) if variable.value else ())]
-        if not {column.stored.name for column in columns} <= dialect.column_names(theirs):
+        names = {one.lower() for one in dialect.column_names(theirs)}
+        if any(column.stored.name.lower() not in names for column in columns):
             continue
         for unmapped in (one for one in identity.variables if one not in identity.mapped_variables):
             raise Misfit(
