@@ -39,9 +39,11 @@ postgresql = test_mapping_exactness.postgresql
 
 def versioned(engine, **options):
     version = sa.Column("version", sa.Integer)
+    table = created(engine, sa.Column("stock", sa.Integer), version)
+    table.implicit_returning = False  # with it, SQLAlchemy 2.0.0 cannot count the rows in SQLite
 
     class Item(declarative_base()):
-        __table__ = created(engine, sa.Column("stock", sa.Integer), version)
+        __table__ = table
         __mapper_args__ = {"version_id_col": version, **options}
 
     with Session(engine) as session, session.begin():

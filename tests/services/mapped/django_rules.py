@@ -40,7 +40,7 @@ def run(file, tables, *calls, log=None):
 
 
 def in_sqlite(values, shop, url):
-    database = django_database(url)
+    database = django_database(url) | {"OPTIONS": {}}
     settings.configure(
         DATABASES={"default": database},
         INSTALLED_APPS=[__package__],

@@ -334,15 +334,18 @@ def _no_update(table: Any, mappers: Sequence[Any]) -> str | None:
 def _no_delete(mapper: Any) -> str | None:
     """A foreign key refuses to leave a related row behind. Without one, nothing would.
 
-    The public list of relationships would configure all mappers, which fails for good if the
+    The public way to a relationship would configure all mappers, which fails for good if the
     application has not imported them all yet.
     """
     for one in getattr(mapper, "_props", {}).values():
         if not isinstance(one, _sql.orm.RelationshipProperty) or not one.cascade.delete:
             continue
-        with suppress(_sql.exc.SQLAlchemyError):
-            keys = (key for table in one.mapper.tables for key in table.foreign_keys)
-            if not any(key.references(mapper.local_table) for key in keys):
+        name = getattr(one.argument, "__name__", str(one.argument)).rpartition(".")[2]
+        named = (other for other in mapper.registry.mappers if other.class_.__name__ == name)
+        target = one.mapper if mapper.configured else next(named, None)
+        with suppress(_sql.exc.NoReferenceError):
+            keys = (key for table in target.tables for key in table.foreign_keys) if target else ()
+            if target and not any(key.references(mapper.local_table) for key in keys):
                 return (
                     f"the relationship {one} cascades deletions, which an operation would not do; "
                     "keep the row, or take that cascade out"
