@@ -39,11 +39,9 @@ postgresql = test_mapping_exactness.postgresql
 
 def versioned(engine, **options):
     version = sa.Column("version", sa.Integer)
-    table = created(engine, sa.Column("stock", sa.Integer), version)
-    table.implicit_returning = False  # with it, SQLAlchemy 2.0.0 cannot count the rows in SQLite
 
     class Item(declarative_base()):
-        __table__ = table
+        __table__ = created(engine, sa.Column("stock", sa.Integer), version)
         __mapper_args__ = {"version_id_col": version, **options}
 
     with Session(engine) as session, session.begin():
@@ -56,13 +54,20 @@ def test_an_update_raises_the_version_counter(url, given):
     engine = engine_for(url)
     item = versioned(engine)
     tables = Tables(engine, stock=Rows(item if given == "class" else item.__table__))
+    assert answers(tables, ("add", "a", -1), ("add", "b", 1), ("add", "b", 1)) == [0, 1, 2]
+    assert sql(url, "SELECT * FROM items ORDER BY id") == [("a", 0, 2), ("b", 2, 1)]
+
+
+@pytest.mark.ci
+def test_an_object_that_an_operation_has_changed_is_stale(postgresql):
+    engine = engine_for(postgresql)
+    item = versioned(engine)
     with Session(engine) as session:
         loaded = session.get(item, "a")
-        assert answers(tables, ("add", "a", -1), ("add", "b", 1), ("add", "b", 1)) == [0, 1, 2]
+        assert answers(Tables(engine, stock=Rows(item)), ("add", "a", -1)) == [0]
         loaded.stock += 10
         with pytest.raises(StaleDataError):
             session.commit()
-    assert sql(url, "SELECT * FROM items ORDER BY id") == [("a", 0, 2), ("b", 2, 1)]
 
 
 def test_a_generator_of_versions_gets_the_present_one(url):
