@@ -79,9 +79,12 @@ def test_the_totals_are_exact_although_processes_are_killed(tmp_path):
     totals = Counter()
     for number in reserved:
         totals[ORDERS[number][0]] += ORDERS[number][1]
-    for sku, total in totals.items():
-        before[PARTNER, sku][0] = (STOCK[sku][1] or 0) + total
     after = stock_records(url)
+    for sku, total in totals.items():
+        record = before[PARTNER, sku]
+        record[0] = (STOCK[sku][1] or 0) + total
+        assert after[PARTNER, sku][3] > record[3], "`date_updated` has `auto_now`"
+        record[3] = after[PARTNER, sku][3]
     assert after == before
     for number, (sku, quantity) in enumerate(ORDERS):
         allocated, in_stock, *_ = after[PARTNER, sku]

@@ -5,8 +5,10 @@ from __future__ import annotations
 import pytest
 from accordant_runtime import Rows, ServiceError, Tables, start
 
+from tests.servers.postgresql import wait_until
 from tests.services import test_mapping, test_mapping_exactness
 from tests.services.mapped.support import built, service_in, sql
+from tests.services.mapped.with_sqlalchemy import engine_for
 from tests.services.test_mapping import ITEMS, items, reflected, refusal, together
 from tests.services.test_mapping_exactness import answers
 
@@ -67,6 +69,12 @@ def test_an_insert_whose_trigger_deletes_mapped_rows_is_refused(url):
     assert "`enter` adds to `open`, but creating a row of open would also" in refusal(tables)
 
 
+def test_the_message_of_a_trigger_is_no_deletion(sqlite):
+    code = "SELECT RAISE(ABORT, 'do not delete from items') WHERE NEW.stock < 0"
+    tables = items(sqlite, ITEMS, *trigger(sqlite, "UPDATE", "items", code))
+    assert together(tables, ("add", "a", 1), ("add", "a", 1)) == [1, 2]
+
+
 def test_a_trigger_behind_a_cascade_is_logged(url):
     code = "UPDATE items SET stock = 0"
     log = []
@@ -119,17 +127,23 @@ role Front:
 """
 
 
-def test_a_cascade_into_the_table_of_another_service_is_refused(sqlite):
-    found = reflected(sqlite, OPEN, ITEMS.replace("KEY", "KEY REFERENCES open ON DELETE CASCADE"))
+def test_a_cascade_into_the_table_of_another_service_is_refused(url):
+    engine = engine_for(url)
+    found = reflected(url, OPEN, ITEMS.replace("KEY", "KEY REFERENCES open ON DELETE CASCADE"))
+    module = service_in(built(TWO)).module
     services = {
-        "Store": Tables(sqlite, open=Rows(found["open"])),
-        "Books": Tables(sqlite, stock=Rows(found["items"])),
+        "Store": Tables(engine, open=Rows(found["open"])),
+        "Books": Tables(engine, stock=Rows(found["items"])),
     }
     with (
         pytest.raises(ServiceError, match=r"would also change `Books\.stock`"),
-        start(service_in(built(TWO)).module, role="Front", services=services),
+        start(module, role="Front", services=services),
     ):
         pass
+    sql(url, "DROP TABLE items", ITEMS)
+    with start(module, role="Front", services=services) as front:
+        front.request(module.Close("a"))
+        wait_until(lambda: sql(url, "SELECT * FROM items") == [("a", 1)])
 
 
 @pytest.mark.parametrize(

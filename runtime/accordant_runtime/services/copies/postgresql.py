@@ -32,6 +32,7 @@ from accordant_runtime.services.engines.postgresql import (
 )
 from accordant_runtime.services.engines.postgresql_link import Link
 from accordant_runtime.services.engines.postgresql_session import Run
+from accordant_runtime.services.sql.database_urls import opener_of
 from accordant_runtime.services.sql.transaction import Failure
 
 Reader: TypeAlias = Callable[[Run], tuple[str, Record]]
@@ -84,6 +85,8 @@ class PostgreSQLSource:
     def look_through(self, server: Server) -> View:
         """Return what a connection to the URL leads to. Raises `Failure`."""
         server.run([])
+        if (opener := opener_of(self._url)) is not None:  # for `look_at`, which must keep its TLS
+            opener.learn_login(server.info())
         view = self._view(server.run, server.info(), is_pooled=server.is_pooled())
         if view.peer is not None:
             self._peers = {(view.peer.host.lower(), view.peer.port)}

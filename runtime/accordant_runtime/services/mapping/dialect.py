@@ -212,8 +212,8 @@ class Dialect(Protocol):
     def as_read(self, column: StoredColumn, query: Statement) -> StoredColumn:
         """Return a column with the type of a query that converts it, and has no row."""
 
-    def references(self) -> list[Reference]:
-        """Return all foreign keys."""
+    def references(self, schemas: Collection[str | None]) -> list[Reference]:
+        """Return the foreign keys in some schemas, and all that change rows by themselves."""
 
     def partitions(self, table: TableName) -> set[TableName]:
         """Return a table and its partitions, as a `Reference` names them; none if it is missing.

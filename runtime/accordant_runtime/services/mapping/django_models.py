@@ -210,7 +210,9 @@ def _no_delete(model: Any) -> str | None:
         )
     for one in options.get_fields(include_hidden=True):
         is_reverse = getattr(one, "on_delete", None) not in (None, _models.DO_NOTHING)
-        if (is_reverse and not one.field.db_constraint) or hasattr(one, "bulk_related_objects"):
+        if (is_reverse and not getattr(one.field, "db_constraint", False)) or hasattr(
+            one, "bulk_related_objects"
+        ):
             return (
                 f"Django would also see to the rows of {one.related_model.__name__}, which refer "
                 "to it without a foreign key in the database; keep the row, or add that constraint"

@@ -156,7 +156,8 @@ _REFERENCES: Final = """
             WHERE attrelid = confrelid AND attnum = ANY (confkey)),
         confdeltype, confupdtype
     FROM pg_catalog.pg_constraint
-    WHERE contype = 'f'"""
+    WHERE contype = 'f' AND (confdeltype IN ('c', 'n', 'd') OR confupdtype IN ('c', 'n', 'd')
+        OR connamespace IN (SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = ANY ($1)))"""
 
 _BITS: Final = {"int2": 16, "int4": 32, "int8": 64}
 _EXACT: Final = (
@@ -275,9 +276,9 @@ class PostgreSQL:
             labels=frozenset(json.loads(labels)) if labels else None,
         )
 
-    def references(self) -> list[Reference]:
-        """Return all foreign keys."""
-        [found] = self.run([(_REFERENCES, ())])
+    def references(self, schemas: Collection[str | None]) -> list[Reference]:
+        """Return the foreign keys in some schemas, and all that change rows by themselves."""
+        [found] = self.run([(_REFERENCES, [[*map(str, schemas)]])])
         return [
             Reference(
                 TableName(*json.loads(table)),

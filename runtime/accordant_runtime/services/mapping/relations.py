@@ -12,7 +12,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Sequence
 from functools import cache
-from itertools import combinations
+from itertools import permutations
 from typing import Final, NamedTuple
 
 from accordant_runtime.services.mapping.columns import Column
@@ -27,7 +27,7 @@ _WRITE: Final = re.compile(
     rf"(?:({_NAME})\.)?({_NAME})",
     re.IGNORECASE,
 )
-_COMMENT: Final = re.compile(r"--[^\n]*|/\*.*?\*/", re.DOTALL)
+_REMARK: Final = re.compile(r"--[^\n]*|/\*.*?\*/|\bRAISE\b[^;]*", re.DOTALL | re.IGNORECASE)
 _USES: Final = {"I": Use.INSERT, "U": Use.UPDATE, "D": Use.DELETE, "T": Use.DELETE}
 _WORDS: Final = {Use.INSERT: "creating", Use.UPDATE: "changing", Use.DELETE: "deleting"}
 
@@ -51,7 +51,7 @@ class Relations:
 
     def __init__(self, dialect: Dialect, mapped: Sequence[MappedTable]) -> None:
         self._mapped = mapped
-        self._references = dialect.references()
+        self._references = dialect.references({one.stored.schema for one in mapped})
         self._partitions = cache(dialect.partitions)
         self._triggers = cache(lambda table: dialect.triggers(self._partitions(table)))
 
@@ -116,7 +116,7 @@ class Relations:
             ):
                 yield _Write(one.table, Use.UPDATE, columns, cause, write.is_certain)
         for trigger in triggers:
-            code = _COMMENT.sub(" ", trigger.code)
+            code = _REMARK.sub(" ", trigger.code)
             is_shared = len(trigger.events) > 1 and "tg_op" in code.lower()
             is_plain = write.use is Use.DELETE or not is_shared
             cause = f"{trigger.name} on {trigger.table}; drop that, and let the operation do it"
@@ -127,19 +127,19 @@ class Relations:
 
     def check_opaque_types(self, tables: Sequence[MappedTable]) -> None:
         """Refuse a type whose columns identify rows in different ways. Raises `Misfit`."""
+        keys = {column for table in tables for column in table.key}
         columns = [
             (column, self._targets(table, column))
             for table in tables
             for column in table.positions
             if isinstance(column.shape, OpaqueShape)
         ]
-        for (one, ones), (other, others) in combinations(columns, 2):
-            if one.shape != other.shape or not set(ones).isdisjoint(others):
+        for (one, ones), (other, others) in permutations(columns, 2):
+            is_foreign_key = len(others) > 1
+            if one.shape != other.shape or not is_foreign_key or set(ones) & set(others):
                 continue
-            refers = [len(ones) > 1, len(others) > 1]
-            is_numbered = [c.field.is_automatic or c.stored.is_numbered for c in (one, other)]
-            is_beside_target = ones[-1][0] == others[-1][0]
-            if all(refers) or (any(refers) and (any(is_numbered) or is_beside_target)):
+            is_other_key = one in keys and ones[0][0] in dict(others[1:])
+            if len(ones) > 1 or is_other_key or one.field.is_automatic or one.stored.is_numbered:
                 assert isinstance(one.shape, OpaqueShape)
                 raise Misfit(
                     f"the type {one.shape.name} stands for {'.'.join(ones[-1])} in "

@@ -89,11 +89,15 @@ class Sessions:
                 "target_session_attrs=read-write if it lists several hosts, and that "
                 "`default_transaction_read_only` is off"
             )
-        given = connection.info.get_parameters() | {"password": connection.info.password}
-        self.options = {name: one for name, one in given.items() if one and name not in _ADDRESS}
+        self.learn_login(connection.info)
         self.settings = {name: one for name, one in facts["settings"].items() if one != "none"}
         self._has_own_path = facts["has_own_path"] and "search_path" not in self._library.url
         return connection, self.settings
+
+    def learn_login(self, info: psycopg.ConnectionInfo) -> None:
+        """Take the `options` from a connection of the same library."""
+        given = info.get_parameters() | {"password": info.password}
+        self.options = {name: one for name, one in given.items() if one and name not in _ADDRESS}
 
     def schema(self, run: Run, path: Sequence[str], table: str) -> str | None:
         """Return the schema of our `table`, if the search path must not decide that.

@@ -168,7 +168,7 @@ class SQLite:
         self.run([query])
         return column
 
-    def references(self) -> list[Reference]:
+    def references(self, schemas: Collection[str | None]) -> list[Reference]:
         """Return all foreign keys."""
         found = []
         for _, group in groupby(self._query(_REFERENCES), lambda row: (row[0], row[-1])):
