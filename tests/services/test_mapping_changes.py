@@ -146,6 +146,15 @@ def test_a_version_whose_rollback_is_proved_starts_after_a_full_stop(versions, m
     asyncio.run(main())
 
 
+def test_a_version_returns_with_a_variable_that_the_next_has_removed(url, monkeypatch):
+    monkeypatch.setattr(mapped, "FULL_STOP", 0.05)
+    rows = Rows(table_of(url, "stock int NOT NULL DEFAULT 0, most int NOT NULL DEFAULT 0"))
+    old = service_in(built(WITH_VARIABLE)), Tables(url, stock=rows, most=rows)
+    new = service_in(built(SMALL, WITH_VARIABLE, rollback=True)), Tables(url, stock=rows)
+    for total, (service, tables) in enumerate([old, new, old, old, new], 1):
+        assert together(tables, ("add", "a", 1), service=service) == [total]
+
+
 def test_the_old_version_does_not_return_while_the_new_one_writes(versions):
     old, new = versions
 

@@ -2,9 +2,9 @@
 
 The user's declaration (declared.py) names models of Django or SQLAlchemy. The library describes
 each model (models.py): its names, how its values are converted, and the defaults of a new row. It
-also builds the statements on its rows (statements.py, compiler.py), but runs none. So no manager
-hides a row, no model sends a signal, and the statements travel on the service's own connection,
-with all its safeguards.
+also opens the connections (sessions.py, sqlite_sessions.py) and builds the statements on its rows
+(statements.py, compiler.py), but runs none. So no manager hides a row, no model sends a signal, and
+the statements have all the safeguards of the service's engine.
 
 At the start, fitting.py compares the declaration with the spec and with the database's catalog, and
 returns a layout (layout.py). A call then reads rows on demand (transaction.py, searches.py), and

@@ -7,10 +7,10 @@ only by its table's owner. A call whose variables no row can express is refused.
 An update writes the columns whose values have changed, and those that the model sets in any update.
 
 A table that `has_rules` must see each call as if it had its own transaction: a later call must not
-hide what the rules refuse. So each call that
-changes one begins a new step, and its statements follow the order in which it has first changed the
-rows, which is how an operation can respect a foreign key. For other tables, neither the order nor a
-state between two calls can matter, so their writes are merged.
+hide what the rules refuse. So each call that changes one begins a new step, and its statements
+follow the order in which it has first changed the rows, which is how an operation can respect a
+foreign key. For other tables, neither the order nor a state between two calls can matter, so their
+writes are merged.
 """
 
 from __future__ import annotations
