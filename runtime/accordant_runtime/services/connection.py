@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, NamedTuple, Protocol, runtime_checkable
 
@@ -27,6 +27,10 @@ class Unknown(AccordantError):
 
     adapter_error: BaseException | None = None
     """The exception that an adapter has raised, if that is the reason."""
+
+
+class OutOfOrder(Unknown):
+    """A call has not run, and none can until somebody repairs the place. Then they run again."""
 
 
 class ServiceError(StorageError):
@@ -82,6 +86,8 @@ class Caller:
 
     `on_connect` gets the database after each new connection to PostgreSQL, before that is used, in
     the connection's thread. It may raise `ServiceError`, which closes the connection.
+
+    `places` are those of all services that the caller knows, by label.
     """
 
     node: NodeId
@@ -94,6 +100,7 @@ class Caller:
     is_patient: bool = True
     on_adapter_error: Callable[[BaseException], object] | None = None
     on_connect: Callable[[Any], None] | None = None
+    places: Mapping[str, object] = field(default_factory=dict, repr=False, compare=False)
 
 
 @runtime_checkable
@@ -151,6 +158,19 @@ class Connection(Protocol):
 
     async def close(self) -> None:
         """Release everything, without waiting for open calls. It never raises."""
+
+
+@runtime_checkable
+class OnApplicationTables(Protocol):
+    """A `Connection` with mapped variables."""
+
+    @property
+    def problem(self) -> str | None:
+        """Why it is `OutOfOrder`, if it is; from any thread."""
+
+    @property
+    def own_database(self) -> str | None:
+        """The URL for other tables of the node's; None if those there are another tenant's."""
 
 
 @runtime_checkable

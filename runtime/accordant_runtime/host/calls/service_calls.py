@@ -57,6 +57,8 @@ from accordant_runtime.services.connection import (
     CallTooLarge,
     Connection,
     LastAnswer,
+    OnApplicationTables,
+    OutOfOrder,
     ServiceError,
     Unknown,
     Unreachable,
@@ -64,7 +66,7 @@ from accordant_runtime.services.connection import (
 )
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.deployment import Deployment
-from accordant_runtime.services.places import database_of, is_adapter
+from accordant_runtime.services.places import is_adapter
 from accordant_runtime.services.spellings.compared import Spellings
 from accordant_runtime.services.spellings.of_service import Registers, ServiceSpellings
 from accordant_runtime.services.sql.database_urls import as_url
@@ -99,6 +101,7 @@ class ServiceCalls:
         self._partners = new_partners(host.logger)
         self._groups = ServiceGroups(host, self._connections, self._partners)
         self._agreed: Mapping[str, str] = {}
+        self._given: Mapping[str, object] = {}  # the places of all services
         self._used: Mapping[str, str] = {}  # the notes of instances from earlier runs
         self._open: set[asyncio.Task[None]] = set()
         self._halted = False
@@ -132,6 +135,7 @@ class ServiceCalls:
         self._seen = SeenStates(data, host.logger)
         self._agreed = founding(module, config, zero)
         self._used = {key: one for key, one in notes.items() if str(key).startswith(INSTANCE)}
+        self._given = given = {**config.services, **given_places(module, options)}
         wanted = []
         for label in labels_for(module, host.role, config, options):
             place, directory, stand_in = locate(
@@ -140,7 +144,6 @@ class ServiceCalls:
             self.places[label] = place, directory
             wanted.append(self._wanted(label, place, directory, stand_in))
         await self._allow_unproved(wanted)
-        given = {**config.services, **given_places(module, options)}
         named = {label: place for label, place in given.items() if not group_of(label)}
         deployment = Deployment(services(module), named, options.rebind)
         groups = [one for one in wanted if group_of(one.label)]
@@ -159,12 +162,14 @@ class ServiceCalls:
 
         Mapped tables are given by their URL.
         """
-        found = ((name, self.places.get(name)) for name in services(self._host.module))
-        return [
-            (database_of(name, one[0]), one[1], self._connections[name].instance)
-            for name, one in found
-            if one is not None
-        ]
+        found = []
+        for name in (name for name in services(self._host.module) if name in self.places):
+            place, directory = self.places[name]
+            connection = self._connections[name]
+            if isinstance(connection, OnApplicationTables):
+                place = connection.own_database
+            found.append((place, directory, connection.instance))
+        return found
 
     async def _check_versions(
         self,
@@ -204,6 +209,7 @@ class ServiceCalls:
             went_back=partial(self._went_back, label),
             is_patient=group_of(label) is None,
             on_adapter_error=host.options.on_adapter_error,
+            places=self._given,
         )
         self._older_states.setdefault(label, 0)
         self._declarations[label] = self._declare(label, self._agreed)
@@ -405,14 +411,19 @@ class ServiceCalls:
                 request, outcome = await self._answer(call), "answered"
                 self._waits.pop(label, None)
                 self._unanswered.pop(label, None)
+                self._note_failure(call, None)
                 if self._refused:
                     self._refused.pop(call.task, None)
             except Unknown as error:
                 request, outcome = call.unknown(), "unknown"
                 self._log(call, str(error))
                 self._note_outage(call, error.adapter_error)
+                self._note_failure(call, str(error))
+                if isinstance(error, OutOfOrder):
+                    self._out_of_order(call, error)
             except (CallTooLarge, CallRefused) as error:
                 request, outcome = call.unknown(), "unknown"
+                self._note_failure(call, str(error))
                 await self._refuse(call, error)
             self._counts[label, site.operation, outcome] += 1
             self._seconds[label, site.operation, outcome] += monotonic() - began
@@ -431,6 +442,20 @@ class ServiceCalls:
             run.met_outage = True
             if adapter_error is not None:
                 run.adapter_error = adapter_error
+
+    def _note_failure(self, call: Call, reason: str | None) -> None:
+        if (run := self._host.callers.tasks.waiting_for(call)) is not None:
+            run.last_failure = reason
+
+    def _out_of_order(self, call: Call, error: OutOfOrder) -> None:
+        """Give callers the reason, once their task has repeated its call for a second or so."""
+        label = self._label(call)
+        del self._unanswered[label]  # the connection itself knows when that is over
+        if (run := self._host.callers.tasks.waiting_for(call)) is not None:
+            is_repeated = run.problem is not None
+            run.problem = str(error)
+            if is_repeated and self._waits.get(label) == _LONGEST_WAIT:
+                self._host.callers.give_up(run, "cannot run at present, until it can")
 
     @asynccontextmanager
     async def _attempt(self, label: str) -> AsyncIterator[None]:
@@ -525,6 +550,14 @@ class ServiceCalls:
         ]
         working = {service_of(one) for one in self._connections.copy() if one not in labels}
         return [label for label in labels if service_of(label) not in working]
+
+    def problems(self) -> list[str]:
+        """Return why services cannot be used at present; from any thread."""
+        mapped = (
+            c for c in self._connections.copy().values() if isinstance(c, OnApplicationTables)
+        )
+        found = [f"no call to {name} is answered" for name in self.failing()]
+        return [*found, *filter(None, (connection.problem for connection in mapped))]
 
     def halt(self) -> None:
         """Make no more calls, and report no more outcomes."""

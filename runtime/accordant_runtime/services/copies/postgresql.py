@@ -24,9 +24,15 @@ from accordant_runtime.services.copies.records import (
     this_machine,
 )
 from accordant_runtime.services.copies.sources import Miss, Source, View
-from accordant_runtime.services.engines.postgresql import Server, open_database, parse_url
+from accordant_runtime.services.engines.postgresql import (
+    Server,
+    libpq_options,
+    open_database,
+    parse_url,
+)
 from accordant_runtime.services.engines.postgresql_link import Link
 from accordant_runtime.services.engines.postgresql_session import Run
+from accordant_runtime.services.sql.database_urls import opener_of
 from accordant_runtime.services.sql.transaction import Failure
 
 Reader: TypeAlias = Callable[[Run], tuple[str, Record]]
@@ -79,6 +85,8 @@ class PostgreSQLSource:
     def look_through(self, server: Server) -> View:
         """Return what a connection to the URL leads to. Raises `Failure`."""
         server.run([])
+        if (opener := opener_of(self._url)) is not None:  # for `look_at`, which must keep its TLS
+            opener.learn_login(server.info())
         view = self._view(server.run, server.info(), is_pooled=server.is_pooled())
         if view.peer is not None:
             self._peers = {(view.peer.host.lower(), view.peer.port)}
@@ -121,8 +129,8 @@ class PostgreSQLSource:
         logins = []
         for source in (self, *others):
             if isinstance(source, PostgreSQLSource) and source.names(address):
-                options = parse_url(source._url)
-                login = {k: v for k, v in options.items() if k not in ("dbname", "schema")}
+                options = libpq_options(parse_url(source._url))
+                login = {k: v for k, v in options.items() if k != "dbname"}
                 if login not in logins:
                     logins.append(login)
         if logins:

@@ -57,7 +57,7 @@ _ADVICE: Final = {
 _NOT_NULL: Final = "23502"
 _OF_DATA: Final = ("22", "23", "54", "42601")
 """Some types report a text that they cannot parse as a syntax error."""
-_OF_STATEMENTS: Final = "42"
+_OF_STATEMENTS: Final = ("42", "3F")
 _KEPT_SCRIPTS: Final = 256
 _CANCEL_WAITS: Final = (0.1, 0.5)
 """Seconds to wait after each request to cancel. One that overtakes its statement has no effect."""
@@ -83,7 +83,7 @@ class Link:
         self.has_missed_lock = False
         self._schema = ""
         self._prepared: set[bytes] | None = None
-        self._scripts: dict[tuple[tuple[Form, ...], int, bool], Script] = {}
+        self._scripts: dict[tuple[tuple[Form, ...], int, bool, bool], Script] = {}
         self._connection = connection
         self._server = connection.pgconn
         self._selector = selectors.DefaultSelector()
@@ -162,11 +162,12 @@ class Link:
         self, statements: Sequence[Statement], guarded: int, *, has_written: bool
     ) -> Script:
         forms = postgresql_script.forms_of(statements)
-        key = forms, guarded, has_written
+        # The snapshot of an EXECUTE precedes its locks, so a table that has just been rewritten
+        # would look empty. Only an open transaction can have locked its tables before.
+        prepared = self._prepared if guarded or self.is_in_transaction else None
+        key = forms, guarded, has_written, prepared is None
         if (script := self._scripts.get(key)) is None:
-            script = Script(
-                forms, self._schema, self._prepared, guarded=guarded, has_written=has_written
-            )
+            script = Script(forms, self._schema, prepared, guarded=guarded, has_written=has_written)
             if len(self._scripts) >= _KEPT_SCRIPTS:
                 self._scripts.clear()
             if not script.prepares:
@@ -268,10 +269,10 @@ class Link:
         text = one_line(message.decode(errors="replace"))
         if code == _DENIED:  # rights can come back, so this does not stop a running node
             return Failure(f"{text}; {RIGHTS}")
-        if code in _ADVICE:
-            return Unusable(f"{text}; {_ADVICE[code]}")
         self.has_missed_lock |= code == LOCK_TIMEOUT
         failure = Conflict(text) if code in CONFLICTS else Failure(text)
+        if code in _ADVICE:
+            failure = Unusable(f"{text}; {_ADVICE[code]}")
         failure.is_about_data = code.startswith(_OF_DATA)
         failure.is_about_statement = code.startswith(_OF_STATEMENTS)
         return failure

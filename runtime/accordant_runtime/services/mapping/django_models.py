@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Iterable, Sequence, Set
-from contextlib import closing
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from contextlib import contextmanager
 from importlib import import_module
 from typing import Any, Final
-from zoneinfo import ZoneInfo
 
 from accordant_runtime.django_connections import call_and_close
 from accordant_runtime.services.mapping.django_statements import DjangoBuilder
+from accordant_runtime.services.mapping.library import Session
 from accordant_runtime.services.mapping.models import Choice, Field, Kind, Misfit, Model
 from accordant_runtime.services.mapping.statements import Builder
 from accordant_runtime.services.sql.database_urls import as_url
@@ -31,6 +31,7 @@ _KINDS: Final = (
 _CONVERSIONS: Final = frozenset(
     {"from_db_value", "get_prep_value", "get_db_prep_value", "get_db_prep_save"}
 )
+_SIGNALS: Final = ("pre_save", "post_save", "pre_delete", "post_delete")
 _EXPRESSIONS: Final = frozenset(
     {"get_placeholder", "get_placeholder_sql", "select_format", "get_col"}
 )
@@ -38,6 +39,8 @@ _EXPRESSIONS: Final = frozenset(
 
 class Django:
     """The `models` in the database of an alias, or in the one that the routers choose."""
+
+    connects = True
 
     def __init__(self, alias: object, models: Sequence[Any]) -> None:
         aliases = {_db.router.db_for_write(one) for one in models} if alias is None else [alias]
@@ -54,7 +57,8 @@ class Django:
             )
         # It only converts values and compiles statements, and never connects.
         self._connection = _db.connections.create_connection(chosen)
-        self.url = str(as_url(_db.connections[chosen].settings_dict))
+        vendor = self._connection.vendor
+        self.url = str(as_url({**self._connection.settings_dict, "ENGINE": vendor}))
 
     def describe(self, model: Any) -> Model:
         """Return what a model says about its table. Raises `Misfit`."""
@@ -71,7 +75,8 @@ class Django:
             table=_unescaped(table),
             fields=fields,
             primary_key=[field.name for field in getattr(options, "pk_fields", [options.pk])],
-            decodes_json=False,
+            no_delete=_no_delete(model),
+            hooks=_hooks(model),
         )
 
     def builder(self, schema: str | None, table: str, columns: Iterable[str]) -> Builder:
@@ -83,19 +88,40 @@ class Django:
         field: Any = getattr(attribute, "field", attribute)
         return field.name if any(field is one for one in model._meta.concrete_fields) else None
 
-    def ask(self, query: str) -> str | None:
-        """Return the value of a query in a new session of Django's."""
-        connection = _db.connections.create_connection(self._connection.alias)
-        # Opening the pool would leave its threads and connections to a process that may yet fork.
-        options = {**connection.settings_dict["OPTIONS"], "pool": None}
-        connection.settings_dict = {**connection.settings_dict, "OPTIONS": options}
+    @contextmanager
+    def session(self, options: Mapping[str, Any]) -> Iterator[Session]:
+        """Connect outside any pool, with some further options of libpq."""
+        alias = self._connection.alias
+        connection = _db.connections.create_connection(alias)
+        own = {**options, **connection.settings_dict["OPTIONS"]}
+        own.pop("pool", None)  # its threads and connections would stay in a process that may fork
+        connection.settings_dict = {**connection.settings_dict, "OPTIONS": own, "AUTOCOMMIT": True}
+        # A greenlet has its thread's connections, if gevent was applied after Django's import.
+        is_alone = not _db.connections.all(initialized_only=True)
+        if is_alone:
+            _db.connections[alias] = connection  # receivers of `connection_created` may look it up
 
-        def run() -> str:
-            with closing(connection), connection.cursor() as cursor:
+        def ask(query: str) -> str:
+            with connection.cursor() as cursor:
                 cursor.execute(query)
                 return str(cursor.fetchone()[0])
 
-        return call_and_close(run)
+        # Behind a pooler, Django's SET ROLE may have gone to another session than the query does.
+        role = own.get("assume_role")
+        session = Session(None, ask, {"role": role} if role else {})
+        try:
+            connection.ensure_connection()
+            session.driver = connection.connection
+            yield session
+        finally:
+            if session.is_kept:
+                connection.connection = None
+            for one in _db.connections.all(initialized_only=True) if is_alone else [connection]:
+                one.close()
+
+    def adapters(self) -> Any:
+        """Return psycopg's adapters for a connection that Django has not opened."""
+        return self._connection.get_connection_params().get("context")
 
     def _field(self, field: Any) -> Field:
         connection = self._connection
@@ -111,19 +137,14 @@ class Django:
             return value
 
         target = field
+        targets = []
         while target.is_relation:
             target = target.target_field
+            targets.append((target.model._meta.db_table.strip('"').split('"."')[-1], target.column))
         uses_sql = _uses_sql(field) or _uses_sql(target)
         has_sql_default = hasattr(field.default, "resolve_expression")
         default = None if has_sql_default else _default(field)
-
-        def default_for_driver() -> object:
-            """Without USE_TZ, Django relies on the time zone that it gives its own sessions."""
-            assert default is not None
-            value = to_driver(default())
-            if isinstance(value, datetime.datetime) and value.tzinfo is None:
-                return value.replace(tzinfo=ZoneInfo(connection.timezone_name))
-            return value
+        is_touched = getattr(field, "auto_now", False)
 
         return Field(
             column=_unescaped(field.column),
@@ -134,9 +155,13 @@ class Django:
             is_custom=uses_sql or _overrides(target, _CONVERSIONS),
             is_automatic=isinstance(field, _models.AutoField),
             uses_sql=uses_sql,
+            is_required=default is None and _fills_itself(field),
             choices=_choices(field),
-            default=None if default is None else default_for_driver,
+            default=None if default is None else lambda: to_driver(default()),
             has_sql_default=has_sql_default,
+            on_update=(lambda _: to_driver(default())) if is_touched and default else None,
+            zone=connection.timezone_name,
+            targets=targets,
         )
 
 
@@ -159,8 +184,48 @@ def _uses_sql(field: object) -> bool:
 
 
 def _choices(field: Any) -> list[Choice]:
+    """A field keeps only the values and labels of an enum, so its members' names are looked up."""
     with _translation.override(None):
-        return [Choice(value, [str(value), str(label)]) for value, label in field.flatchoices]
+        labels = [(value, str(label)) for value, label in field.flatchoices if value is not None]
+        names = [[str(value), label] for value, label in labels]
+        classes = [_models.Choices] if labels else []
+        for class_ in classes:
+            classes += class_.__subclasses__()
+            if [(member.value, str(member.label)) for member in class_] == labels:
+                names = [[*own, member.name] for own, member in zip(names, class_, strict=True)]
+    return [Choice(value, own) for (value, _), own in zip(labels, names, strict=True)]
+
+
+def _fills_itself(field: object) -> bool:
+    return _overrides(field, {"pre_save"})
+
+
+def _no_delete(model: Any) -> str | None:
+    """A foreign key refuses to leave a related row behind. Without one, nothing would."""
+    options = model._meta.concrete_model._meta
+    for parent in options.parents:
+        return (
+            f"{model.__name__} inherits from {parent.__name__}, whose row an operation would leave "
+            "behind; keep the row, or let the application delete it"
+        )
+    for one in options.get_fields(include_hidden=True):
+        is_reverse = getattr(one, "on_delete", None) not in (None, _models.DO_NOTHING)
+        if (is_reverse and not getattr(one.field, "db_constraint", False)) or hasattr(
+            one, "bulk_related_objects"
+        ):
+            return (
+                f"Django would also see to the rows of {one.related_model.__name__}, which refer "
+                "to it without a foreign key in the database; keep the row, or add that constraint"
+            )
+    return None
+
+
+def _hooks(model: Any) -> list[str]:
+    classes = [one for one in model.__mro__ if not one.__module__.startswith("django.")]
+    hooks = [name for name in ("save", "delete") if any(name in vars(one) for one in classes)]
+    hooks += [name for name in _SIGNALS if getattr(_models.signals, name).has_listeners(model)]
+    fields = model._meta.concrete_fields
+    return [*hooks, *(f"{field.name}.pre_save" for field in fields if _fills_itself(field))]
 
 
 def _default(field: Any) -> Callable[[], object] | None:
@@ -175,6 +240,6 @@ def _default(field: Any) -> Callable[[], object] | None:
         return lambda: call_and_close(field.get_default)
     is_left_to_database = getattr(field, "generated", False) or field.db_returning
     # A field that fills itself when it is saved, like a slug, would not stay empty.
-    if is_left_to_database or _overrides(field, {"pre_save"}) or field.get_default() is None:
+    if is_left_to_database or _fills_itself(field) or field.get_default() is None:
         return None
     return lambda: field.get_default()  # the empty text

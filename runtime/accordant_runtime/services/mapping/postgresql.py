@@ -1,7 +1,7 @@
 """The application's tables in PostgreSQL, as a `Dialect`.
 
-Values travel as text, which psycopg writes and reads as it would for the application. The writes,
-and the queries that compare the tables with them, run in the block of the commit
+Values travel as text, which the adapters of the application's connection write and read. The
+writes, and the queries that compare the tables with them, run in the block of the commit
 (engines/postgresql_script.py). So no row stays locked while a node is paused, and the server logs
 no row that it has refused. The library's statements are on one row, so the block repeats them.
 """
@@ -9,19 +9,24 @@ no row that it has refused. The library's statements are on one row, so the bloc
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping, Sequence
+import re
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 from decimal import Decimal
 from functools import lru_cache
+from itertools import groupby
 from typing import Any, Final
 
-from psycopg import postgres
+from psycopg import abc, postgres
 from psycopg.adapt import PyFormat, Transformer
 from psycopg.pq import Format
 
+from accordant_runtime.services.engines.postgresql import Server
 from accordant_runtime.services.engines.postgresql_script import VERIFY, ForEach, Json
-from accordant_runtime.services.engines.postgresql_session import check_tables, literal
+from accordant_runtime.services.engines.postgresql_session import check_tables, literal, parse_path
+from accordant_runtime.services.identity import parse_identity
+from accordant_runtime.services.mapping import tenants
 from accordant_runtime.services.mapping.dialect import (
     Batch,
     Expected,
@@ -31,13 +36,15 @@ from accordant_runtime.services.mapping.dialect import (
     Step,
     StoredColumn,
     StoredTable,
+    TableName,
+    Trigger,
     Use,
     Wire,
     not_as_written,
     quoted,
 )
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
-from accordant_runtime.services.mapping.sessions import ApplicationSession, location
+from accordant_runtime.services.mapping.sessions import Sessions
 from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
 from accordant_runtime.services.sql.transaction import Result, Statement
 
@@ -61,27 +68,37 @@ _TABLE: Final = """
     FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid,
         json_array_elements_text($2::json) WITH ORDINALITY AS path (name, position)
     WHERE relname = $1 AND nspname = path.name ORDER BY position LIMIT 1"""
-_COLUMNS: Final = """
+_HOLDERS: Final = """
+    SELECT nspname, has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')
+    FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
+    WHERE relname = $1 AND relkind IN ('r', 'p') ORDER BY nspname"""
+_DOMAINS: Final = """LATERAL (
+    WITH RECURSIVE chain AS (
+        SELECT t.* FROM pg_catalog.pg_type AS t WHERE t.oid = own.oid
+        UNION ALL SELECT t.* FROM pg_catalog.pg_type AS t JOIN chain ON t.oid = chain.typbasetype)
+    SELECT max(oid::int8) FILTER (WHERE typbasetype = 0)::oid AS base, max(typtypmod) AS modifier
+    FROM chain) AS domains
+    JOIN pg_catalog.pg_type AS base ON base.oid = domains.base
+    JOIN pg_catalog.pg_namespace AS n ON base.typnamespace = n.oid"""
+"""The `base` type below the type `own`, which may be a domain over a domain."""
+_COLUMNS: Final = f"""
     SELECT attname, format_type(atttypid, atttypmod), NOT attnotnull,
         atthasdef OR attidentity <> '' OR own.typdefault IS NOT NULL, attgenerated <> '',
         base.oid, (SELECT json_agg(enumlabel) FROM pg_catalog.pg_enum WHERE enumtypid = base.oid),
         quote_ident(nspname) || '.' || quote_ident(base.typname),
-        greatest(atttypmod, own.typtypmod), coalesce(collisdeterministic, true),
-        attidentity <> '' OR coalesce((
+        greatest(atttypmod, domains.modifier), coalesce(collisdeterministic, true),
+        attidentity <> '', coalesce((
             SELECT pg_get_expr(adbin, adrelid) FROM pg_catalog.pg_attrdef
-            WHERE adrelid = attrelid AND adnum = attnum), own.typdefault) LIKE '%nextval(%'
+            WHERE adrelid = attrelid AND adnum = attnum), own.typdefault)
     FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type AS own ON own.oid = atttypid
-        JOIN pg_catalog.pg_type AS base ON base.oid = coalesce(nullif(own.typbasetype, 0), own.oid)
-        JOIN pg_catalog.pg_namespace AS n ON base.typnamespace = n.oid
+        CROSS JOIN {_DOMAINS}
         LEFT JOIN pg_catalog.pg_collation AS c ON c.oid = attcollation
     WHERE attrelid = $1::oid AND attnum > 0 AND NOT attisdropped"""
-_TYPE_OF: Final = """
+_TYPE_OF: Final = f"""
     SELECT base.oid, quote_ident(nspname) || '.' || quote_ident(base.typname),
         (SELECT json_agg(enumlabel) FROM pg_catalog.pg_enum WHERE enumtypid = base.oid)
-    FROM pg_catalog.pg_type AS own
-        JOIN pg_catalog.pg_type AS base ON base.oid = coalesce(nullif(own.typbasetype, 0), own.oid)
-        JOIN pg_catalog.pg_namespace AS n ON base.typnamespace = n.oid
-    WHERE own.oid = pg_typeof(({query}))"""
+    FROM pg_catalog.pg_type AS own CROSS JOIN {_DOMAINS}
+    WHERE own.oid = pg_typeof(({{query}}))"""
 _INDEXES: Final = """
     SELECT indisunique AND indimmediate AND indpred IS NULL, (
         SELECT json_agg(attname ORDER BY position)
@@ -89,9 +106,32 @@ _INDEXES: Final = """
             LEFT JOIN pg_catalog.pg_attribute ON attrelid = indrelid AND attnum = number
         WHERE position <= indnkeyatts)
     FROM pg_catalog.pg_index WHERE indrelid = $1::oid AND indisvalid"""
+_PARTITIONS: Final = """
+    SELECT nspname, relname
+    FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
+    WHERE c.oid = ANY ($1::oid || ARRAY(SELECT relid::oid FROM pg_partition_tree($1::oid)))"""
 _TRIGGERS: Final = """
-    SELECT tgname FROM pg_catalog.pg_trigger
-    WHERE tgrelid = $1::oid AND NOT tgisinternal AND tgenabled <> 'D' ORDER BY tgname"""
+    WITH RECURSIVE tables AS (
+        SELECT c.oid AS id, nspname, relname
+        FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
+        WHERE (relname, nspname) IN (
+            SELECT one ->> 1, one ->> 0 FROM json_array_elements($1::json) AS one)
+    ), actions (id, name, events, code) AS (
+        SELECT tgrelid, tgname, tgtype::int, prosrc
+        FROM pg_catalog.pg_trigger JOIN pg_catalog.pg_proc AS p ON p.oid = tgfoid
+        WHERE tgrelid IN (SELECT id FROM tables) AND tgenabled <> 'D' AND p.proname !~ '^RI_FKey'
+            AND p.proname <> 'unique_key_recheck'
+        UNION SELECT ev_class, rulename, CASE ev_type WHEN '3' THEN 4 WHEN '4' THEN 8 ELSE 16 END,
+            substring(pg_get_ruledef(oid) FROM ' DO .*')
+        FROM pg_catalog.pg_rewrite
+        WHERE ev_class IN (SELECT id FROM tables) AND ev_enabled <> 'D' AND ev_type <> '1'
+        UNION SELECT id, name, events, prosrc FROM actions, pg_catalog.pg_proc AS p
+        WHERE p.oid >= 16384 AND strpos(lower(code), lower(proname || '(')) > 0)
+    SELECT nspname, relname, name, events, string_agg(code, ';')
+    FROM actions JOIN tables USING (id) GROUP BY 1, 2, 3, 4 ORDER BY 3"""
+"""The code includes the application's functions that it calls."""
+_EVENT_BITS: Final = {Use.INSERT: 4, Use.DELETE: 8, Use.UPDATE: 16}
+_IS_REWRITTEN: Final = "SELECT FROM pg_catalog.pg_rewrite WHERE ev_class = $1::oid"
 _HAS_RULES: Final = """
     WITH tables (id) AS (
         SELECT $1::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree($1::oid))
@@ -116,7 +156,8 @@ _REFERENCES: Final = """
             WHERE attrelid = confrelid AND attnum = ANY (confkey)),
         confdeltype, confupdtype
     FROM pg_catalog.pg_constraint
-    WHERE contype = 'f' AND (confdeltype IN ('c', 'n', 'd') OR confupdtype IN ('c', 'n', 'd'))"""
+    WHERE contype = 'f' AND (confdeltype IN ('c', 'n', 'd') OR confupdtype IN ('c', 'n', 'd')
+        OR connamespace IN (SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = ANY ($1)))"""
 
 _BITS: Final = {"int2": 16, "int4": 32, "int8": 64}
 _EXACT: Final = (
@@ -136,49 +177,76 @@ _HEADER: Final = 4
 """The modifier of a type is so much greater than the limits that it encodes."""
 
 _LARGEST_EXPONENT: Final = 1000
+_WITHOUT_OFFSET: Final = re.compile(r"[\d-]+ [\d:.]+")
 
 _GIVEN: Final = '"given row"'
 """The name under which a check has each row that was written, as a JSON array."""
 
 
 class PostgreSQL:
-    """A database in which statements `run`. `path` returns its search path.
-
-    A table must be the one that the `application` finds.
-    """
+    """The database of a `server`, which has connected. The library has opened its `sessions`."""
 
     has_exact_sums = True
     has_exact_decimals = True
+    compares_values = True
 
     def __init__(
-        self, run: Run, path: Callable[[], Sequence[str]], application: ApplicationSession
+        self, server: Server, sessions: Sessions | None, adapters: Callable[[], Any]
     ) -> None:
-        self.run = run
-        self._path = path
-        self._application = application
-        self._transformer = Transformer()
+        self.run: Run = server.run
+        self._server = server
+        self._sessions = sessions
+        self._adapters = adapters() if sessions is None else None
+        self._context: Any = None
+        self._transformers = Transformer(), Transformer()
+
+    def _current(self) -> tuple[abc.Transformer, abc.Transformer]:
+        """Return what dumps values, also while disconnected, and what loads them."""
+        context: Any = self._sessions.context if self._sessions else self._adapters
+        if context is not self._context:
+            self._context = context
+            self._transformers = Transformer(context.adapters), Transformer(context)
+        return self._transformers
+
+    def own_schema(self) -> str | None:
+        """Return the schema of the service's own tables."""
+        return self._server.schema
+
+    def column_names(self, table: TableName) -> set[str]:
+        """Return the columns of a table, or none if it does not exist."""
+        [found] = self.run([(_TABLE, [table.name, json.dumps([table.schema])])])
+        queries = [(_COLUMNS, [number]) for number, *_, is_plain in found if is_plain == "t"]
+        return {name for columns in self.run(queries) for name, *_ in columns}
 
     def describe(self, model: Model) -> StoredTable:
         """Return a model's table. Raises `Misfit`."""
-        path = [model.schema] if model.schema else [*self._path()]
-        [found] = self.run([(_TABLE, [model.table, json.dumps(path)])])
-        if not found:
+        path = self._server.path
+        found = _found(self.run, model, path)
+        if found is None:
             raise Misfit(
-                f"the database has no table {model.table} in the schema {' or '.join(path)}; "
-                "run the application's migrations, or correct the database or the search path in "
-                "its URL"
+                f"the database has no table {model.table} in the schema "
+                f"{model.schema or ' or '.join(path)}; run the application's migrations, or "
+                "correct the database or the search path"
             )
-        [(number, schema, name, is_plain)] = found
+        number, schema, name, is_plain = found
         if is_plain != "t":
             raise Misfit(
                 f"{name} is a view or has tables that inherit from it, so no index keeps its keys "
                 "apart; map a plain or a partitioned table"
             )
-        [[(own,)]] = self.run([(location(_qualified(schema, model.table)), ())])
-        self._application.check(model, own)
-        check_tables(self.run, schema, [model.table])
-        columns, indexes, triggers, rules = self.run(
-            [(text, [number]) for text in (_COLUMNS, _INDEXES, _TRIGGERS, _HAS_RULES)]
+        if self._sessions is not None and self._server.is_pooled():
+            settings = self._sessions.settings
+            user = settings.get("role", self._server.info().user)
+            if _found(self.run, model, parse_path(settings.get("search_path", ""), user)) != found:
+                raise Misfit(
+                    f"the application's session has not found {schema}.{model.table}. Behind a "
+                    "pooler, a search path may be another client's; give it with ALTER ROLE"
+                )
+        partitions = sorted(self.partitions(TableName(schema, model.table)))
+        for home, group in groupby(partitions, lambda one: one.schema):
+            check_tables(self.run, str(home), [one.name for one in group])
+        columns, indexes, rewriting, rules = self.run(
+            [(text, [number]) for text in (_COLUMNS, _INDEXES, _IS_REWRITTEN, _HAS_RULES)]
         )
         parts = [(is_unique == "t", json.loads(names)) for is_unique, names in indexes]
         return StoredTable(
@@ -189,8 +257,8 @@ class PostgreSQL:
             columns={row[0]: _column(name, row) for row in columns},
             unique=[names for is_unique, names in parts if is_unique],
             indexed=frozenset(names[0] for _, names in parts),
-            triggers=[trigger for (trigger,) in triggers],
             has_rules=bool(rules),
+            is_rewritten=bool(rewriting),
         )
 
     def as_read(self, column: StoredColumn, query: Statement) -> StoredColumn:
@@ -208,14 +276,14 @@ class PostgreSQL:
             labels=frozenset(json.loads(labels)) if labels else None,
         )
 
-    def references(self) -> list[Reference]:
-        """Return the foreign keys that change rows by themselves."""
-        [found] = self.run([(_REFERENCES, ())])
+    def references(self, schemas: Collection[str | None]) -> list[Reference]:
+        """Return the foreign keys in some schemas, and all that change rows by themselves."""
+        [found] = self.run([(_REFERENCES, [[*map(str, schemas)]])])
         return [
             Reference(
-                _qualified(*json.loads(table)),
+                TableName(*json.loads(table)),
                 json.loads(columns),
-                _qualified(*json.loads(target)),
+                TableName(*json.loads(target)),
                 json.loads(referenced),
                 deletes=on_delete == "c",
                 resets=on_delete in ("n", "d"),
@@ -224,21 +292,58 @@ class PostgreSQL:
             for table, columns, target, referenced, on_delete, on_update in found
         ]
 
+    def partitions(self, table: TableName) -> set[TableName]:
+        """Return a table and its partitions; none if it is missing."""
+        schemas = json.dumps([table.schema] if table.schema else [*self._server.path])
+        [found] = self.run([(_TABLE, [table.name, schemas])])
+        results = self.run([(_PARTITIONS, [number]) for number, *_ in found])
+        return {TableName(schema, name) for rows in results for schema, name in rows}
+
+    def triggers(self, tables: Collection[TableName]) -> list[Trigger]:
+        """Return the triggers and rules of some tables."""
+        [found] = self.run([(_TRIGGERS, [json.dumps([*tables])])])
+        return [
+            Trigger(
+                TableName(schema, table),
+                name,
+                [use for use, bit in _EVENT_BITS.items() if int(events) & bit],
+                code,
+            )
+            for schema, table, name, events, code in found
+        ]
+
+    def time_zone(self) -> str:
+        """Return the zone of the session."""
+        return self.run([("SELECT current_setting('timezone')", ())])[0][0][0]
+
     def wire(self, value: object) -> Wire:
         """Return the text of a driver's value. It refuses what would make a query fail."""
-        if isinstance(value, int) and value.bit_length() >= _BITS["int8"]:
+        if isinstance(value, int) and max(value, ~value).bit_length() >= _BITS["int8"]:
             raise ValueError("too large")
         if isinstance(value, Decimal) and abs(value.adjusted()) > _LARGEST_EXPONENT:
             raise ValueError("too large")
-        dumped = self._transformer.get_dumper(value, PyFormat.TEXT).dump(value)
+        dumped = self._current()[0].get_dumper(value, PyFormat.TEXT).dump(value)
         return None if dumped is None else bytes(dumped).decode()
 
-    def loader(self, column: StoredColumn, model: Model) -> Convert:
-        """Return what undoes `wire` for a column."""
-        if _type_name(column) in ("json", "jsonb") and not model.decodes_json:
-            return str
-        load = self._transformer.get_loader(column.type_code or 0, Format.TEXT).load
-        return lambda text: load(text.encode())
+    def loader(self, column: StoredColumn, *, is_number: bool) -> Convert:
+        """Return what undoes `wire` for a column.
+
+        A number needs the moment of a time, which Django's adapter drops without USE_TZ.
+        """
+        code = column.type_code or 0
+        if is_number:
+            load = Transformer().get_loader(code, Format.TEXT).load
+            return lambda text: load(text.encode())
+        has_zone = _type_name(column) == "timestamptz"
+
+        def loaded(text: str) -> object:
+            transformer = self._current()[1]
+            if has_zone and _WITHOUT_OFFSET.fullmatch(text) and transformer.connection:
+                zone = transformer.connection.info.timezone  # in which the server would read it
+                text = str(datetime.fromisoformat(text).replace(tzinfo=zone))
+            return transformer.get_loader(code, Format.TEXT).load(text.encode())
+
+        return loaded
 
     def exceeds(self, column: StoredColumn, value: Wire) -> bool:
         """Whether a value is plainly too large for a column, or too precise."""
@@ -291,7 +396,7 @@ class PostgreSQL:
             return ""
         if isinstance(value, int) and not isinstance(value, bool):
             return "int4" if value.bit_length() < _BITS["int4"] else "int8"
-        code = self._transformer.get_dumper(value, PyFormat.TEXT).oid
+        code = self._current()[0].get_dumper(value, PyFormat.TEXT).oid
         found = postgres.types.get(code)
         name = "text" if found is None else found.name
         return f"pg_catalog.{name}[]" if isinstance(value, list) else f"pg_catalog.{name}"
@@ -325,6 +430,10 @@ class PostgreSQL:
         """Return None, for the same reason."""
         return None
 
+    def other_forms(self, value: Wire, field: Field) -> Sequence[Wire]:
+        """Return none, for the same reason."""
+        return ()
+
     def number(self, field: Field, places: int) -> Expression:
         """Return the spec's integer in a column, on which sums never overflow."""
         if field.kind is not Kind.TIMESTAMP:
@@ -346,6 +455,40 @@ class PostgreSQL:
         """Return the statements that write rows, and then compare the tables with them."""
         limit = _GIVE_WAY if waits else _GIVE_WAY_AT_ONCE
         return [(limit, ()), *(statement for step in steps for statement in _storing(step))]
+
+
+def _found(run: Run, model: Model, path: Sequence[str]) -> tuple[str, ...] | None:
+    schemas = json.dumps([model.schema] if model.schema else [*path])
+    return next(iter(run([(_TABLE, [model.table, schemas])])[0]), None)
+
+
+def earlier_schema(
+    run: Run, path: Sequence[str], own_table: str, models: Mapping[str, Model]
+) -> str | None:
+    """Return the schema off the start of a path, if any, that has the state of these `models`.
+
+    A state is another tenant's if it has recorded other tables that still exist. Without a record,
+    it is if its schema has namesakes of ours.
+    """
+    found = {name: _found(run, model, path) for name, model in models.items()}
+    ours = {name: TableName(one[1], models[name].table) for name, one in found.items() if one}
+    [holders] = run([(_HOLDERS, [own_table])])
+    if any(schema in path[:1] for schema, _ in holders):
+        return None
+    for schema, is_readable in holders:
+        query = f"SELECT value FROM {_qualified(schema, own_table)} WHERE id = 'identity'"
+        stored = run([(query, ())])[0] if is_readable == "t" else []
+        identities = [parse_identity(own_table, text) for (text,) in stored]
+        if any(not identity.is_mapped for identity in identities):
+            continue
+        recorded = {n: t for one in identities for n, t in tenants.recorded(one, schema).items()}
+        theirs = {
+            name: recorded.get(name, TableName(schema, one.name)) for name, one in ours.items()
+        }
+        others = (table for name, table in theirs.items() if table != ours[name])
+        if not any(run([(_TABLE, [one.name, json.dumps([one.schema])]) for one in others])):
+            return schema
+    return None
 
 
 def _storing(step: Step) -> list[Statement]:
@@ -375,7 +518,7 @@ def _built_in(code: int) -> str:
 
 def _column(table: str, row: Sequence[str]) -> StoredColumn:
     name, type_, nullable, default, generated, code, labels, cast, *rest = row
-    modifier, deterministic, numbered = rest
+    modifier, deterministic, identity, default_sql = rest
     built_in = _built_in(int(code))
     is_rounded = built_in in ("timestamp", "timestamptz") and int(modifier) >= 0
     return StoredColumn(
@@ -385,7 +528,8 @@ def _column(table: str, row: Sequence[str]) -> StoredColumn:
         is_nullable=nullable == "t",
         has_default=default == "t",
         is_generated=generated == "t",
-        is_numbered=numbered == "t",
+        is_numbered=identity == "t" or "nextval(" in default_sql,
+        default_sql=default_sql or None,
         fraction_digits=int(modifier) if is_rounded else None,
         compares_exactly=bool(labels) or (built_in in _EXACT and deterministic == "t"),
         kinds=_KINDS.get(built_in, ()),
@@ -411,7 +555,7 @@ def _given(position: int, cast: str) -> str:
 
 def _writing(batch: Batch) -> Statement:
     text = batch.statement.text
-    if batch.use is Use.INSERT:
+    if batch.use is Use.INSERT and not batch.table.is_rewritten:  # a rule excludes the clause
         # If another transaction has just inserted the key, this clause makes that a serialization
         # failure, which is repeated. A duplicate in any other column remains a violation. Django
         # has no such clause for chosen columns.

@@ -3,13 +3,27 @@
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import enum
-from collections.abc import Callable, Iterable
-from contextlib import closing
+import re
+import sys
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from datetime import datetime
+from functools import cached_property, partial
 from importlib import import_module
 from typing import Any, Final
 
-from accordant_runtime.services.mapping.models import Choice, Field, Kind, Misfit, Model
+from accordant_runtime.services.mapping.library import Session
+from accordant_runtime.services.mapping.models import (
+    SESSION_ZONE,
+    Choice,
+    Field,
+    Kind,
+    Misfit,
+    Model,
+)
 from accordant_runtime.services.mapping.sqlalchemy_statements import (
     SQLAlchemyBuilder,
     same,
@@ -29,10 +43,15 @@ _KINDS: Final = (
     (_sql.DateTime, Kind.TIMESTAMP),
     (_sql.String, Kind.TEXT),
 )
+_LOCAL_CLOCKS: Final = (datetime.now, datetime.today)
+_SESSION_CLOCK: Final = re.compile(r"now\(\)|current_timestamp|localtimestamp", re.IGNORECASE)
+_EVENTS: Final = [
+    f"{at}_{do}" for at in ("before", "after") for do in ("insert", "update", "delete")
+]
 
 
 class SQLAlchemy:
-    """The tables in the database of an engine or a URL. Only `ask` uses the engine."""
+    """The tables in the database of an engine or a URL."""
 
     def __init__(self, database: Any) -> None:
         url = as_url(getattr(database, "url", database))
@@ -42,17 +61,36 @@ class SQLAlchemy:
                 "URL, as in Tables(engine, stock=Rows(…))"
             )
         self.url = url
-        self._engine = getattr(database, "sync_engine", database)
+        self._engine: Any = getattr(getattr(database, "sync_engine", database), "engine", None)
+        self.connects = self._engine is not None
         options: dict[str, Any] = getattr(database, "get_execution_options", dict)()
         self._schemas = options.get("schema_translate_map") or {}
-        driver = "sqlite.pysqlite" if scheme(url) == "sqlite" else "postgresql.psycopg"
-        self._dialect = import_module(f"sqlalchemy.dialects.{driver}").dialect(paramstyle="format")
+        self._own: Any = getattr(self._engine, "dialect", None)
+
+    @cached_property
+    def _dialect(self) -> Any:
+        """That of the driver which runs the statements, with the engine's options for values."""
+        options = {
+            "paramstyle": "format",
+            "json_serializer": getattr(self._own, "_json_serializer", None),
+            "json_deserializer": getattr(self._own, "_json_deserializer", None),
+        }
+        if scheme(self.url) == "sqlite":
+            return import_module("sqlalchemy.dialects.sqlite.pysqlite").dialect(**options)
+        driver = getattr(self._own, "driver", None)
+        dialect = import_module("sqlalchemy.dialects.postgresql.psycopg").dialect(
+            dbapi=import_module("psycopg"), native_inet_types=driver != "psycopg2", **options
+        )
+        # Only the connections that an engine has opened with psycopg have adapters for it.
+        dialect._has_native_hstore = driver == "psycopg" and self._own._has_native_hstore
+        return dialect
 
     def describe(self, model: Any) -> Model:
         """Return what a model says about its table. Raises `Misfit`."""
         table = _table(model)
         mapper = _sql.inspect(model)
-        by_column = {column: self._field(column, mapper) for column in table.columns}
+        mappers = _mappers(table)
+        by_column = {column: self._field(column, mapper, mappers) for column in table.columns}
         fields = {column.name: field for column, field in by_column.items()}
         attributes = mapper.columns.items()
         fields |= {name: by_column[one] for name, one in attributes if one in by_column}
@@ -63,7 +101,9 @@ class SQLAlchemy:
             table=str(table.name),
             fields=fields,
             primary_key=[names[by_column[column]] for column in table.primary_key],
-            decodes_json=True,
+            no_update=_no_update(table, mappers),
+            no_delete=_no_delete(mapper),
+            hooks=_hooks(mapper),
         )
 
     def builder(self, schema: str | None, table: str, columns: Iterable[str]) -> Builder:
@@ -76,26 +116,43 @@ class SQLAlchemy:
         found = (name for name, one in _sql.inspect(model).columns.items() if one is columns[0])
         return next(found, None)
 
-    def ask(self, query: str) -> str | None:
-        """Return the value of a query in a new session of the engine's; None if there is none."""
-        engine = getattr(self._engine, "engine", None)
-        if engine is None:
-            return None
+    @contextmanager
+    def session(self, options: Mapping[str, Any]) -> Iterator[Session]:
+        """Connect outside the engine's pool. An engine takes no further options."""
+        engine = self._engine
+        # The engine's own pool must not get a connection of another event loop, or keep one across
+        # a fork. The copy has its arguments and events.
+        pool = engine.pool.recreate()
+        with ExitStack() as stack:
+            runner = stack.enter_context(asyncio.Runner()) if engine.dialect.is_async else None
 
-        def run() -> str:
-            # The engine's own pool must not get a connection of another event loop, or keep one
-            # across a fork. The copy has its arguments and events.
-            pool = engine.pool.recreate()
-            try:
-                with closing(pool.connect()) as connection, closing(connection.cursor()) as cursor:
+            def run(function: Callable[..., Any], *arguments: object) -> Any:
+                if runner is None:
+                    return function(*arguments)
+                return runner.run(_sql.util.greenlet_spawn(function, *arguments))
+
+            def ask(query: str) -> str:
+                if engine.dialect.name == "sqlite":  # where a `begin` event may take the write lock
+                    cursor = raw.cursor()
                     cursor.execute(query)
-                    return str(cursor.fetchone()[0])
-            finally:
-                pool.dispose()
+                    [(answer,)] = cursor.fetchall()
+                else:
+                    answer = connection.exec_driver_sql(query).scalar()
+                connection.commit()  # which keeps what events have set
+                return str(answer)
 
-        return str(asyncio.run(_sql.util.greenlet_spawn(run))) if engine.dialect.is_async else run()
+            stack.callback(run, pool.dispose)
+            raw = run(pool.connect)
+            session = Session(raw.driver_connection, partial(run, ask))
+            stack.callback(run, lambda: raw.detach() if session.is_kept else raw.invalidate())
+            connection = run(_sql.engine.Connection, engine, raw)
+            yield session
 
-    def _field(self, column: Any, mapper: Any) -> Field:
+    def adapters(self) -> Any:
+        """Return psycopg's adapters for a connection that the engine has not opened."""
+        return self._dialect.create_connect_args(_sql.make_url("postgresql://"))[1]["context"]
+
+    def _field(self, column: Any, mapper: Any, mappers: Sequence[Any]) -> Field:
         dialect = self._dialect
         type_ = column.type.dialect_impl(dialect)
         # An expression may give the parameter and the result other types, which then convert them.
@@ -107,18 +164,22 @@ class SQLAlchemy:
         base = type_ if isinstance(read_type, _sql.types.NullType) else read_type
         while isinstance(base, _sql.TypeDecorator):
             base = base.impl
-        set_by_mapper = _set_by_mapper(column, mapper)
-        default = set_by_mapper or _default(column.default)
+        stored = base
+        while type(stored).__name__ == "DOMAIN":  # the driver has the values of the underlying type
+            stored = stored.data_type
+        counting = next((one for one in mappers if one.version_id_col is column), None)
+        count = counting and counting.version_id_generator
+        set_by_mapper = partial(count, None) if count else _set_by_mapper(column, mapper)
+        default = set_by_mapper or _in_python(column.default)
+        updated = _in_python(column.onupdate)
+        on_update = count or (updated and partial(_ignoring, updated))
         is_sequence = getattr(column.default, "is_sequence", False) and dialect.supports_sequences
-        is_computed = getattr(column.default, "is_clause_element", False) or (
-            is_sequence and not column.default.optional
-        )
         # It reads a text from several forms, like a custom type.
         is_spelled = isinstance(base, _sql.Uuid) and not base.as_uuid and dialect.name == "sqlite"
         return Field(
             column=str(column.name),
             source=column,
-            kind=_kind(base),
+            kind=_kind(stored),
             to_driver=convert,
             from_driver=lambda code: read_type.result_processor(dialect, code) or same,
             is_custom=uses_sql or base is not type_ or _converts_itself(type_) or is_spelled,
@@ -127,7 +188,13 @@ class SQLAlchemy:
             is_required=column is getattr(mapper, "polymorphic_on", None),
             choices=_choices(column.type),
             default=None if default is None else lambda: convert(default()),
-            has_sql_default=is_computed and not set_by_mapper,
+            has_sql_default=_is_sql(column.default, dialect) and not set_by_mapper,
+            on_update=(lambda old: convert(on_update(old))) if on_update else None,
+            has_sql_update=_is_sql(column.onupdate, dialect) and not count,
+            is_counter=counting is not None and bool(count or not _counts_itself(column)),
+            zone=_zone(column, default),
+            has_json_null=isinstance(base, _sql.JSON) and not base.none_as_null,
+            targets=[(one.table.name, one.name) for one in _targets(column)],
         )
 
     def _parameter_type(self, column: Any) -> Any:
@@ -184,16 +251,111 @@ def _converts_itself(type_: Any) -> bool:
 
 
 def _set_by_mapper(column: Any, mapper: Any) -> Callable[[], object] | None:
-    """Return what the ORM puts into a new row's discriminator or version counter."""
+    """Return what a new object has as its discriminator, or as a field of a dataclass."""
     if column is getattr(mapper, "polymorphic_on", None):
         identity = mapper.polymorphic_identity
         return None if identity is None else lambda: identity
-    if column is getattr(mapper, "version_id_col", None) and mapper.version_id_generator:
-        return lambda: mapper.version_id_generator(None)
+    class_ = getattr(mapper, "class_", None)
+    for field in dataclasses.fields(class_) if dataclasses.is_dataclass(class_) else ():
+        if mapper.columns.get(field.name) is not column:
+            continue
+        if field.default_factory is not dataclasses.MISSING:
+            return field.default_factory
+        # The library marks a default that it keeps in the column with an enum of its own.
+        is_marker = type(field.default).__module__.startswith(("sqlalchemy.", "dataclasses"))
+        if field.default is not None and not is_marker:
+            return partial(same, field.default)
     return None
 
 
-def _default(default: Any) -> Callable[[], object] | None:
+def _in_python(default: Any) -> Callable[[], object] | None:
     if getattr(default, "is_callable", False):
-        return lambda: default.arg(None)  # there is no context, since SQLAlchemy runs no statement
-    return (lambda: default.arg) if getattr(default, "is_scalar", False) else None
+        return partial(default.arg, None)  # there is no context, since SQLAlchemy runs no statement
+    return partial(same, default.arg) if getattr(default, "is_scalar", False) else None
+
+
+def _ignoring(make: Callable[[], object], _old: object) -> object:
+    return make()
+
+
+def _is_sql(default: Any, dialect: Any) -> bool:
+    if getattr(default, "is_sequence", False):
+        return bool(dialect.supports_sequences and not default.optional)
+    return bool(getattr(default, "is_clause_element", False))
+
+
+def _zone(column: Any, default: object) -> str | None:
+    """Only a default shows that a column's times are local. Otherwise they count as UTC."""
+    rules = column.default, column.onupdate, column.server_default
+    for source in default, *(getattr(rule, "arg", None) for rule in rules):
+        if callable(source) and getattr(source, "__wrapped__", source) in _LOCAL_CLOCKS:
+            return time.tzname[-1]
+        if isinstance(source, _sql.ClauseElement) and _SESSION_CLOCK.fullmatch(str(source)):
+            return SESSION_ZONE
+    return None
+
+
+def _targets(column: Any) -> list[Any]:
+    found = [column]
+    for one in found:
+        for key in one.foreign_keys:
+            with suppress(_sql.exc.NoReferenceError):  # the catalog has it, if it exists
+                if len(key.constraint.columns) == 1 and key.column not in set(found):
+                    found.append(key.column)
+    return found[1:]
+
+
+def _mappers(table: Any) -> list[Any]:
+    """Return the mappers of a table, whose version counter also counts if only it is given."""
+    registries: Iterable[Any] = getattr(
+        sys.modules.get("sqlalchemy.orm.mapper"), "_all_registries", set
+    )()
+    return [one for registry in registries for one in registry.mappers if table in one.tables]
+
+
+def _counts_itself(column: Any) -> bool:
+    """Whether the database changes a version counter that has no generator."""
+    return bool(
+        column.system or column.server_onupdate or type(column.server_default) is _sql.FetchedValue
+    )
+
+
+def _no_update(table: Any, mappers: Sequence[Any]) -> str | None:
+    for mapper in mappers:
+        counter = mapper.version_id_col
+        if counter is not None and mapper.local_table is table and counter.table is not table:
+            return (
+                f"{mapper.class_.__name__} has its version counter in {counter.table.name}, which "
+                f"an update of {table.name} would not raise; leave that table unmapped"
+            )
+    return None
+
+
+def _no_delete(mapper: Any) -> str | None:
+    """A foreign key refuses to leave a related row behind. Without one, nothing would.
+
+    The public way to a relationship would configure all mappers, which fails for good if the
+    application has not imported them all yet.
+    """
+    for one in getattr(mapper, "_props", {}).values():
+        if not isinstance(one, _sql.orm.RelationshipProperty) or not one.cascade.delete:
+            continue
+        name = getattr(one.argument, "__name__", str(one.argument)).rpartition(".")[2]
+        named = (other for other in mapper.registry.mappers if other.class_.__name__ == name)
+        target = one.mapper if mapper.configured else next(named, None)
+        with suppress(_sql.exc.NoReferenceError):
+            keys = (key for table in target.tables for key in table.foreign_keys) if target else ()
+            if target and not any(key.references(mapper.local_table) for key in keys):
+                return (
+                    f"the relationship {one} cascades deletions, which an operation would not do; "
+                    "keep the row, or take that cascade out"
+                )
+    return None
+
+
+def _hooks(mapper: Any) -> list[str]:
+    if not hasattr(mapper, "class_"):
+        return []
+    hooks = [f"@validates({name!r})" for name in mapper.validators]
+    hooks += [event for event in _EVENTS if getattr(mapper.dispatch, event)]
+    return [*hooks, "__post_init__"] if hasattr(mapper.class_, "__post_init__") else hooks

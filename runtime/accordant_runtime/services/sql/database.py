@@ -5,6 +5,7 @@ the commit. Each of them was open during all of it, so they are linearizable if 
 
 A transaction first locks the service's own table, which has its identity and clock. The lock is
 shared, except for a migration, and for the last repetition after a conflict, which therefore ends.
+Before its snapshot, it also keeps all tables that it may read from being rewritten.
 Operations that read `now` store the time that they have used even if they write nothing else, so it
 never decreases. They must take effect at the moment when the clock was read.
 
@@ -57,7 +58,14 @@ from accordant_runtime.services.connection import (
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines import overlaps
 from accordant_runtime.services.engines.overlaps import Footprint, SlowOperations, Turns, Way
-from accordant_runtime.services.identity import INDEXED_FORMAT, Identity, admit, check_unmapped
+from accordant_runtime.services.identity import (
+    INDEXED_FORMAT,
+    Identity,
+    admit,
+    check_still_admitted,
+    check_unmapped,
+    parse_identity,
+)
 from accordant_runtime.services.indexing.index_building import IndexBuilder
 from accordant_runtime.services.indexing.index_rows import Behind, IndexRows, columns
 from accordant_runtime.services.indexing.index_upkeep import IndexChanges, IndexUpkeep
@@ -202,6 +210,7 @@ class DatabaseConnection:
             rests=self._takes_turns,
         )
         self._commits = ""
+        self._own_tables = ""  # as SQL
         self._turns = Turns()
         self._slow = SlowOperations()
         self._watcher = watching.Watcher(database, self._own, self._marks.query(), self._foresee)
@@ -353,6 +362,14 @@ class DatabaseConnection:
         self._outputs = names.outputs
         self._commits = names.commits
         self._upkeep.adopt(identity)
+        mapped = identity.mapped_variables
+        tables = [name for variable, name in names.variables.items() if variable not in mapped]
+        tables += [names.outputs, names.indexes] if self._upkeep.are_listed else [names.outputs]
+        self._own_tables = ", ".join(map(self._database.sql["own_table"].format, tables))
+
+    def _table_locks(self) -> list[Statement]:
+        """Return what keeps the tables that a transaction may read from being rewritten."""
+        return [self._sql("keep", self._own_tables)]
 
     def _index_step(self) -> bool:
         """Do some of the work that remains for the indexes; return whether to go on."""
@@ -615,6 +632,8 @@ class DatabaseConnection:
         """Return the stored identity, if this running node may still use it."""
         identity, is_new = admit(self._declaration, stored, self.instance)
         if is_new:
+            if stored:
+                check_still_admitted(self._declaration, parse_identity(self._own, stored))
             raise Unusable("its state has gone back to an earlier version; restart this node")
         self._follow(identity, stored or identity.text)
         return identity
@@ -650,7 +669,7 @@ class DatabaseConnection:
         first += [sql("turn", self._commits), has_turn] if has_turn else []
         if way in _WORK_LOCKS and compared:
             first.append(sql(_WORK_LOCKS[way], self._commits))
-        first.append(sql("exclusive" if exclusive else "shared"))
+        first += [sql("exclusive" if exclusive else "shared"), *self._table_locks()]
         since = sql("since", self._commits) if compared and not exclusive else None
         work = self._upkeep.layout.search_query() if searches else None
         first += filter(None, (since, work))  # `since` must precede all other reads
