@@ -130,7 +130,8 @@ def with_more(
                 report.obligations,
                 left,
                 options.seed,
-                only_proved=not options.policy.has_slow_stages,
+                # After a refutation, what is not proved is mostly false, and takes longest.
+                only_proved=not options.policy.has_slow_stages or report.status == "refuted",
             )
             report = replace(report, profile=limited(left, again))
     if settings.counterexamples > 1:
