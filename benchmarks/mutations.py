@@ -358,7 +358,7 @@ def verdict_on(
     there takes much longer to look for. An invariant or a fact is no part of the protocol.
     """
     search = None if kind in SAME_PROTOCOL else Search(only_what_is_wanted(model))
-    execution = None if search is None else search.walks.violation(None, budget.walks)
+    execution = None if search is None else search.novelty.violation(None, budget.walks)
     if execution is None:
         end = time.monotonic() + budget.proof
         open_ = first_open(model, cache, budget.proof)

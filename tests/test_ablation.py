@@ -79,7 +79,7 @@ def test_only_a_lost_or_late_verdict_makes_a_part_needed(on, off, is_needed):
     ("arguments", "message"),
     [
         (["walk"], "unknown part `walk`"),
-        (["walks", "--spec", "missing.accord"], "missing.accord"),
+        (["concrete", "--spec", "missing.accord"], "missing.accord"),
         ([WITH_OWNERS], "give one with --spec"),
     ],
 )

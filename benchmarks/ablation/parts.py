@@ -11,7 +11,6 @@ from unittest.mock import patch
 
 from accordant.deadline import spend
 from accordant.modelcheck.liveness.new_values.lasso_search import Findings
-from accordant.modelcheck.random_walks import Walker
 from accordant.native.build import NoCompiler
 from accordant.prove.solvers.attempts import HIGHEST, TABLES, Attempt
 from accordant.verdict import Unknown
@@ -69,11 +68,8 @@ def _no_compiler(*arguments: object) -> None:
 
 PARTS: Final[dict[str, Stubbed | Rows]] = {
     # Searches for counterexamples.
-    "walks": Stubbed("modelcheck.random_walks.Walks.violations", _empty),
-    "service-walks": Stubbed("modelcheck.random_walks._ServiceWalker", Walker),
-    "width": Stubbed("modelcheck.width.instances.WidthSearch.violation", _none),
-    "few-faults": Stubbed("modelcheck.width.instances.WidthSearch.add", _none),
-    "novelty": Stubbed("modelcheck.explicit.deep.DeepSearch.violation", _none),
+    "concrete": Stubbed("modelcheck.novelty.search.NoveltySearch.violations", _empty),
+    "novelty": Stubbed("modelcheck.explicit.deep._CompiledSearch.violation", _none),
     "bmc": Stubbed("modelcheck.bmc.symbolic_search.SymbolicSearch.violation", _none),
     "native-scenarios": Stubbed("modelcheck.scenarios.check.seek", _no_compiler),
     "linearizability": Stubbed("modelcheck.linearizability.check.decide", _unknown),

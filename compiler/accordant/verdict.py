@@ -274,11 +274,14 @@ class DeepBound(Struct, frozen=True):
     """How far novelty search has looked: its instances in words, and its `steps` in all.
 
     `depth`: the steps of the longest execution that has led to a new kind of state.
+    `unreached`, `outputs`: the handlers and the outputs that it has never seen on concrete states.
     """
 
     sizes: tuple[str, ...]
     steps: int
     depth: int
+    unreached: tuple[str, ...] = ()
+    outputs: tuple[str, ...] = ()
 
 
 class NotReached(Struct, frozen=True):

@@ -42,7 +42,14 @@ _MOVES = {
         "sat ground expansion=transition unrolling=symbolic_unrolling"
     ),
     ("accordant.explore", "accordant.model"): "relevant=slicing",
-    ("accordant.modelcheck", "accordant.modelcheck"): "headroom=cutoff search=portfolio",
+    ("accordant.modelcheck", "accordant.modelcheck.novelty"): "evaluated=search task_order=walks",
+    ("accordant.modelcheck.width", "accordant.modelcheck.novelty"): (
+        "best_first=archive facts=views frontier=archive instances schedules=walks slices=sparse"
+    ),
+    (
+        "accordant.modelcheck",
+        "accordant.modelcheck",
+    ): "width=novelty headroom=cutoff search=portfolio",
     ("accordant.modelcheck", "accordant.model"): "cone_of_influence=slicing",
     ("accordant.conformance", "accordant.model"): "slice=slicing",
     ("accordant.explore", "accordant.modelcheck.explicit"): (

@@ -10,8 +10,8 @@ from accordant import heuristics
 from accordant.heuristics import ReplayError
 from accordant.inference import portfolio
 from accordant.modelcheck.bmc.symbolic_search import SymbolicSearch
-from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.liveness import probe
+from accordant.modelcheck.novelty.search import NoveltySearch
 
 from tests.verdicts.test_bounded import batch, claim_of, verified, without_amounts
 
@@ -54,7 +54,7 @@ def notes(result):
     ("text", "status"), [(RIGHT, "proved"), (WRONG, "refuted")], ids=["right", "wrong"]
 )
 def test_the_other_searches_and_the_proof_go_on(tmp_path, monkeypatch, text, status):
-    monkeypatch.setattr(EvaluatedSearch, "violations", failing(TypeError("no such term")))
+    monkeypatch.setattr(NoveltySearch, "violations", failing(TypeError("no such term")))
     result = verified(tmp_path, text)
     assert result.data["status"] == status
     note, *_ = notes(result)
@@ -82,6 +82,6 @@ def test_a_claim_does_not_pass_without_its_search_from_deep_states(tmp_path, mon
 
 
 def test_a_disagreement_with_the_evaluator_ends_the_run(tmp_path, monkeypatch):
-    monkeypatch.setattr(EvaluatedSearch, "violations", failing(ReplayError("it does not replay")))
+    monkeypatch.setattr(NoveltySearch, "violations", failing(ReplayError("it does not replay")))
     with pytest.raises((ReplayError, accordant.InternalError), match="it does not replay"):
         verified(tmp_path, RIGHT)

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import accordant
 import pytest
-from accordant.modelcheck.evaluated import EvaluatedSearch
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.pipeline.proof.stages import past_invariants, searches, selection
 
 from tests.command.running import run
@@ -86,7 +86,7 @@ def test_build_does_not_search_if_it_has_a_proof(
         accordant.build(path, jobs=1, cache="cache")
     monkeypatch.setattr(searches, "_search", forbidden)
     monkeypatch.setattr(searches, "_scenarios", forbidden)
-    monkeypatch.setattr(EvaluatedSearch, "violations", forbidden)
+    monkeypatch.setattr(NoveltySearch, "violations", forbidden)
     assert accordant.build(path, jobs=1, cache="cache").ok
 
 

@@ -115,4 +115,4 @@ def test_walks_take_the_answers_of_wide_calls(name):
         answer for answer in answers if "every_row" not in answer and "put" not in answer
     )
     assert len(wanted) >= 2
-    assert Search(model).walks.actions(wanted, 3.0) == wanted
+    assert Search(model).novelty.actions(wanted, 3.0) == wanted

@@ -139,7 +139,7 @@ class Comparison:
             raise Disagreement(f"false counterexample to {execution.name}: {answer.reason}")
 
     def search(self) -> None:
-        for found in Search(self.model).walks.violations(None, 0.05):
+        for found in Search(self.model).novelty.violations(None, 0.05):
             self._replay(found)
 
     def prover(self) -> None:

@@ -1,4 +1,4 @@
-"""The search for deep violations: what it finds, and that it claims nothing else."""
+"""The search for deep violations in C: what it finds, and that it claims nothing else."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.explicit.starts import begin
 from accordant.modelcheck.instances.enumeration import deep_scopes
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.portfolio import Search, SearchOptions
-from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import ReplayError, violations
 from accordant.native import source
 from accordant.native.build import NoCompiler, compiler
@@ -45,6 +45,12 @@ safety has_more: exists r: Round: r > Dial.round
 safety closed: Dial.right < 2
 safety never_negative: Dial.right >= 0
 """
+
+
+@pytest.fixture(autouse=True)
+def only_in_c(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(NoveltySearch, "violations", lambda *given: iter(()))
+    monkeypatch.setattr(NoveltySearch, "idle", True)
 
 
 def lock() -> tuple[Model, str]:
@@ -82,7 +88,6 @@ def test_deep_bugs_need_no_scenario(name: str, claim: str, seed: int) -> None:
 
 @pytest.mark.ci
 def test_it_gets_a_turn_with_and_without_inference(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Walks, "violations", lambda *given: iter(()))
     monkeypatch.setattr(Sweep, "first_violation", lambda *given: None)
     monkeypatch.setattr(Search, "_unroll", lambda *given: None)
     model, _ = lock()
@@ -127,8 +132,9 @@ def test_an_instance_that_is_too_large_gives_way_to_a_smaller_one(
 ) -> None:
     monkeypatch.setattr(source, "_WORDS", 7)
     model = model_of(flawed_specs()["raft_counts_older_terms"])
-    scope, _ = DeepSearch(model).violation(["leader_completeness"], LONG)
-    assert scope.size("Term") == 5
+    search = DeepSearch(model)
+    assert search.violation(["leader_completeness"], LONG) is not None
+    assert "5 Term" in search.bound.sizes[0]
 
 
 def test_without_a_compiler_it_ends_at_once(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,11 +9,10 @@ import pytest
 from accordant.errors import UsageError
 from accordant.modelcheck.explicit.breadth_first import EvaluatedVisit, NativeVisit
 from accordant.modelcheck.explicit.exhaustive import begin
-from accordant.modelcheck.instances.enumeration import search_scopes
 from accordant.modelcheck.interactive import Path as Execution
 from accordant.modelcheck.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, possible
-from accordant.modelcheck.random_walks import Walks
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.native.engine import Stop
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
@@ -220,7 +219,7 @@ def test_the_native_engine_counts_as_the_evaluator_does(order: str) -> None:
 
 def test_random_executions_are_shortened_across_positions() -> None:
     model = model_of(retry("fifo") + "safety never: not Sender.done\n")
-    found = Walks(model, [scope for _, scope in search_scopes(model)]).violation("never", 30)
+    found = NoveltySearch(model).violation("never", 30)
     assert handlers(found)[-3:] == ["on_timeout_again", "on_ping", "on_pong"]
 
 

@@ -7,17 +7,12 @@ from pathlib import Path
 import pytest
 from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.explicit.searched import searched
-from accordant.modelcheck.instances.enumeration import smallest_scopes
 from accordant.modelcheck.instances.needs import claim_needs
-from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.liveness.clocks.timed_calls import with_named_fields
+from accordant.modelcheck.instances.scope import Scope, Sizes
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.shallow import first_look
-from accordant.modelcheck.width.instances import WidthSearch
-from accordant.modelcheck.width.schedules import Bounds
-from accordant.modelcheck.width.slices import Dependencies
 from accordant.native import build
 
 from tests.compiling import model_of
@@ -98,6 +93,10 @@ def specimen(name):
     return model_of((Path(__file__).parent / "shallow" / f"{name}.accord").read_text("utf-8"))
 
 
+def smallest(model):
+    return Scope(tuple(Sizes(1, 1, 3, 3, link=2, fresh=2, call=1).by_name(model).items()))
+
+
 @pytest.fixture
 def without_c(monkeypatch):
     def refuse():
@@ -110,7 +109,7 @@ def without_c(monkeypatch):
 @pytest.mark.parametrize(
     ("name", "claim", "most_steps"),
     [
-        ("checkout", "stock_never_negative", 4),
+        ("checkout", "stock_never_negative", 9),
         ("blobs", "no_dangling", 19),
         ("stamps", "in_time", 13),
         ("reservations", "never_oversold", 9),
@@ -119,7 +118,7 @@ def without_c(monkeypatch):
 )
 def test_a_shallow_bug_of_a_service_is_found_on_the_evaluator(name, claim, most_steps, without_c):
     model = specimen(name)
-    found = next(EvaluatedSearch(model).violations([*claim_needs(model)], 2.0))
+    found = next(NoveltySearch(model).violations([*claim_needs(model)], 2.0))
     assert confirmed(model, found).name == claim
     assert len(found.trace.steps) <= most_steps
 
@@ -139,14 +138,14 @@ def test_a_violated_invariant_does_not_end_the_look(without_c):
 
 def test_a_right_small_spec_costs_little(without_c):
     model = model_of(ELECTION)
-    search = EvaluatedSearch(model)
+    search = NoveltySearch(model)
     assert first_look(model, ["one_leader"], begun=search) == {}
     assert 0 < search.work < 0.15
 
 
 def test_the_search_beside_inference_continues_the_first_look():
     model = model_of(ELECTION)
-    search = EvaluatedSearch(model)
+    search = NoveltySearch(model)
     first_look(model, ["one_leader"], begun=search)
     before = search.work
     with Beside(Question(model, ("one_leader",), 0.1), search) as beside:
@@ -154,48 +153,23 @@ def test_the_search_beside_inference_continues_the_first_look():
     assert search.work > before
 
 
-def test_a_slice_has_only_the_actions_that_its_claims_depend_on():
-    model = model_of(
-        ELECTION.replace("request Stand\n", "request Stand\nrequest Poll\n").replace(
-            "    votes: set Voter\n",
-            "    votes: set Voter\n    durable polled: bool\n    on request Poll: polled := true\n",
-        )
-    )
-    (part,) = Dependencies(model).slices(["one_leader"])
-    left_out = {action.name for action in model.actions} - {action.name for action in part.actions}
-    assert left_out == {"Candidate.on_request_poll"}
-
-
 def test_values_that_grow_for_ever_are_finitely_many_facts():
     model = model_of(GROWING)
-    search = WidthSearch(model, [*smallest_scopes(model, [{}])], ["counted"])
-    assert search.violation(["counted"], 0.02) is None
+    search = NoveltySearch(model)
+    assert search.violation("counted", 2.0) is None
     assert search.idle
 
 
 @pytest.mark.parametrize("amount", ["-1", "1"])
 def test_an_amount_beside_a_deadline_keeps_its_sign(amount):
     model = model_of(BESIDE_A_DEADLINE.replace("SIGNED", amount))
-    search = WidthSearch(model, [*smallest_scopes(model, [{}])], ["credit"], fine=0)
-    assert search.violation(["credit"], 1.0) is not None
-
-
-@pytest.mark.parametrize(("faults", "is_found"), [(0, False), (1, True)])
-def test_one_task_at_a_time_shows_a_late_call_only_with_a_fault(faults, is_found):
-    # Neither the price nor the setting is among the integers of the instance.
-    model = with_named_fields(specimen("seats"))
-    (scope,) = smallest_scopes(model, [{"Guest": 3}])
-    search = WidthSearch(model, [], ["one_at_a_time"])
-    search.add([(scope, Bounds(tasks=1, faults=faults, timed=False, integers=(1,)))])
-    assert (search.violation(["one_at_a_time"], 1.0) is not None) == is_found
-    assert is_found or search.idle
+    assert NoveltySearch(model).violation("credit", 1.0) is not None
 
 
 @pytest.mark.parametrize("name", ["stamps", "blobs"])
 def test_readings_in_answers_and_arguments_have_zones(name):
     model = specimen(name)
-    (scope,) = smallest_scopes(model, [{}])
-    instance = searched(model, scope, None)
+    instance = searched(model, smallest(model), None)
     assert instance.without is None
     assert instance.zoned
 
@@ -203,7 +177,7 @@ def test_readings_in_answers_and_arguments_have_zones(name):
 @pytest.mark.ci
 def test_zones_find_a_late_call_that_carries_a_reading():
     model = specimen("stamps")
-    found = Sweep(model, [*smallest_scopes(model, [{}])]).violation("in_time", 20)
+    found = Sweep(model, [smallest(model)]).violation("in_time", 20)
     assert "readings of up to" in confirmed(model, found).bound
 
 

@@ -9,14 +9,13 @@ import pytest
 from accordant.finite.evaluate import evaluate
 from accordant.model.system import Model, Ticked
 from accordant.model.term import Sort, Var
-from accordant.modelcheck.instances.enumeration import search_scopes
 from accordant.modelcheck.instances.scope import REQUESTS
 from accordant.modelcheck.interactive import Path as Execution
 from accordant.modelcheck.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, possible
 from accordant.modelcheck.liveness.clocks import timed, zone_graphs
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.portfolio import Search
-from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import is_initial, replay
 from accordant.modelcheck.scenarios import check as scenarios
 from accordant.verdict import Impossible, Possible, Reachable, Unknown
@@ -77,7 +76,7 @@ def scenario(model: Model) -> Reachable | Impossible | Unknown:
 @pytest.mark.parametrize("length", ["9900", "9803"])
 def test_random_executions_find_a_lease_that_drift_outlasts(length: str) -> None:
     model = model_of(LEASE.replace("9900", length))
-    found = Walks(model, [scope for _, scope in search_scopes(model)]).violation(None, 120)
+    found = NoveltySearch(model).violation(None, 120)
     assert "tick" in handlers(model, found)
 
 

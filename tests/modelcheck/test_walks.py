@@ -1,4 +1,4 @@
-"""Random executions break what is wrong, and are cut to what breaks it."""
+"""The walks of novelty search break what is wrong, and are cut to what breaks it."""
 
 from __future__ import annotations
 
@@ -9,8 +9,7 @@ from itertools import count
 import pytest
 from accordant.deadline import meter
 from accordant.model.system import Model
-from accordant.modelcheck.instances.enumeration import search_scopes
-from accordant.modelcheck.random_walks import Walks
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.replay import broken_properties, is_initial, replay
 from accordant.verdict import Reachable
 
@@ -18,12 +17,8 @@ from tests.compiling import model_of
 from tests.prove.specimens import ASSERTING, model_of_file
 
 
-def walks(model: Model, seed: int = 0) -> Walks:
-    return Walks(model, tuple(dict.fromkeys(scope for _, scope in search_scopes(model))), seed)
-
-
 def violation(model: Model, name: str) -> Reachable:
-    found = walks(model).violation(name, work=60)
+    found = NoveltySearch(model).violation(name, work=60)
     assert isinstance(found, Reachable)
     return found
 
@@ -50,9 +45,9 @@ def test_no_step_of_a_violation_can_be_left_out(name: str, property_: str) -> No
 
 def test_the_seed_and_the_work_determine_them(monkeypatch: pytest.MonkeyPatch) -> None:
     def searched(seed: int) -> tuple[int, float]:
-        some = walks(model_of_file("paxos.accord"), seed)
+        some = NoveltySearch(model_of_file("paxos.accord"), seed=seed)
         assert some.violation(None, work=0.05) is None
-        return some.number, meter().done
+        return some.steps, meter().done
 
     first, other = Context().run(searched, 0), Context().run(searched, 1)
     monkeypatch.setattr(time, "monotonic", count(step=1000).__next__)  # a very slow machine
@@ -74,12 +69,12 @@ def test_an_assertion_fails_in_the_last_step() -> None:
 def test_everything_that_can_happen_happens_to_them(name: str) -> None:
     model = model_of_file(f"{name}.accord")
     wanted = frozenset(action.name for action in model.actions if not action.skips)
-    assert walks(model).actions(wanted, work=60) == wanted
+    assert NoveltySearch(model).actions(wanted, work=60) == wanted
 
 
 def test_nothing_breaks_what_is_proved() -> None:
     model = model_of_file("paxos.accord")
-    some = walks(model)
+    some = NoveltySearch(model)
     assert some.violation(None, work=0.2) is None
-    assert some.number > 0
-    assert "random executions" in some.bound
+    assert some.bound.steps > 1000
+    assert some.bound.unreached == some.bound.outputs == ()

@@ -20,7 +20,7 @@ from accordant.modelcheck.explicit.exhaustive import begin
 from accordant.modelcheck.explicit.sample import instance
 from accordant.modelcheck.interactive import small_scope
 from accordant.modelcheck.liveness import eventually, labelled, possible
-from accordant.modelcheck.random_walks import Walks
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.replay import broken_properties
 from accordant.modelcheck.scenarios import check as search
 from accordant.native.engine import Engine, Limits, Stop
@@ -189,7 +189,7 @@ role A single:
 safety few: A.count < 9
 """
     model = parsed(tmp_path, text)
-    assert Walks(model, [small_scope(model, {})]).violation("few", 30) is not None
+    assert NoveltySearch(model).violation("few", 30) is not None
 
 
 QUEUE = """opaque Job
@@ -270,7 +270,7 @@ safety few: A.count < 9
     (action,) = (action for action in model.actions if action.handler == "on_request_go")
     first = next(machine(model).enabled(action, instance(model), {}))
     assert evaluate(action.guard, instance(model), first)
-    assert Walks(model, [small_scope(model, {})]).violation("few", 30) is not None
+    assert NoveltySearch(model).violation("few", 30) is not None
 
 
 @pytest.mark.parametrize("alone", [0.0, 5.0])

@@ -314,7 +314,7 @@ def test_a_handler_that_needs_many_exact_ticks_is_seen_enabled() -> None:
 
 
 @pytest.mark.ci
-def test_the_deep_search_has_zones_too() -> None:
+def test_time_passes_in_the_deep_search_too() -> None:
     model = model_of(LEASE)
     _, found = DeepSearch(model).violation(["one_holder"], 120)
     assert "tick" in handlers(model, found)

@@ -2,7 +2,7 @@
 
 import accordant
 import pytest
-from accordant.modelcheck.evaluated import EvaluatedSearch
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.prove.solvers.engines import Engines
 
 from tests.compiling import compile_spec
@@ -120,5 +120,5 @@ safety stays_open: forall f in Db.files: Db.files[f].open
 @pytest.mark.ci
 def test_walks_reach_a_bug_that_takes_six_whole_tasks():
     model = compile_spec("tests/services/certificate_revoked_in_use.accord").model
-    found = EvaluatedSearch(model).walks.violation("served_not_revoked", 10)
+    found = NoveltySearch(model).violation("served_not_revoked", 10)
     assert len(found.trace.steps) > 30

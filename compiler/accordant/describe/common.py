@@ -29,7 +29,10 @@ class Header(TypedDict):
 
 def deep(bound: DeepBound | None) -> doc.DeepSearch | None:
     """Return how far novelty search has looked."""
-    return None if bound is None else doc.DeepSearch([*bound.sizes], bound.steps, bound.depth)
+    if bound is None:
+        return None
+    unseen = [*bound.unreached], [*bound.outputs]
+    return doc.DeepSearch([*bound.sizes], bound.steps, bound.depth, *unseen)
 
 
 def header(file: object, protocol: str, status: str, warnings: Iterable[Diagnostic] = ()) -> Header:

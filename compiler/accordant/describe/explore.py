@@ -14,7 +14,7 @@ from accordant.model.assumptions import statements
 from accordant.model.sorts import ListSort
 from accordant.model.system import Model
 from accordant.model.term import INT
-from accordant.modelcheck.explicit.exhaustive import Exploration, Visited
+from accordant.modelcheck.explicit.exhaustive import NO_COMPILER, Exploration, Visited
 from accordant.modelcheck.instances.handler_sizes import covering
 from accordant.modelcheck.instances.needs import meets
 from accordant.modelcheck.instances.scope import TICKS, Scope, faults, size_option
@@ -70,7 +70,8 @@ def _notes(model: Model, found: Exploration, operations: int | None) -> Iterator
         yield f"slow: {found.without}, so Python runs the search, with selected amounts of time."
     elif found.without is not None:
         yield f"slow: {found.without}, so Python runs the search."
-        yield "With a C compiler it is 1,000 times faster: `pip install ziglang`."
+        if found.without == NO_COMPILER:
+            yield "With a C compiler it is 1,000 times faster: `pip install ziglang`."
 
 
 def _instance(model: Model, instance: Visited) -> doc.Instance:

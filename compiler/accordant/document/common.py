@@ -88,12 +88,15 @@ class DeepSearch(Record, frozen=True):
     """How far the random search for deep bugs (novelty search) has looked.
 
     `sizes` describes the instances that it searched, and `steps` counts all its steps. `depth` is
-    the length of the longest execution that led to a new kind of state.
+    the length of the longest execution that led to a new kind of state. `unreached` and `outputs`
+    are the handlers and the outputs that the search on concrete states has never seen.
     """
 
     sizes: list[str]
     steps: int
     depth: int
+    unreached: list[str] = []
+    outputs: list[str] = []
 
 
 class Action(Record, frozen=True):

@@ -28,7 +28,7 @@ from accordant.turns import Share, Turns, coroutine, interleave
 from accordant.verdict import NotReached, Reachable
 
 if TYPE_CHECKING:
-    from accordant.modelcheck.evaluated import EvaluatedSearch
+    from accordant.modelcheck.novelty.search import NoveltySearch
     from accordant.modelcheck.portfolio import Engine, Search
 
 _AFTERWARDS = 1.5
@@ -70,7 +70,7 @@ class Question:
 class Beside:
     """A search and its answers so far. Use it in a `with` statement, which ends it."""
 
-    def __init__(self, question: Question, begun: EvaluatedSearch | Search | None = None) -> None:
+    def __init__(self, question: Question, begun: NoveltySearch | Search | None = None) -> None:
         """`begun`: a search of the same model, which is continued if there is only one job."""
         self._begun = begun
         self._question, self._stack = question, ExitStack()
@@ -170,7 +170,7 @@ class Beside:
 def answers(
     question: Question,
     on_violation: Callable[[], object] = lambda: None,
-    begun: EvaluatedSearch | Search | None = None,
+    begun: NoveltySearch | Search | None = None,
 ) -> Iterator[tuple[str, Reachable | NotReached]]:
     """Search until a claim is violated, the work is done, or nothing is left to search.
 

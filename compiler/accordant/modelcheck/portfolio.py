@@ -1,9 +1,9 @@
 """The portfolio of searches for executions that violate a claim.
 
-Four engines take turns by their work (see `turns`): the searches on the evaluator (`evaluated`),
-breadth-first search of small instances (`explicit/reachability.py`), novelty search of larger ones
-(`explicit/deep.py`), and bounded model checking (`bmc/`). The solver starts last, unless the model
-has integers, of which the others know only small ones.
+Four engines take turns by their work (see `turns`): novelty search on concrete states (`novelty/`),
+breadth-first search of small instances (`explicit/reachability.py`), the deep search, which adds
+novelty search in C (`explicit/deep.py`), and bounded model checking (`bmc/`). The solver starts
+last, unless the model has integers, of which a bug may need one exact value.
 
 The first execution that an exhaustive search finds is a shortest one of its instance. Any other one
 is shown only if breadth-first search and the solver do not soon find one as short.
@@ -23,12 +23,12 @@ from weakref import finalize
 
 from accordant.deadline import Deadline, allowance, spend
 from accordant.finite.domains.clock_taint import has_ticks
-from accordant.finite.domains.integers import has_computed_values
+from accordant.finite.domains.integers import has_computed_values, with_own_integers
 from accordant.heuristics import heuristic
 from accordant.model.system import Model, Ticked
+from accordant.model.term import INT
 from accordant.modelcheck.armed import preferring_armed, with_armed_timers
-from accordant.modelcheck.evaluated import EvaluatedSearch
-from accordant.modelcheck.explicit.deep import DeepSearch
+from accordant.modelcheck.explicit.deep import DeepSearch, deep_work
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.handlers import marked
 from accordant.modelcheck.instances.enumeration import (
@@ -41,8 +41,9 @@ from accordant.modelcheck.instances.scope import (
     Scope,
     has_several_nodes,
 )
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.replay import is_broken
-from accordant.modelcheck.untimed import retimed
+from accordant.modelcheck.untimed import claims, retimed, simplified
 from accordant.turns import Share, Turns, interleave
 from accordant.verdict import NotReached, Reachable, Step
 
@@ -51,9 +52,6 @@ if TYPE_CHECKING:
 
 _BRIEF_SOLVING = 0.5
 """The solver's work for the steps of tasks that no other search has taken."""
-
-_BRIEF_WALKS, _BRIEF_WIDTH = 0.15, 0.4
-"""The work of the first searches for each action. Width-based search finds most that walks miss."""
 
 _FIRST = 1.0
 """The work of a turn on the evaluator. Most of what it can find is found in the first."""
@@ -95,6 +93,15 @@ _SHORTER = 4.0
 _COMPILATION = 0.03
 """The work of compiling an instance, for each action. With less, no shorter execution is sought."""
 
+_ROUNDED = 24
+"""The most steps that the solver is given to round. On more, it can take minutes that count as no
+work. Novelty search rounds its ticks too, but never changes a clock's start or rate."""
+
+_FEW_STEPS = 12
+"""A longer execution with integers that no small instance has is hardly shortened in one."""
+
+_RANDOM = "random executions"
+
 _ENDS = "the only one found violates it only because a finite instance lacks further values or sets"
 
 _Name = TypeVar("_Name", bound=str | None)
@@ -112,7 +119,7 @@ class SearchOptions:
     """How far a search goes: the work of so many `seconds` for a question, `layers` at most.
 
     `shorter`: the work of each search for a shorter execution, if not the usual ones. `seed`: of
-    the random walks and the deep search. `compiles`: whether the engines in C get turns.
+    novelty search. `compiles`: whether the engines in C get turns.
     `endless`: whether novelty search continues when all small instances are finished.
     `unsearched`: what a report says if no engine has had a turn. `sizes`: those that are fixed in
     the deep search.
@@ -136,7 +143,7 @@ class Search:
         model: Model,
         options: SearchOptions | None = None,
         hints: Iterable[Needs] = (),
-        begun: EvaluatedSearch | Search | None = None,
+        begun: NoveltySearch | Search | None = None,
     ) -> None:
         """`hints`: the sizes of counterexamples to induction.
 
@@ -153,23 +160,22 @@ class Search:
         self._ranks, self._needs = ranks, needs
         self.scopes = tuple(ranks)
         if begun is None or begun.model is not model:
-            begun = EvaluatedSearch(model, hints, self.options.seed)
+            begun = NoveltySearch(model, hints, self.options.seed, self.options.sizes)
         self._begun = begun  # a search closes its sweep when it is collected
         planned = tuple(sweep_scopes(model, self.scopes))
         if isinstance(begun, Search):
-            self._evaluated: EvaluatedSearch = begun._evaluated
+            self.novelty: NoveltySearch = begun.novelty
             self.sweep: Sweep = begun.sweep
             self.sweep.agenda.extend(planned)
             self.deep: DeepSearch = begun.deep
         else:
-            self._evaluated = begun
-            self.sweep = Sweep(begun.simplified, planned)
+            self.novelty = begun
+            self.sweep = Sweep(simplified(model, claims(model)), planned)
             finalize(self, self.sweep.close)  # its suspended searches form a cycle with it
-            self.deep = DeepSearch(self.sweep.model, needs, self.options.seed, self.options.sizes)
-        self._evaluated.take_hints(hints)
-        self.walks = self._evaluated.walks
+            self.deep = DeepSearch(model, needs, self.options.seed, self.options.sizes, begun)
+        self.novelty.take_hints(hints)
         self._met: dict[str, Reachable | None] = {}
-        self._looked = self._evaluated.work
+        self._looked = self.novelty.work
         self.on_violation: Callable[[], object] = lambda: None
         """Called when there is a random execution, before the search for a shorter one."""
         self._solved: dict[str | None, bool] = {}
@@ -190,7 +196,7 @@ class Search:
     def look(self, names: Collection[str], work: float) -> None:
         """Take the first turn on the evaluator for several claims that will all be asked about."""
         self._met = dict.fromkeys(names)
-        for found in self._evaluated.violations(names, min(_FIRST - self._looked, work - _LEAST)):
+        for found in self.novelty.violations(names, min(_FIRST - self._looked, work - _LEAST)):
             self._met[found.name] = found
 
     def shallow_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
@@ -199,13 +205,13 @@ class Search:
         Invariants are there for the sake of other claims. So they come last, and their violation
         does not end the search.
         """
-        invariants = self._evaluated.invariants
+        invariants = self.novelty.invariants
         met: dict[str, Reachable] = {}
-        for found in self._evaluated.violations(names, work):
+        for found in self.novelty.violations(names, work):
             met[found.name] = found
             if found.name not in invariants:
                 others = [name for name in names if name not in met]
-                more = self._evaluated.violations(others, min(work, _OTHERS))
+                more = self.novelty.violations(others, min(work, _OTHERS))
                 met |= {other.name: other for other in more}
                 break
         deadline = allowance(self._shorter)
@@ -222,7 +228,7 @@ class Search:
 
     def deep_violations(self, names: Collection[str], work: float) -> Iterator[Reachable]:
         """Yield an execution for each claim that novelty search violates."""
-        wanted = [name for name in names if name not in self._evaluated.invariants] or [*names]
+        wanted = [name for name in names if name not in self.novelty.invariants] or [*names]
         met: list[Reachable] = []
         while wanted and (found := self._deep_violation(wanted, _OTHERS if met else work)):
             met.append(found)
@@ -239,12 +245,12 @@ class Search:
         integers. As in `shallow_violations`, a violated invariant does not end the search.
         """
         deadline = allowance(work)
-        first = _WITH_SERVICES * work if self.model.calls else _BRIEF - self._evaluated.work
+        first = _WITH_SERVICES * work if self.model.calls else _BRIEF - self.novelty.work
         if shallow := [*self.shallow_violations(names, first)]:
             yield from shallow
             return
         met: dict[str, Reachable] = {}
-        invariants = self._evaluated.invariants
+        invariants = self.novelty.invariants
         if has_computed_values(self.model):
             solving = deadline.after_work(2 * _BRIEF)
             for name, share in self.shares([*names]):
@@ -295,9 +301,9 @@ class Search:
 
         def evaluated() -> Turns[Reachable]:
             for turn in turns(_FIRST, _FIRST):
-                if not (met or self.walks.grown) and all(map(self._solved.get, asked)):
+                if not met and all(map(self._solved.get, asked)) and self._has_seen_enough:
                     return
-                yield shortened(met or next(self._evaluated.violations(names, turn), None))
+                yield shortened(met or next(self.novelty.violations(names, turn), None))
 
         def sweep() -> Turns[Reachable]:
             for turn in turns(_TURN, _LONGEST_TURN) if self.options.compiles else ():
@@ -308,7 +314,8 @@ class Search:
         def novelty() -> Turns[Reachable]:
             is_due = self.options.compiles and work >= _NOVELTY_LEAST
             for turn in turns(_TURN, _LONGEST_TURN) if is_due else ():
-                if self.deep.idle or (self.sweep.idle and not self.options.endless):
+                has_ended = self.sweep.idle and self._has_seen_enough and not self.options.endless
+                if self.deep.idle or has_ended:
                     return
                 yield shortened(self._deep_violation(names or [*claim_needs(self.model)], turn))
 
@@ -345,6 +352,18 @@ class Search:
                 if late or found:
                     return
 
+    @property
+    def has_begun(self) -> bool:
+        """Whether novelty search has had a turn."""
+        return self.novelty.has_begun
+
+    @property
+    def _has_seen_enough(self) -> bool:
+        """Whether novelty search may end with an exhaustive one, whose values have limits."""
+        novelty = self.novelty
+        is_unlimited = novelty.is_unbounded or has_computed_values(self.model)
+        return not is_unlimited or novelty.idle or novelty.work >= 2 * deep_work(self.model)
+
     def shares(self, names: Sequence[_Name]) -> Iterator[tuple[_Name, float]]:
         """Yield claims, each with its share of the work."""
         invariants = {p.name for p in self.model.properties if p.kind == "invariant"}
@@ -359,13 +378,12 @@ class Search:
 
     def _deep_violation(self, names: Collection[str], work: float) -> Reachable | None:
         """Give novelty search a turn. Invariants count only if there is no other claim."""
-        invariants = self._evaluated.invariants
+        invariants = self.novelty.invariants
         found = self.deep.violation([n for n in names if n not in invariants] or names, work)
         if found is None:
             return None
-        scope, execution = found
-        trace = retimed(self.model, execution).trace
-        return self.walks.shortened(scope, trace.states[0], trace.steps, execution.name)
+        self.novelty.instances[found[1].name] = found[0]
+        return found[1]
 
     def _shortened(self, met: Reachable, name: str | None, deadline: Deadline) -> Reachable:
         """Return a random execution, unless an exhaustive search finds one as short."""
@@ -374,9 +392,11 @@ class Search:
         names = None if name is None else (name,)
         if deadline.work_left < _COMPILATION * len(self.model.actions):
             return _no_longer(self._swept(names, 0.0), met)  # only if it is known already
-        self.sweep.begin_with(with_fewer_voters(self.model, self.walks.instances[met.name]))
+        self.sweep.begin_with(with_fewer_voters(self.model, self.novelty.instances[met.name]))
         if has_computed_values(self.model):
             found = self._unroll(name, deadline.after_work(min(_TURN, deadline.work_left / 4)))
+        if len(met.trace.steps) > _FEW_STEPS and _leaves_range(met):
+            return _no_longer(found, met)
         found = found or self._swept(names, min(self._shorter, deadline.work_left))
         found = found or self._unroll(name, deadline.after_work(self._shorter))
         return _no_longer(found, met)
@@ -385,11 +405,13 @@ class Search:
         """Return a random execution with fewer ticks and round clock values, if it has clocks."""
         if self.model.clocks is None or not has_computed_values(self.model):
             return met
+        if len(met.trace.steps) > _ROUNDED:
+            return met
         first = met.trace.states[0]
         readings = (n for s in self.model.clocks.starts for n in first.functions[s].values())
         if not any(readings) and not any(_is_tick(step) for step in met.trace.steps):
             return met
-        found = self._bounded.simplified(met.name, self.walks.instances[met.name], met.trace)
+        found = self._bounded.simplified(met.name, self.novelty.instances[met.name], met.trace)
         better = found.trace.steps != met.trace.steps and is_broken(
             self.model, met.name, found.trace
         )
@@ -421,8 +443,8 @@ class Search:
 
     def _layers_seen(self, name: str | None) -> str:
         if words := self._bounded.describe(name):
-            return f"{words}, and {self.walks.bound}"
-        return self.walks.bound if self.walks.number else self.options.unsearched
+            return f"{words}, and {_RANDOM}"
+        return _RANDOM if self.has_begun else self.options.unsearched
 
     # --- what can happen ------------------------------------------------------------------
 
@@ -440,13 +462,8 @@ class Search:
         deadline = allowance(self.options.seconds if work is None else work)
         missing = {action.name for action in self.model.actions if not action.skips} - known
         seen = set(known)
-        seen |= self.walks.actions(frozenset(missing), min(deadline.work_left / 4, _BRIEF_WALKS))
-        if missing - seen:
-            width = EvaluatedSearch(marked(self.model, missing - seen), (), self.options.seed)
-            work = min(deadline.work_left / 4, _BRIEF_WIDTH)
-            seen.update(found.name for found in width.violations(sorted(missing - seen), work))
-        walking = _FIRST if has_computed_values(self.model) else deadline.work_left
-        seen |= self.walks.actions(frozenset(missing - seen), min(deadline.work_left / 4, walking))
+        walking = 2 * _FIRST if has_computed_values(self.model) else deadline.work_left
+        seen |= self.novelty.actions(frozenset(missing), min(deadline.work_left / 2, walking))
         can_compile = deadline.work_left >= _COMPILATION * len(self.model.actions)
         if missing - seen and can_compile and has_ticks(self.sweep.model):
             seen |= self._taken_in_time(
@@ -457,7 +474,7 @@ class Search:
             # The later steps of tasks lie deeper than the solver gets in a spec of any size.
             deadline = deadline.after_work(_BRIEF_SOLVING)
         taken, words = self._bounded.enabled(missing, deadline) if missing else (set[str](), "")
-        return frozenset(seen | taken), "; ".join(filter(None, (self.walks.bound, words)))
+        return frozenset(seen | taken), "; ".join(filter(None, (_RANDOM, words)))
 
     def _taken_in_time(self, names: Collection[str], deadline: Deadline) -> set[str]:
         """Return the actions that executions with zones take; they may need many exact ticks."""
@@ -477,6 +494,12 @@ def _guarded(name: str, turns: Turns[Reachable]) -> Turns[Reachable]:
 
 def _is_tick(step: Step) -> bool:
     return isinstance(step.action.trigger, Ticked)
+
+
+def _leaves_range(found: Reachable) -> bool:
+    """Whether an execution ends with an integer that its instance would not store."""
+    last = found.trace.states[-1]
+    return with_own_integers(last).carriers.get(INT) != last.carriers.get(INT)
 
 
 def _no_longer(found: Reachable | None, met: Reachable) -> Reachable:

@@ -1,6 +1,6 @@
 """The look for shallow bugs that comes before anything slow.
 
-It runs on the evaluator alone: see `evaluated`. That it finds nothing means nothing.
+It runs on the evaluator alone: see `novelty`. That it finds nothing means nothing.
 """
 
 from __future__ import annotations
@@ -9,8 +9,8 @@ from collections.abc import Collection, Iterable
 
 from accordant.model.system import Model
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.instances.needs import Needs
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.portfolio import Search, SearchOptions
 from accordant.verdict import Reachable
 
@@ -24,11 +24,6 @@ _LEAST = 0.08
 _MOST = 2.0
 """The limits of that work."""
 
-_DEEP_PER_ACTION = 0.1
-_DEEP_LEAST = 2.0
-_DEEP_MOST = 8.0
-"""The work of a first turn of novelty search, for each action, and its limits."""
-
 SHORTER = 1.0
 """The work of each search for a shorter execution."""
 
@@ -40,18 +35,13 @@ def usual_work(model: Model) -> float:
     return min(_MOST, max(_LEAST, work))
 
 
-def deep_work(model: Model) -> float:
-    """Return the work of the first turn of novelty search, which follows that look."""
-    return min(_DEEP_MOST, max(_DEEP_LEAST, _DEEP_PER_ACTION * len(model.actions)))
-
-
 def first_look(
     model: Model,
     names: Collection[str],
     hints: Iterable[Needs] = (),
     work: float | None = None,
     seed: int = 0,
-    begun: EvaluatedSearch | Search | None = None,
+    begun: NoveltySearch | Search | None = None,
 ) -> dict[str, Reachable]:
     """Return confirmed executions that violate some of the claims. Raises `ReplayError`.
 

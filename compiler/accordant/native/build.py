@@ -47,6 +47,9 @@ def using_cores(count: int | None) -> Iterator[None]:
         _cores.reset(token)
 
 
+NO_COMPILER = "there is no C compiler"
+
+
 class NoCompiler(Exception):
     """There is no C compiler that works; the message says what to do."""
 
@@ -88,7 +91,7 @@ def load(texts: Sequence[str], unoptimized: bool = False, level: str = "-O1") ->
     """
     command = compiler()
     if command is None:
-        raise NoCompiler("there is no C compiler")
+        raise NoCompiler(NO_COMPILER)
     command = (*command, "-O0" if unoptimized else level, *_FLAGS)
     key, store = "\0".join((platform_name(), *command, *texts)), Store()
     with tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as own:

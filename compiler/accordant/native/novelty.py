@@ -19,7 +19,6 @@ from accordant.native.layout import WORD
 from accordant.native.sampling import Sampler
 from accordant.native.source import Program, write_novelty
 from accordant.native.walk import Instance, delayed_calls, faults, task_bits
-from accordant.native.zones import Zones
 
 _PARTITIONS, _VIEWS, _FINE = 4, 16, 5
 """As in novelty.h."""
@@ -220,15 +219,9 @@ def _is_data(model: Model, symbol: Symbol) -> bool:
 class Novelty(Archive):
     """The search for violations of safety."""
 
-    def __init__(
-        self,
-        model: Model,
-        start: Structure,
-        claims: Collection[str] | None,
-        zones: Zones | None = None,
-    ) -> None:
+    def __init__(self, model: Model, start: Structure, claims: Collection[str] | None) -> None:
         """Compile the instance with some claims, or all. Raises `NoCompiler`."""
-        super().__init__(write_novelty(model, start, claims, zones))
+        super().__init__(write_novelty(model, start, claims))
         formulas = [(p.name, p.formula) for p in model.properties]
         formulas += [(a.name, a.formula) for action in model.actions for a in action.assertions]
         self._mentioned = [(name, symbols_of(formula)) for name, formula in formulas]

@@ -13,7 +13,7 @@ from accordant.verdict import Key, Reachable
 
 if TYPE_CHECKING:
     from accordant.model.system import Eventuality, Model, Property
-    from accordant.searches import EvaluatedSearch, Search, Survey
+    from accordant.searches import NoveltySearch, Search, Survey
     from accordant.verdict import EventualityResult, ScenarioResult
 
 
@@ -36,7 +36,7 @@ class Findings:
     """The refutations of `eventually` claims, by their names."""
     scenarios: tuple[ScenarioResult, ...] = ()
     """The verdicts of a first look."""
-    search: EvaluatedSearch | Search | None = None
+    search: NoveltySearch | Search | None = None
     """The search that has looked for violations, which later ones of the same model continue."""
     paused: dict[str, Survey] = field(default_factory=dict)
     """The liveness checks that a first look has left unfinished, which later ones continue."""

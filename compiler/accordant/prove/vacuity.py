@@ -225,7 +225,7 @@ def vacuity_of_whole(
             seen, looked = shown, ""
         elif searched or in_brief or not proved:
             wanted = frozenset(action.name for action in model.actions if not action.skips)
-            seen = shown | search.walks.actions(wanted - shown - marked, _WALK_WORK)
+            seen = shown | search.novelty.actions(wanted - shown - marked, _WALK_WORK)
             looked = "random executions"
         else:
             seen, looked = search.find_enabled(_WORK, shown | marked)
@@ -269,7 +269,7 @@ def vacuity_of_part(
         wanted -= _awaits(model)
     seen = wanted & shown
     if search.scopes:
-        seen |= search.walks.actions(wanted - seen, _WALK_WORK)
+        seen |= search.novelty.actions(wanted - seen, _WALK_WORK)
     unseen = [action for action in work.model.actions if action.name in wanted - seen]
     awaits = (wanted - seen) & _awaits(model)
     unseen = [action for action in unseen if action.name not in awaits]

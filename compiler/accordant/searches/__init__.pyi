@@ -5,7 +5,6 @@ from accordant.modelcheck.bmc.symbolic_search import BeyondLimits
 from accordant.modelcheck.bmc.symbolic_unrolling import SymbolicUnrolling, with_free_parameters
 from accordant.modelcheck.bmc.transition import State, Transition
 from accordant.modelcheck.confirm import confirm, confirm_initial, confirm_step
-from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.instances.enumeration import (
     induction_scopes,
     resized_scopes,
@@ -14,6 +13,7 @@ from accordant.modelcheck.instances.enumeration import (
 from accordant.modelcheck.instances.needs import claim_needs
 from accordant.modelcheck.instances.scope import Scope, is_single, uniform_scopes, with_parameters
 from accordant.modelcheck.liveness.instances import Survey
+from accordant.modelcheck.novelty.search import EvaluatedSearch, NoveltySearch
 from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import ReplayError, is_initial, take
 
@@ -26,6 +26,7 @@ __all__ = [
     "BeyondLimits",
     "EvaluatedSearch",
     "Literal",
+    "NoveltySearch",
     "ReplayError",
     "Scope",
     "Search",

@@ -16,7 +16,7 @@ from accordant.describe.proofs.open_claims import failing_steps, stated_name
 from accordant.describe.proofs.outline_advice import already_excluded, line_of, remedy
 from accordant.model.system import Action, Model
 from accordant.prove.obligations import uses_sums
-from accordant.report.text.instances import deep_text
+from accordant.report.text.instances import a_few
 from accordant.report.text.outlines import is_of_late_call
 from accordant.verdict import (
     Cause,
@@ -99,7 +99,7 @@ def failure_of(report: Report, path: str) -> Failure | None:
     search, searched = _search(report)
     advice, command, *options = _next(report, chosen, nodes, search)
     if _is_late(report, chosen):
-        advice = f"{_may_be_wrong(report, search)} {advice}"
+        advice = f"{_may_be_wrong(report, search)}{advice}"
     line = common.command(command, path, *options)
     return Failure(report, nodes, chosen, others, search, searched, advice, line)
 
@@ -115,12 +115,13 @@ def _is_late(report: Report, chosen: ObligationResult | None) -> bool:
 
 
 def _may_be_wrong(report: Report, search: NotReached | None) -> str:
-    """Say that an unfinished proof may hide a bug, and how deep the search for one has looked."""
+    """Say that an unfinished proof may hide a bug, if the search for one has left code out."""
     bounds = filter(None, (report.deep, None if search is None else search.deep))
-    deep = common.deep(max(bounds, key=lambda bound: bound.steps, default=None))
-    if deep is None:
-        return "The design may be wrong: there was no search for deep bugs."
-    return f"The design may be wrong: the search for a bug has only taken {deep_text(deep)}."
+    if (deep := max(bounds, key=lambda bound: bound.steps, default=None)) is None:
+        return "The design may be wrong: there was no search for a bug. "
+    if deep.unreached:
+        return f"The design may be wrong: the search for a bug never ran {a_few(deep.unreached)}. "
+    return ""
 
 
 def _lacks_invariant(report: Report, chosen: ObligationResult) -> bool:

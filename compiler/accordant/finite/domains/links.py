@@ -82,11 +82,12 @@ def compacted(model: Model) -> Model:
     if model.positions is None:
         return model
     fifo = [pending for link in model.links if link.order == "fifo" for pending in link.pending]
-    actions = (_moving_up(_without_sent_checks(model, action), fifo) for action in model.actions)
+    actions = (_moving_up(without_sent_checks(model, action), fifo) for action in model.actions)
     return replace(model, actions=tuple(actions))
 
 
-def _without_sent_checks(model: Model, action: Action) -> Action:
+def without_sent_checks(model: Model, action: Action) -> Action:
+    """Return an action that does not check that a pending message was sent."""
     relations = {one.symbol: one for link in model.links for one in link.pending}
 
     def plain(term: Term) -> Term:

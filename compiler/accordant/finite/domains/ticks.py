@@ -46,10 +46,13 @@ from accordant.model.term import (
     conjunction,
     free_variables,
     subterms,
+    symbols_of,
 )
 
-_Node: TypeAlias = tuple[Symbol, Value]
+Node: TypeAlias = tuple[Symbol, Value]
 """A node, with the symbol of its clock."""
+
+_Sets: TypeAlias = Mapping[Sort, Mapping[frozenset[Value], Value]]
 
 _FORMS = 16
 """The most linear forms into which conditionals split one side of a comparison."""
@@ -71,6 +74,7 @@ class _Comparison:
     clock: Symbol
     factor: int
     query: Query
+    of_timer: bool
 
     def threshold(self, rest: int) -> int:
         """Return the first reading at which it has changed its value."""
@@ -100,15 +104,16 @@ class Ticks:
             free = frozenset[Var]().union(*map(free_variables, (*row, condition)))
             variables = tuple(sorted(free, key=str))
             query = Query(Program((), indexes, sizes), (), variables, condition, (row,))
-            self._comparisons.append(_Comparison(form.clock.symbol, form.factor, query))
+            of_timer = not symbols_of(condition).isdisjoint(self._layout.deadlines)
+            self._comparisons.append(_Comparison(form.clock.symbol, form.factor, query, of_timer))
 
     def __call__(self, state: Structure) -> Iterator[dict[Var, Value]]:
         """Yield the arguments of each tick."""
         layout, sets = self._layout, self._sets(state)
         nodes = [(c, node) for c in layout.clocks for node in state.carriers[c.arguments[0]]]
-        every, thresholds = frozenset(nodes), self._thresholds(state)
+        every, thresholds = frozenset(nodes), self.thresholds(state)
 
-        def until(node: _Node, reading: int, fast: frozenset[_Node]) -> int:
+        def until(node: Node, reading: int, fast: frozenset[Node]) -> int:
             gap = reading * layout.units - _exact(state, node)
             return -(-gap // layout.rates[node in fast])
 
@@ -128,17 +133,26 @@ class Ticks:
                 found += ((amount, frozenset((node,))), (amount, every - {node}))
         seen = set()
         for amount, fast in sorted(found, key=lambda tick: tick[0]):
-            arguments = {self._action.node: state.carriers[self._action.node.sort][0]}
-            arguments[self._trigger.amount] = amount
-            for role, variable in self._trigger.fast:
-                own = frozenset(node for clock, node in fast if clock.arguments == (role,))
-                arguments[variable] = bool(own) if variable.sort == BOOL else sets[role].get(own)
-            row = tuple(arguments.values())
-            if amount > 0 and None not in row and row not in seen:
+            arguments = self.arguments(state, amount, fast, sets)
+            if amount > 0 and arguments and (row := tuple(arguments.values())) not in seen:
                 seen.add(row)
-                yield {parameter: arguments[parameter] for parameter in self._action.parameters}
+                yield arguments
 
-    def _overdue(self, state: Structure) -> Iterator[tuple[_Node, int]]:
+    def arguments(
+        self, state: Structure, amount: int, fast: frozenset[Node], sets: _Sets | None = None
+    ) -> dict[Var, Value] | None:
+        """Return the arguments of one tick; None if the instance lacks the set of `fast` nodes."""
+        sets = self._sets(state) if sets is None else sets
+        arguments = {self._action.node: state.carriers[self._action.node.sort][0]}
+        arguments[self._trigger.amount] = amount
+        for role, variable in self._trigger.fast:
+            own = frozenset(node for clock, node in fast if clock.arguments == (role,))
+            arguments[variable] = bool(own) if variable.sort == BOOL else sets[role].get(own)
+        if None in arguments.values():
+            return None
+        return {parameter: arguments[parameter] for parameter in self._action.parameters}
+
+    def _overdue(self, state: Structure) -> Iterator[tuple[Node, int]]:
         """Yield for each armed timer the first reading at which it would be too late."""
         layout = self._layout
         for timer in self._model.timers if layout.late else ():
@@ -157,19 +171,20 @@ class Ticks:
         ages = (cast(int, now) - cast(int, stamp) for stamp in stamps)
         return {layout.within * NANOSECONDS - age // layout.drift[1] for age in ages}
 
-    def _now(self, state: Structure, node: _Node) -> int:
+    def _now(self, state: Structure, node: Node) -> int:
         return _exact(state, node) // self._layout.units
 
-    def _thresholds(self, state: Structure) -> dict[_Node, set[int]]:
-        found: dict[_Node, set[int]] = {}
-        for comparison in self._comparisons:
+    def thresholds(self, state: Structure, timers: bool = True) -> dict[Node, set[int]]:
+        """Return the thresholds of each node, with or without the deadlines of `timers`."""
+        found: dict[Node, set[int]] = {}
+        for comparison in (one for one in self._comparisons if timers or not one.of_timer):
             for ((value, rest),) in comparison.query.run(state).values():
                 node, reading = (comparison.clock, value), comparison.threshold(rest)
                 if reading > self._now(state, node):
                     found.setdefault(node, set()).add(reading)
         return found
 
-    def _sets(self, state: Structure) -> dict[Sort, dict[frozenset[Value], Value]]:
+    def _sets(self, state: Structure) -> _Sets:
         """Return the elements of the sorts of fast sets, by role and by their members."""
         found = {}
         for role, variable in self._trigger.fast:
@@ -185,7 +200,7 @@ class Ticks:
         return found
 
 
-def _exact(state: Structure, node: _Node) -> int:
+def _exact(state: Structure, node: Node) -> int:
     return cast(int, state.functions[node[0]][node[1],])
 
 

@@ -7,8 +7,7 @@ much for such inputs, so they are taken one value at a time, or drawn at random.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 from accordant.finite.domains.collections import ShapeRows, collection_sorts
 from accordant.finite.domains.integers import inputs
@@ -26,8 +25,7 @@ _COMBINATIONS: Final = 5_000
 """The most combinations of tested integers that a guard tries at once."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Input:
+class _Input(NamedTuple):
     variables: tuple[Var, ...]
     shape: Flat
 
@@ -41,7 +39,7 @@ class StructuredInputs:
         determined = {v for option in stored.options for v in option.variables}
         determined.update(v for v in collections if is_determined(v, stored.guard))
         own = set(action.parameters) - determined
-        self._fields = [f for f in _fields(model, action) if own.issuperset(f.variables)]
+        self._fields = [f for f in variant_fields(model, action) if own.issuperset(f.variables)]
         self._collections = [_Input((v,), Leaf(v.sort)) for v in collections if v in own]
         tested = _tested_integers(action, stored.guard, own)
         self._integers = [_Input((v,), Leaf(INT)) for v in tested]
@@ -83,7 +81,7 @@ def _tested_integers(action: Action, guard: Term, own: Set[Var]) -> list[Var]:
     return [v for v in inputs(action) if v in own and v in tested and not is_determined(v, guard)]
 
 
-def _fields(model: Model, action: Action) -> Iterator[_Input]:
+def variant_fields(model: Model, action: Action) -> Iterator[_Input]:
     """Yield the fields of a request or a forged message that hold a variant.
 
     The events of a call have no such fields: their arguments and answers are in the state.

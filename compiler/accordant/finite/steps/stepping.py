@@ -9,7 +9,7 @@ the relation's current rows, or those where the function has another value.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Container, Iterable, Mapping, Set
 from dataclasses import dataclass
 from typing import Any
 
@@ -144,8 +144,13 @@ class Updates:
         changes = self.changes(structure, values)
         return changed(structure, changes), changes
 
-    def changes(self, structure: Structure, values: tuple[Value, ...]) -> dict[Symbol, Change]:
-        """Return what the updates change of each symbol, and leave the structure as it is."""
+    def changes(
+        self, structure: Structure, values: tuple[Value, ...], again: Container[Symbol] = ()
+    ) -> dict[Symbol, Change]:
+        """Return what the updates change of each symbol, and leave the structure as it is.
+
+        The relations `again` also gain the rows that are added once more.
+        """
         results = self._function(structure, *values)
         changes: dict[Symbol, Change] = {}
         for effect in self._effects:
@@ -165,7 +170,8 @@ class Updates:
             lost = results[effect.lost] if effect.lost is not None else ()
             if gained or lost:
                 rows = structure.relations[symbol]
-                come = frozenset([row for row in gained if row not in rows]) if gained else _NONE
+                old = _NONE if symbol in again else rows
+                come = frozenset([row for row in gained if row not in old]) if gained else _NONE
                 gone = frozenset([row for row in lost if row in rows]) if lost else _NONE
                 if come or gone:
                     changes[symbol] = Change(come, gone)
@@ -250,7 +256,8 @@ class Guard:
 
     Call with a structure and the values of `known`; the result is every distinct assignment of
     the action's parameters, as tuples, in the order of the carriers. Integer, list and map inputs
-    that are not known take the values of their carrier.
+    that are not known take the values of their carrier. Unless they are `ranged`, those that the
+    state determines may have any value.
     """
 
     def __init__(
@@ -259,6 +266,7 @@ class Guard:
         known: tuple[Var, ...],
         indexes: Indexes,
         sizes: Mapping[Sort, int],
+        ranged: bool = True,
     ) -> None:
         self._parameters = action.parameters
         program = Program(known, indexes, sizes)
@@ -271,7 +279,8 @@ class Guard:
             determined.append(Determined(content.variables, formula, read))
         program.idle = _idle(action)
         row = "(" + "".join(f"{program.name(v)}, " for v in action.parameters) + ")"
-        program.integers.inputs = set(inputs(action, self._computed)).difference(known)
+        if ranged:
+            program.integers.inputs = set(inputs(action, self._computed)).difference(known)
         tests = [
             f"{program.name(v)} in {program.carrier(v.sort)}"
             for v in action.parameters

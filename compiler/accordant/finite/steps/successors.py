@@ -66,8 +66,8 @@ class Machine:
     def __init__(self, model: Model) -> None:
         self.model = model
         self._sizes = known_sizes(model)
-        self._programs = programs_for(self._sizes)
-        self._indexes = self._programs.indexes
+        self.programs = programs_for(self._sizes)
+        self._indexes = self.programs.indexes
         self._guards: dict[tuple[str, tuple[Var, ...]], Guard] = {}
         # By action and known parameters, where these leave nothing to enumerate in any structure.
         self._direct: dict[tuple[object, ...], tuple[Guard, tuple[Var, ...]]] = {}
@@ -83,7 +83,7 @@ class Machine:
 
     def compile(self, term: Term, parameters: Sequence[Var] = ()) -> Compiled:
         """Compile any term; it shares its indexes with the rest of the machine."""
-        return self._programs.formula(term, tuple(parameters))
+        return self.programs.formula(term, tuple(parameters))
 
     def holds(self, formula: Term, structure: Structure) -> bool:
         """Evaluate a closed formula, which is compiled only once."""
@@ -123,7 +123,7 @@ class Machine:
         key = (action.name, ordered)
         guard = self._guards.get(key)
         if guard is None:
-            guard = self._programs.guard(action, ordered)
+            guard = self.programs.guard(action, ordered)
             self._guards[key] = guard
         return guard
 
@@ -131,9 +131,15 @@ class Machine:
         """Return the updates of an action, compiled."""
         updates = self._updates.get(action.name)
         if updates is None:
-            updates = self._programs.updates(action.updates, action.parameters)
+            updates = self.programs.updates(action.updates, action.parameters)
             self._updates[action.name] = updates
         return updates
+
+    def ticks(self, action: Action) -> Ticks:
+        """Return the selection of the ticks, given their action."""
+        if self._ticks is None:
+            self._ticks = Ticks(self.model, action, self._indexes, self._sizes)
+        return self._ticks
 
     def enabled(
         self, action: Action, structure: Structure, known: Mapping[Var, Value]
@@ -146,10 +152,9 @@ class Machine:
                 yield dict(zip(action.parameters, row, strict=True))
             return
         if isinstance(action.trigger, Ticked) and action.trigger.amount not in known:
-            if self._ticks is None:
-                self._ticks = Ticks(self.model, action, self._indexes, self._sizes)
             bounded = self.model.clocks is not None and self.model.clocks.bounded
-            for tick in (row for row in self._ticks(structure) if known.items() <= row.items()):
+            ticks = self.ticks(action)(structure)
+            for tick in (row for row in ticks if known.items() <= row.items()):
                 yield from self.enabled(action, structure, tick) if bounded else (tick,)
             return
         if large := self.large_inputs(action, structure, known.keys()):

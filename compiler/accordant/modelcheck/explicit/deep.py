@@ -1,10 +1,9 @@
-"""Novelty search for violations that are too deep for breadth-first search, in large instances.
+"""The search for violations that are too deep for breadth-first search, in large instances.
 
-It is a heuristic (see `native/novelty.h`): it finds executions, which are replayed like any other,
-and no verdict or bound depends on what it does not find.
-
-In the first instance of a spec with clocks, time stands still. Most bugs need none to pass, and
-zones make each step many times slower.
+It is novelty search on concrete states (see `novelty`). Where no time passes, novelty search in C
+takes turns with it (see `native/novelty.h`). That knows only small integers and short lists, but
+takes fifty times as many steps. Both are heuristics: they find executions, which are replayed like
+any other, and no verdict or bound depends on what they do not find.
 
 Needed by `FIGURE_8` in benchmarks/ablation/mutants.py.
 """
@@ -14,20 +13,26 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from random import Random
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from msgspec import structs
 
 from accordant.deadline import Deadline, OutOfTime, allowance, meter, spend
 from accordant.finite.domains.clock_taint import has_ticks
+from accordant.finite.domains.integers import needs_range
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.structure import Structure
-from accordant.model.system import Model, Ticked
+from accordant.model.sorts import ListSort
+from accordant.model.system import Model
 from accordant.modelcheck.instances.enumeration import deep_scopes
 from accordant.modelcheck.instances.needs import Needs
-from accordant.modelcheck.instances.scope import TICKS, Scope
+from accordant.modelcheck.instances.scope import Scope
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.replay import ReplayError, is_broken, replay, violations
+from accordant.modelcheck.shortening import shortened
+from accordant.modelcheck.untimed import claims, retimed, simplified
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.turns import Share, Turns, interleave
 from accordant.verdict import DeepBound, Reachable, Trace
@@ -60,29 +65,26 @@ _DOUBTS = 3
 _SLOW = 500
 """If the first search of an instance takes fewer steps, a smaller instance takes its place."""
 
-_Plan: TypeAlias = tuple[Model, Sequence[Scope]]
-"""A model, and the instances of which the first one that is not too large is searched."""
+_PER_ACTION, _LEAST_WORK, _MOST_WORK = 0.1, 2.0, 8.0
+"""The work of a first turn for each action, and its limits."""
+
+_TURN, _COMPILED_TURN = 0.25, 2.0
+"""The work of a turn on concrete states, and of one in C."""
+
+_FIRST = 0.3
+"""The work on concrete states before C is compiled. With integers or lists it is a whole turn."""
+
+_FINITE, _COMPUTED = 0.15, 1.0
+"""The work on concrete states in relation to that in C, without and with integers or lists."""
 
 
-@dataclass(slots=True)
-class _Instance:
-    """An initial state, the engine that searches from it, and a plan in case that is too slow."""
-
-    begun: Searched
-    start: Structure
-    engine: Novelty
-    doubts: Counter[str]
-    smaller: _Plan | None
-
-
-_Found = tuple[_Instance, "Violation"]
+def deep_work(model: Model) -> float:
+    """Return the work of the first turn of a deep search."""
+    return min(_MOST_WORK, max(_LEAST_WORK, _PER_ACTION * len(model.actions)))
 
 
 class DeepSearch:
-    """The deep searches of one model. The n-th instance gets about 1/n of the first one's work.
-
-    One whose searches run out of novel states gets less and less.
-    """
+    """The deep searches of one model. Each question continues where the last one has stopped."""
 
     def __init__(
         self,
@@ -90,35 +92,115 @@ class DeepSearch:
         needs: Iterable[Needs] = (),
         seed: int = 0,
         sizes: Mapping[str, int] = {},
+        concrete: NoveltySearch | None = None,
     ) -> None:
-        """`needs`: the sizes that the claims need. `sizes`: those that are fixed."""
+        """`needs`: the sizes that the claims need. `sizes`: fixed ones. `concrete`: to continue."""
+        self.model, needs = model, tuple(needs)
+        self._concrete = concrete or NoveltySearch(model, needs, seed, sizes)
+        self._arguments = needs, seed, sizes
+        self._compiled_work = 0.0
+
+    @cached_property
+    def _compiled(self) -> _CompiledSearch:
+        return _CompiledSearch(simplified(self.model, claims(self.model)), *self._arguments)
+
+    @cached_property
+    def _share(self) -> tuple[float, float]:
+        """The work on concrete states before any in C, and afterwards in relation to that."""
+        model = self._compiled.model
+        is_computed = needs_range(model) or model.sorts_of(ListSort)
+        return (deep_work(model) + _FIRST, _COMPUTED) if is_computed else (_FIRST, _FINITE)
+
+    @property
+    def idle(self) -> bool:
+        """Whether there is no instance left that it can search."""
+        return self._concrete.idle and self._compiled.idle
+
+    @property
+    def bound(self) -> DeepBound | None:
+        """How far it has looked, if it has begun."""
+        own = self._concrete.bound
+        other = self._compiled.bound if self._compiled_work else None
+        if own is None or other is None:
+            return own or other
+        # The search in C does not say what it has reached.
+        return joined([own, structs.replace(other, unreached=own.unreached, outputs=own.outputs)])
+
+    def violation(self, names: Collection[str], work: float) -> tuple[Scope, Reachable] | None:
+        """Return an execution that violates one of some claims, with its instance.
+
+        No single step can be removed from it. Raises `ReplayError` if the evaluator disagrees with
+        a search.
+        """
+        concrete, compiled = self._concrete, self._compiled
+        deadline = allowance(work)
+        (first, share), has_run = self._share, True
+        while deadline.remaining > 0 and has_run:
+            before = meter().done
+            is_due = concrete.idle or concrete.work > first + share * self._compiled_work
+            if is_due and not compiled.idle:
+                result = compiled.violation(names, min(_COMPILED_TURN, deadline.work_left))
+                self._compiled_work += meter().done - before
+                if result is not None:
+                    scope, found = result
+                    return shortened(
+                        self.model, scope, retimed(self.model, found).trace, found.name
+                    )
+            if meter().done == before and not concrete.idle:
+                for found in concrete.violations(names, min(_TURN, deadline.work_left)):
+                    return concrete.instances[found.name], found
+            has_run = meter().done > before
+        return None
+
+
+@dataclass(slots=True)
+class _Instance:
+    """An initial state, the engine that searches from it, and `smaller` ones if that is slow."""
+
+    begun: Searched
+    start: Structure
+    engine: Novelty
+    doubts: Counter[str]
+    smaller: Sequence[Scope]
+
+
+_Found = tuple[_Instance, "Violation"]
+
+
+class _CompiledSearch:
+    """The searches in C. The n-th instance gets about 1/n of the first one's work.
+
+    One whose searches run out of novel states gets less and less.
+    """
+
+    def __init__(
+        self, model: Model, needs: Sequence[Needs], seed: int, sizes: Mapping[str, int]
+    ) -> None:
         self.model = model
         self._sizes = sizes
         self._rng = Random(seed)
         self._instances: dict[Share[_Found], _Instance] = {}
         self._asked: Collection[str] = ()
         self._claims: frozenset[str] = frozenset()
-        self._needs = tuple(needs)
+        self._needs = needs
         self._head_start = _HEAD_START
-        self._plans: list[_Plan] = []
+        self._plans: list[Sequence[Scope]] = []
         self._waiting: list[tuple[Searched, Iterator[Structure]]] = []
 
     @property
     def idle(self) -> bool:
         """Whether there is no instance that it can search."""
         is_live = any(not share.ended for share in self._instances)
-        return bool(self._claims) and not (is_live or self._plans or self._waiting)
+        has_ended = bool(self._claims) and not (is_live or self._plans or self._waiting)
+        return has_ended or has_ticks(self.model)
 
     @property
     def bound(self) -> DeepBound | None:
         """How far it has looked, if it has begun."""
         engines = ((one.begun, one.engine) for one in self._instances.values())
-        return joined([DeepBound((self._described(b),), e.steps, e.depth) for b, e in engines])
-
-    def _described(self, begun: Searched) -> str:
-        is_still = has_ticks(self.model) and not has_ticks(begun.model)
-        sizes = begun.scope.describe(self.model)
-        return f"{sizes}, while no time passes" if is_still else sizes
+        return joined(
+            [DeepBound((b.scope.describe(self.model),), e.steps, e.depth) for b, e in engines]
+        )
 
     def violation(self, names: Collection[str], work: float) -> tuple[Scope, Reachable] | None:
         """Return an execution that violates one of some claims, with its instance.
@@ -128,25 +210,14 @@ class DeepSearch:
         self._asked, deadline = names, allowance(work)
         if not self._claims.issuperset(names):
             self._claims, self._instances, self._waiting = self._claims.union(names), {}, []
-            self._plans = [*self._planned()]
+            self._plans = [*deep_scopes(self.model, self._needs, self._sizes)]
         turns = interleave((), lambda _: self._next(deadline))
         for instance, found in filter(None, turns):
             trace = self._trace(instance, found)
-            if trace is not None and is_broken(self.model, found.claim, trace):
-                scope = instance.begun.scope
-                trace = structs.replace(trace, parameters=scope.parameters)
-                return scope, Reachable(found.claim, trace, "")
+            if is_broken(self.model, found.claim, trace):
+                return instance.begun.scope, Reachable(found.claim, trace)
             instance.doubts[found.claim] += 1
         return None
-
-    def _planned(self) -> Iterator[_Plan]:
-        plans = [*deep_scopes(self.model, self._needs, self._sizes)]
-        if has_ticks(self.model) and plans:
-            steps = (one for one in self.model.actions if not isinstance(one.trigger, Ticked))
-            still = structs.replace(self.model, clocks=None, actions=tuple(steps))
-            yield still, [scope.without(TICKS) for scope in plans[0]]
-        for scopes in plans:
-            yield self.model, scopes
 
     def _searches(self, instance: _Instance) -> Turns[_Found]:
         """Search an instance once in each turn, until it seems to have no other states."""
@@ -155,7 +226,7 @@ class DeepSearch:
             number += 1
             steps = _STEPS * (1 if number % _LONG else _LONGER)
             found = instance.engine.search(_open(instance, self._asked), self._rng, steps, _MOST)
-            if found is None and instance.engine.steps < _SLOW and instance.smaller is not None:
+            if found is None and instance.engine.steps < _SLOW and instance.smaller:
                 self._plans.insert(0, instance.smaller)
                 return
             yield None if found is None else (instance, found)
@@ -192,19 +263,16 @@ class DeepSearch:
         while self._plans or self._waiting:
             deadline.check()
             if self._plans:
-                planned, (scope, *others) = self._plans[0]
-                smaller = (planned, others) if others else None
-                begun = searched(planned, scope, self._claims, deadline)
-                starts = self._shuffled(begun.starts if begun.without is None else ())
+                scope, *smaller = self._plans[0]
+                begun = searched(self.model, scope, self._claims, deadline)
+                starts = self._shuffled(begun.starts)
                 del self._plans[0]
             else:
                 begun, starts = self._waiting.pop(0)
-                smaller = None
+                smaller = []
             try:
                 if (start := next(starts, None)) is not None:
-                    zones = begun.zones(start) if begun.zoned else None
-                    model, first = (zones.model, zones.start) if zones else (begun.model, start)
-                    engine = Novelty(model, first, self._claims, zones)
+                    engine = Novelty(begun.model, start, self._claims)
                     self._waiting.append((begun, starts))
                     return _Instance(begun, start, engine, Counter(), smaller)
             except TooLarge:
@@ -219,14 +287,12 @@ class DeepSearch:
         faulty = [byzantine.faulty for byzantine in self.model.byzantine]
         return iter(sorted(starts, key=lambda s: -sum(len(s.relations[f]) for f in faulty)))
 
-    def _trace(self, instance: _Instance, found: Violation) -> Trace | None:
-        """Return the execution as the evaluator takes it; None if zones have no real times."""
+    def _trace(self, instance: _Instance, found: Violation) -> Trace:
+        """Return the execution as the evaluator takes it."""
         from accordant.modelcheck.explicit.breadth_first import failing_step, step_to
 
         model, state, steps = instance.begun.model, instance.start, []
         layout, priority = instance.engine.layout, HandlerPriority(model)
-        if instance.begun.zoned:
-            return instance.begun.timed(layout, found.steps, found.last, found.claim)
         for number, bits in found.steps:
             step, state = step_to(layout, priority, model.actions[number], state, bits)
             steps.append(step)
@@ -243,7 +309,10 @@ def joined(bounds: Collection[DeepBound]) -> DeepBound | None:
     if not bounds:
         return None
     sizes = tuple(dict.fromkeys(words for bound in bounds for words in bound.sizes))
-    return DeepBound(sizes, sum(one.steps for one in bounds), max(one.depth for one in bounds))
+    first, steps = next(iter(bounds)), sum(one.steps for one in bounds)
+    unreached = (n for n in first.unreached if all(n in one.unreached for one in bounds))
+    outputs = (name for name in first.outputs if all(name in one.outputs for one in bounds))
+    return DeepBound(sizes, steps, max(b.depth for b in bounds), tuple(unreached), tuple(outputs))
 
 
 def _open(instance: _Instance, names: Collection[str]) -> list[str]:

@@ -29,7 +29,7 @@ from accordant.finite.structure import Structure
 from accordant.model.system import Model
 from accordant.modelcheck.agenda import Agenda, Entry
 from accordant.modelcheck.explicit.breadth_first import Broken, EvaluatedVisit, Visit
-from accordant.modelcheck.explicit.deep import DeepSearch, joined
+from accordant.modelcheck.explicit.deep import DeepSearch, deep_work, joined
 from accordant.modelcheck.explicit.few_values import few_values
 from accordant.modelcheck.explicit.growth import Growth
 from accordant.modelcheck.explicit.searched import Searched, searched
@@ -45,10 +45,8 @@ from accordant.modelcheck.instances.needs import (
     minimum_sizes,
 )
 from accordant.modelcheck.instances.scope import TICKS, Scope
-from accordant.modelcheck.random_walks import Walks
-from accordant.modelcheck.replay import respects_priority
-from accordant.modelcheck.shallow import deep_work
 from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
+from accordant.native.build import NO_COMPILER as NO_COMPILER
 from accordant.native.build import NoCompiler
 from accordant.native.engine import BY_INSTANTS, BY_OFFSETS, BY_RANGE, Limits, Progress, Stop
 from accordant.turns import Turns, interleave
@@ -265,22 +263,13 @@ def _deep_turn(model: Model, options: ExploreOptions, turn: Turn, until: float |
     assert turn.deep is not None
     needs = claim_needs(model, options.claims)
     lemmas = {p.name for p in model.properties if p.kind == "invariant"}
-    plain = simplified(model, claims(model))
     seed = options.seed * _EXTRA + turn.number
-    search = DeepSearch(plain, needs.values(), seed, options.sizes or {})
+    search = DeepSearch(model, needs.values(), seed, options.sizes or {})
     result = search.violation([name for name in needs if name not in lemmas] or [*needs], turn.deep)
     seen = Seen(Visited(turn.scope, 0, 0, 0, False), "done", deep=search.bound)
     if result is None:
         return seen
     scope, found = result
-    found = retimed(model, found)
-    walks = Walks(model, [scope])
-    shorter = walks.shortened(scope, found.trace.states[0], found.trace.steps, found.name)
-    if respects_priority(model, shorter.trace):
-        found = shorter
-        scope = walks.instances[found.name]
-    else:
-        found = replace(found, bound=f"with {scope.describe(model)}, shorter ones may exist")
     if len(model.actions) <= _FEW_ACTIONS:
         alone = dataclasses.replace(options, claims=[found.name], saved=None)
         found = look(model, scope, alone, until, searching=_SHORTEST).found or found

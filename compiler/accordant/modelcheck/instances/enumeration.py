@@ -42,7 +42,6 @@ from accordant.modelcheck.linearizability.slots import (
     identifier_sorts,
 )
 from accordant.modelcheck.untimed import claims, untimed
-from accordant.modelcheck.width.schedules import Bounds
 
 _Named: TypeAlias = tuple[tuple[str, int], ...]
 
@@ -69,9 +68,6 @@ _PLANS: Final = ((1, 2), (1, OPERATIONS), (2, 2), (3, 2), (2, OPERATIONS), (3, O
 
 _UNEVEN: Final = 256
 """How many combinations of sizes are tried for a counterexample to induction."""
-
-_HINTS: Final = 3
-"""So many failing steps get instances of their own."""
 
 _CLIENTS: Final = 2
 """The most nodes of a role that takes requests and has no quorum."""
@@ -122,53 +118,38 @@ def search_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[tuple[i
             yield rank, scope
 
 
-def smallest_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[Scope]:
-    """Yield the smallest instances that meet each of the `needs`, the smallest of all first.
+def novelty_scopes(
+    model: Model, needs: Sequence[Needs] = (), given: Mapping[str, int] = {}
+) -> Iterator[Scope]:
+    """Yield the instances of novelty search, with the `given` sizes. Earlier ones get more work.
 
-    They have one node or value of each sort, and two ordered values above zero.
+    Steps interact more often among few nodes and keys, but some bugs need a third one. One node can
+    run many tasks, so with tasks the keys grow first. The search itself adds ordered values.
     """
-    least = _named(model, Sizes(1, 1, 3, 3, link=max(2, burst(model)), fresh=2, call=1), {})
-    named = dict.fromkeys(_enlarged(least, need) for need in needs)
-    for sizes in sorted(named, key=lambda sizes: Scope(sizes).total):
-        yield from with_parameters(model, sizes)
-
-
-def bounded_scopes(model: Model, needs: Sequence[Needs]) -> Iterator[tuple[Scope, Bounds]]:
-    """Yield instances of a spec with services, each with bounds that suit one kind of bug.
-
-    One node that runs tasks can write several rows of a service, so mostly the keys grow: to what
-    some claim `needs`, to two of each sort, and to one more than a claim needs.
-    """
-    keys = [d.sort.name for d in model.sorts_of(OpaqueSort) if d.sort != model.call_sort]
-    needed = {name: max((need.get(name, 1) for need in needs), default=1) for name in keys}
-    pairs = {name: max(2, size) for name, size in needed.items()}
-    further = {name: size + 1 for name, size in needed.items() if size > 1} or pairs
-    nodes = {d.sort.name: 2 for d in model.sorts_of(RoleSort) if d.sort not in model.singles}
-    plans = (
-        (needed, Bounds(tasks=1, faults=0, timed=False, integers=(-1, 0, 1, 2))),  # wrong data
-        (needed, Bounds(tasks=1, faults=1, timed=True, integers=(1, 2))),  # a retry
-        (pairs, Bounds(tasks=1, faults=0, timed=True, integers=(-1, 1))),  # a row that expires
-        (pairs, Bounds(tasks=1, faults=0, timed=False, integers=(1, 2))),  # the wrong row
-        (needed, Bounds(tasks=2, faults=0, timed=True, integers=(1,))),  # a race, or a timeout
-        (further, Bounds(tasks=1, faults=1, timed=False, integers=(1,))),  # a late call
-        (needed | nodes, Bounds(tasks=2, faults=1, timed=True, integers=(1,))),  # two workers
-        (pairs, Bounds(tasks=3, faults=0, timed=True, integers=(-1, 0, 1, 2))),
-    )
-    for sizes, bounds in plans:
-        yield from ((scope, bounds) for scope in smallest_scopes(model, (sizes,)))
-
-
-def hinted_scopes(model: Model, hints: Iterable[Needs]) -> Iterator[tuple[Scope, Bounds]]:
-    """Yield instances like those of `bounded_scopes`, with the sizes of some failing steps."""
-    for scope in smallest_scopes(model, islice(filter(None, hints), _HINTS)):
-        yield scope, Bounds(tasks=1, faults=0, timed=False, integers=(1,))
-        yield scope, Bounds(tasks=2, faults=1, timed=True, integers=(1,))
+    voters = voters_of(model) & LEAST.by_name(model).keys()
+    most = {name: max(need.get(name, 1) for need in needs) for need in needs for name in need}
+    most = {name: size for name, size in most.items() if name not in given}
+    most |= {name: n + 2 for name, n in counter_literals(model).items() if name not in given}
+    keys = {d.sort.name for d in model.sorts_of(OpaqueSort)}
+    further = {name: n + (n > 1 and name in keys) for name, n in most.items()}
+    plans = [(3, 2, 2), (2, 2, 2), (3, 3, 2), (4, 2, 2), (3, 3, 3), (1, 2, 2)]
+    if model.tasks:
+        plans = [(3, 1, 2), (3, 2, 1), (3, 1, 1), (3, 3, 1), (2, 2, 2), (3, 1, 3), (3, 3, 3)]
+    sized = [(plan, most) for plan in plans]
+    sized.insert(2 if model.tasks else 4, ((3, 1, 1) if model.tasks else plans[0], further))
+    found: dict[Scope, None] = {}
+    for (voting, others, values), least in sized:
+        fixed = {name: voting for name in voters if not is_single(model, name)} | {**given}
+        sizes = Sizes(others, values, 6, 3, link=max(2, burst(model)), fresh=8, call=2)
+        named = _enlarged(_named(model, sizes, fixed), least)
+        found |= dict.fromkeys(with_parameters(model, named, given=given))
+    yield from found
 
 
 def deep_scopes(
     model: Model, needs: Sequence[Needs] = (), given: Mapping[str, int] = {}
 ) -> Iterator[tuple[Scope, ...]]:
-    """Yield the instances of the deep search, each with smaller ones in case it is too large.
+    """Yield the instances of novelty search in C, each with smaller ones in case it is too large.
 
     They have more ordered values than can be searched completely. First come three voters and two
     nodes of other roles, then four voters, then three of everything. One node can run many tasks,
@@ -190,7 +171,7 @@ def deep_scopes(
         fixed = {name: voting for name in voters if not is_single(model, name)} | {**given}
         own = Sizes(others, values, 0, 3, link=links, call=max(1, others - 1))
         own = own._replace(integer=given.get(INT.name, 0))
-        sizes = (own._replace(ordered=n, ticks=n - 1, fresh=n - 1) for n in (6, 5, 4, 3, 2))
+        sizes = (own._replace(ordered=n, fresh=n - 1) for n in (6, 5, 4, 3, 2))
         named = dict.fromkeys(_enlarged(_named(model, one, fixed), most) for one in sizes)
         for scope in with_parameters(model, next(iter(named)), given=given):
             if scope not in seen:

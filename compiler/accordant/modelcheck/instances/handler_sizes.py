@@ -13,18 +13,18 @@ from accordant.heuristics import heuristic
 from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Model
 from accordant.modelcheck.armed import with_armed_timers
+from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.handlers import handler_name, handlers, marked
 from accordant.modelcheck.instances.enumeration import search_scopes
 from accordant.modelcheck.instances.scope import Scope
-from accordant.modelcheck.random_walks import Walks
-from accordant.modelcheck.replay import respects_priority
-from accordant.modelcheck.untimed import simplified
+from accordant.modelcheck.novelty.instances import Instance
+from accordant.modelcheck.novelty.search import NoveltySearch
 
 _WALKS = 0.1
-"""The work of the random walks in each instance."""
+"""The work of the search in each small instance."""
 
 _DEEP = 2.5
-"""The work of novelty search for the handlers that these do not reach."""
+"""The work of the deep search for the handlers that those do not reach."""
 
 
 class HandlerSizes:
@@ -68,24 +68,18 @@ class HandlerSizes:
         if not names:
             return
         model = marked(self._model, names)
-        model = simplified(with_armed_timers(model) if model.clocks is None else model, ())
+        model = with_armed_timers(model) if model.clocks is None else model
         for _, scope in search_scopes(model):
-            walks = Walks(model, [scope], self._seed)
-            for found in [*walks.violations(names, _WALKS)]:
-                if respects_priority(model, found.trace):
-                    names.remove(found.name)
-                    yield found.name, walks.instances[found.name]
-        from accordant.modelcheck.explicit.deep import DeepSearch  # loads the generator of C
-
+            search = NoveltySearch(model, seed=self._seed, instances=[Instance(scope)])
+            for found in [*search.violations(names, _WALKS)]:
+                names.remove(found.name)
+                yield found.name, search.instances[found.name]
         deep = DeepSearch(model, seed=self._seed)
         budget = allowance(_DEEP)
         while names and (result := deep.violation(names, budget.work_left)) is not None:
             scope, found = result
-            walks = Walks(model, [scope])
-            shorter = walks.shortened(scope, found.trace.states[0], found.trace.steps, found.name)
             names.remove(found.name)
-            is_real = respects_priority(model, shorter.trace)
-            yield found.name, walks.instances[found.name] if is_real else scope
+            yield found.name, scope
 
     def _counted(self, scope: Scope) -> Scope:
         """Return the numbers of nodes and values of an instance, and its parameters."""

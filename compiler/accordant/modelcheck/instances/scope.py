@@ -27,6 +27,7 @@ from accordant.finite.domains.integers import (
 from accordant.finite.domains.naming import element_names, prefixes
 from accordant.finite.domains.quorums import evaluate_condition
 from accordant.finite.domains.set_quorums import Pair, Pairs
+from accordant.finite.structure import Structure
 from accordant.model.sorts import (
     DeclaredSort,
     EnumSort,
@@ -141,6 +142,12 @@ class Scope:
         names += [f"up to {n} tick{'s' * (n != 1)}" for name, n in self.sizes if name == TICKS]
         names += [f"{name} = {value}" for name, value in self.parameters]
         return ", ".join(filter(None, (*names, budget_words(dict(self.sizes)))))
+
+
+def scope_of(model: Model, state: Structure, parameters: tuple[tuple[str, int], ...]) -> Scope:
+    """Return the numbers of nodes and values in a state."""
+    sizes = tuple((d.sort.name, len(state.carriers[d.sort])) for d in model.sorts if d.atomic)
+    return Scope(sizes, parameters)
 
 
 def budget_words(sizes: Mapping[str, int]) -> str:

@@ -50,9 +50,9 @@ from accordant.modelcheck.linearizability.slots import (
     with_slots,
 )
 from accordant.modelcheck.portfolio import Search, SearchOptions
-from accordant.modelcheck.random_walks import Walks
 from accordant.modelcheck.replay import is_broken, replay
 from accordant.modelcheck.scenarios import check as scenarios
+from accordant.modelcheck.shortening import shortened
 from accordant.modelcheck.untimed import claims, retimed, untimed
 from accordant.native.build import NoCompiler, TooLarge, compiler
 from accordant.native.engine import Limits, Stop
@@ -329,8 +329,7 @@ class _Survey:
                 outcome = self._visits(part, starts, count, max(1, self._states // _WIDTH))
                 states += outcome.states
                 if found := outcome.found and _violation(model, self._claim.name, outcome.found):
-                    walks, start = Walks(model, [scope]), found.states[0]
-                    return walks.shortened(scope, start, found.steps, self._claim.name)
+                    return shortened(model, scope, found, self._claim.name)[1]
         return _Outcome(states, reason=whole.reason)
 
     def _visits(

@@ -3,7 +3,8 @@
 The instance is small and known: the nodes that take part, and the values that are named. The
 evaluator searches the derived `model` breadth first (see `stages`), so the first execution found is
 a shortest one. That mostly takes milliseconds. After as much work as a compilation would cost, the
-native engine takes over (see `native`), unless the model has ticks.
+native engine takes over (see `native`), unless the model has ticks. If these leave the scenario
+open, novelty search looks for any execution (see `novelty`).
 
 A scenario is impossible only after an exhaustive search. If an execution may only lack ordered
 values (see `cutoff`), the search is repeated with more; if that stays so, it is `unknown`.
@@ -39,7 +40,16 @@ from accordant.model.system import (
     Started,
     TimedOut,
 )
-from accordant.model.term import INT, Sort, Term, conjuncts, free_variables, negation, symbols_of
+from accordant.model.term import (
+    INT,
+    Sort,
+    Symbol,
+    Term,
+    conjuncts,
+    free_variables,
+    negation,
+    symbols_of,
+)
 from accordant.model.text import show_condition, show_term
 from accordant.modelcheck.instances.cutoff import SpareValues
 from accordant.modelcheck.instances.initial_states import are_all, starts
@@ -102,6 +112,9 @@ _SHARE = 0.6
 _FURTHER_WORK = 10.0
 """The work of the engine in an instance, once a smaller one was seen whole."""
 
+_NOVELTY = 3.0
+"""The work of novelty search, if the others have not decided the scenario."""
+
 
 def decide(
     model: Model, scenario: Scenario, work: float, like: Trace | None = None
@@ -114,11 +127,17 @@ def decide(
     searched = plain or model
     actions = tuple(with_earlier_answers(searched.actions, action) for action in searched.actions)
     answering = structs.replace(searched, actions=actions)
+    if model.calls and has_ticks(searched):  # an answer may be a time, which no range holds
+        from accordant.modelcheck.liveness.clocks.timed_calls import with_named_fields
+
+        answering = with_named_fields(answering)
     verdict = _Search(answering, scenario, allowance(work)).run(like)
     is_open = isinstance(verdict, Unknown) and verdict.cause is not Cause.TIME
     if is_open and _can_add_kinds(answering, scenario):
         second = _Search(answering, scenario, allowance(KINDS_WORK), all_kinds=True).run(like)
         verdict = verdict if isinstance(second, Unknown) else second
+    if isinstance(verdict, Unknown) and like is None:
+        verdict = _Search(answering, scenario, allowance(min(work, _NOVELTY))).novel() or verdict
     if isinstance(verdict, Reachable):
         verdict = structs.replace(verdict, trace=_own_steps(searched, verdict.trace))
         verdict = verdict if plain is None else retimed(model, verdict)
@@ -225,6 +244,40 @@ class _Search:
         assert unknown is not None
         return unknown
 
+    def novel(self) -> Reachable | None:
+        """Return an execution that novelty search finds, with any integers and times."""
+        from accordant.modelcheck.scenarios.novelty import matching
+
+        carriers = instance(self.model, self.scenario, *_FURTHER[2])
+        scope = self._scope(carriers)
+        try:
+            first = [] if self._numbers(scope) else [*self._starts(carriers)]
+        except OutOfTime:
+            return None
+        if (found := matching(self.derived, scope, first, self.deadline.work_left)) is None:
+            return None
+        shorter = f"a shorter execution may match {self.scenario.name}"
+        return Reachable(
+            self._name, self._projected(found), f"with {scope.describe(self.model)}, {shorter}"
+        )
+
+    def _scope(self, carriers: Mapping[Sort, Sequence[Value]]) -> Scope:
+        sizes = tuple((d.sort.name, len(carriers[d.sort])) for d in self.model.sorts if d.atomic)
+        return Scope(sizes, self.scenario.parameters)
+
+    @property
+    def _faulty(self) -> dict[Symbol, frozenset[Row]]:
+        return {b.faulty: frozenset(self._forgers(b.role)) for b in self.model.byzantine}
+
+    def _starts(self, carriers: Mapping[Sort, Sequence[Value]]) -> Iterator[Structure]:
+        parameters, fixed = dict(self.scenario.parameters), fixed_constants(self.scenario)
+        owned = owners(self.model, carriers)
+        return starts(self.model, carriers, parameters, owned, self._faulty, self.deadline, fixed)
+
+    def _projected(self, found: Trace) -> Trace:
+        trace = self.derived.projected(found)
+        return structs.replace(trace, parameters=self.scenario.parameters, named=True)
+
     def _late(self) -> Unknown:
         """Say how far a search has come that was not finished, and what makes it faster."""
         reached, lines = "", self.derived.lines
@@ -240,23 +293,22 @@ class _Search:
 
     def _within(self, carriers: Mapping[Sort, Sequence[Value]]) -> Reachable | Impossible | Unknown:
         """Search one instance. Raises `OutOfTime`."""
-        sizes = tuple((d.sort.name, len(carriers[d.sort])) for d in self.model.sorts if d.atomic)
-        scope = Scope(sizes, self.scenario.parameters)
+        scope = self._scope(carriers)
         self.described = described = f"with {scope.describe(self.model)}"
         wrong = self._numbers(scope)
         if wrong is not None:
             return Impossible(self.scenario.span, wrong, described)
         self.furthest = None
         self.lacks_values = self.ordered if self.spare is None else not self.spare.applies
-        parameters = dict(scope.parameters)
-        faulty = {b.faulty: frozenset(self._forgers(b.role)) for b in self.model.byzantine}
-        owned, fixed = owners(self.model, carriers), fixed_constants(self.scenario)
-        for start in starts(self.model, carriers, parameters, owned, faulty, self.deadline, fixed):
+        parameters, faulty, fixed = (
+            dict(scope.parameters),
+            self._faulty,
+            fixed_constants(self.scenario),
+        )
+        for start in self._starts(carriers):
             found = self._from(start)
             if found is not None:
-                trace = structs.replace(
-                    self.derived.projected(found), parameters=self.scenario.parameters, named=True
-                )
+                trace = self._projected(found)
                 return Reachable(self._name, trace, f"{described}, {self._minimality(trace)}")
         if self.furthest is None:
             return Unknown(

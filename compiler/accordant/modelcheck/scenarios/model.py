@@ -67,7 +67,7 @@ END: Final = "end"
 """The claim that the expectation never holds after the last line."""
 
 _LINE = Sort("scenario line")
-_NEXT = Symbol("next line", (), _LINE, mutable=True)
+NEXT = Symbol("next line", (), _LINE, mutable=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,8 +120,8 @@ class ScenarioModel:
         self.model = replace(
             base.without_instances,
             sorts=(*base.sorts, EnumSort(_LINE, tuple(map(str, self._places)))),
-            symbols=(*base.symbols, _NEXT, *self._symbols.values()),
-            initial=(*base.initial, Update(_NEXT, (), self._element(0))),
+            symbols=(*base.symbols, NEXT, *self._symbols.values()),
+            initial=(*base.initial, Update(NEXT, (), self._element(0))),
             actions=(*self.open, *self.ticks, *(copy.action for copy in copies)),
             properties=(Property("invariant", END, negation(end)),),
         )
@@ -151,7 +151,7 @@ class ScenarioModel:
 
     def start(self, state: Structure) -> Structure:
         """Return the initial state that extends one of the base model."""
-        functions: dict[Symbol, Mapping[Row, Value]] = {**state.functions, _NEXT: {(): "0"}}
+        functions: dict[Symbol, Mapping[Row, Value]] = {**state.functions, NEXT: {(): "0"}}
         for v, symbol in self._symbols.items():
             functions[symbol] = {(): v.name if v in self._preset else carrier(state, v.sort)[0]}
         carriers = {**state.carriers, _LINE: tuple(map(str, self._places))}
@@ -159,12 +159,12 @@ class ScenarioModel:
 
     def key(self, state: Structure) -> Hashable:
         """Return a key that is unique within the instance."""
-        own = (state.functions[symbol][()] for symbol in (_NEXT, *self._symbols.values()))
+        own = (state.functions[symbol][()] for symbol in (NEXT, *self._symbols.values()))
         return self._keys(state), *own
 
     def line(self, state: Structure) -> int:
         """Return the next line."""
-        return int(str(state.functions[_NEXT][()]))
+        return int(str(state.functions[NEXT][()]))
 
     def reached(self, state: Structure) -> int:
         """Return the next line that is not open, or the number of lines if there is none."""
@@ -180,7 +180,7 @@ class ScenarioModel:
 
     def projected(self, trace: Trace) -> Trace:
         """Return the execution of the base model that one of the derived model extends."""
-        own = {_NEXT, *self._symbols.values()}
+        own = {NEXT, *self._symbols.values()}
         states = (
             Structure(
                 {s: values for s, values in state.carriers.items() if s != _LINE},
@@ -230,7 +230,7 @@ class ScenarioModel:
 
     def _at(self, lines: Sequence[int]) -> Term:
         """Return that one of these lines is next."""
-        return disjunction(equal(Apply(_NEXT, ()), self._element(line)) for line in lines)
+        return disjunction(equal(Apply(NEXT, ()), self._element(line)) for line in lines)
 
     def _before(self, line: int) -> list[int]:
         """Return the line, and those of the open stretches before it."""
@@ -250,11 +250,11 @@ class ScenarioModel:
             if not ways:
                 continue
             guard = conjunction((disjunction(w for w, _, _ in ways), action.guard))
-            now: Term = Apply(_NEXT, ())
+            now: Term = Apply(NEXT, ())
             for condition, line, after in ways:
                 if line != after:
                     now = ite(condition, self._element(after), now)
-            moves = () if now == Apply(_NEXT, ()) else (Update(_NEXT, (), now),)
+            moves = () if now == Apply(NEXT, ()) else (Update(NEXT, (), now),)
             yield _with(replace(action, guard=guard, assertions=()), moves)
 
     def _ways(self, action: Action) -> Iterator[tuple[Term, int, int]]:
@@ -294,7 +294,7 @@ class ScenarioModel:
                 new.update(bound)
                 given = (*starmap(equal, values.items()), *self._distinct(bound, known))
                 guard = conjunction((self._at(self._before(line)), *given, action.guard))
-                updates = [Update(_NEXT, (), self._element(line + 1))]
+                updates = [Update(NEXT, (), self._element(line + 1))]
                 updates += [Update(self._symbols[v], (), value) for v, value in bound.items()]
                 name = f"{action.name} on line {line}"
                 copy = _with(replace(action, name=name, guard=guard, assertions=()), updates)

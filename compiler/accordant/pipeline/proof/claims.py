@@ -312,7 +312,7 @@ class _Verification:
             own = vacuity_of_part(
                 real.work, real.search, usable, self.left, shown, "z3 only", looked
             )
-            shown |= real.search.walks.taken  # each execution here is one of the abstraction
+            shown |= real.search.novelty.taken  # each execution here is one of the abstraction
         if covered is None:
             searched = of is not real
             found = vacuity_of_whole(
@@ -483,7 +483,7 @@ class _Verification:
         share = 1.0 if fails and property_.kind != "invariant" else 0.25
         work = min(self.options.search_seconds * share, self._claim_search)
         if work <= 0 and (earlier := self.known.search) is not None:
-            bound = earlier.walks.bound if earlier.walks.number else "a few short executions"
+            bound = "random executions" if earlier.has_begun else "a few short executions"
             if (searched := self.policy.earlier_search(bound)) is not None:
                 return NotReached(searched, shallow=True)
         if not refuted:

@@ -280,6 +280,6 @@ def _occurs(model: Model, claim: Eventuality, formula: Term, deadline: Deadline)
         linearizabilities=(),
     )
     search = Search(timed)
-    if search.walks.violation(claim.name, min(_WALK_WORK, deadline.work_left / 4)):
+    if search.novelty.violation(claim.name, min(_WALK_WORK, deadline.work_left / 4)):
         return True  # it is not shown, so no engine need look for a shorter one
     return isinstance(search.find_violation(claim.name, deadline.work_left), Reachable)

@@ -22,7 +22,7 @@ from accordant.model.liveness.additions import extended
 from accordant.model.liveness_rule import reduced
 from accordant.model.system import Action, Eventuality, Model, Requested
 from accordant.model.term import symbols_of
-from accordant.modelcheck.evaluated import EvaluatedSearch
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.scenarios.check import decide
 from accordant.pipeline.proof.declarations import with_those_that_compile
 from accordant.prove.lemmas.declaration import Declaration
@@ -173,7 +173,7 @@ class Version:
         """Return those of them that are not `known`, without looking for the others."""
         model = self.plain.model
         waiting = frozenset(one.name for one in model.actions if _waits(model, one)) - known
-        return waiting and waiting - EvaluatedSearch(model).walks.actions(waiting, _WALKS)
+        return waiting and waiting - NoveltySearch(model).actions(waiting, _WALKS)
 
     @cached_property
     def stated(self) -> object:

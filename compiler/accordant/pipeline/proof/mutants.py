@@ -37,8 +37,8 @@ from accordant.model.claims import assertions_of
 from accordant.model.system import Axiom, Model
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.detours import violation_near
-from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.linearizability import check as linearizability
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.portfolio import Search, SearchOptions
 from accordant.modelcheck.replay import is_same_in
 from accordant.modelcheck.scenarios.check import decide
@@ -213,9 +213,9 @@ class _Mutant:
         return Goals(part or model, facts, work, self._cache, self._proof.uses)
 
     @cached_property
-    def _search(self) -> EvaluatedSearch:
+    def _search(self) -> NoveltySearch:
         claims = tuple(claim for claim in self._model.properties if claim.name in self._claims)
-        return EvaluatedSearch(replace(self._model.without_instances, properties=claims))
+        return NoveltySearch(replace(self._model.without_instances, properties=claims))
 
     def _violations(self) -> Iterator[EditResult]:
         """Search for an execution that violates a claim, which is cheaper than another proof."""

@@ -10,6 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from accordant.document.proofs import FailingStep, Failure, Node, Verification
+from accordant.report.text.instances import deep_lines
 from accordant.report.text.layout import WIDTH as WIDTH
 from accordant.report.text.layout import cut, wrapped
 from accordant.report.text.obligations import violation
@@ -207,6 +208,8 @@ def _status(report: Verification, failure: Failure) -> Iterator[Block]:
     else:
         yield Block("inference", report.inference_notes, 2)
     yield Block("checked", [*_checked(failure)], 4, "")
+    if failure.checked is not None and failure.checked.deep is not None:
+        yield Block("searched", [*deep_lines(failure.checked.deep)], 4, "")
     notes = [f.message for f in report.findings if f.undecided or f.severity == "error"]
     notes += (f.message for f in report.findings if f.kind == "failed_search")
     if failure.cut_short:

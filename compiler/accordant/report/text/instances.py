@@ -84,12 +84,12 @@ def under(assumptions: list[Assumption]) -> str:
 
 def listed(words: list[str]) -> str:
     """Return `a, b and c`."""
-    return " and ".join([", ".join(words[:-1]), words[-1]] if words[1:] else words)
+    return " and ".join([", ".join(words[:-1]), words[-1]] if words[1:] else [*words])
 
 
-def a_few(words: list[str]) -> str:
+def a_few(words: Sequence[str]) -> str:
     """Return `a, b, c and 5 more`, or all of them if they are few."""
-    return listed([*words[:3], f"{len(words) - 3} more"] if len(words) > 4 else words)
+    return listed([*words[:3], f"{len(words) - 3} more"] if len(words) > 4 else [*words])
 
 
 def deep_text(deep: DeepSearch) -> str:
@@ -97,6 +97,15 @@ def deep_text(deep: DeepSearch) -> str:
     more = f", and in {plural(len(deep.sizes) - 1, 'other instance')}" if deep.sizes[1:] else ""
     executions = f"executions of up to {plural(deep.depth, 'step')}"
     return f"{plural(deep.steps, 'step')} in {executions}, with {deep.sizes[0]}{more}"
+
+
+def deep_lines(deep: DeepSearch) -> Iterator[str]:
+    """Yield how far novelty search has looked, and what it has never reached."""
+    yield deep_text(deep)
+    if deep.unreached:
+        yield f"never ran {a_few(deep.unreached)}"
+    if deep.outputs:
+        yield f"never output {a_few(deep.outputs)}"
 
 
 def only_checked(claims: Sequence[ModelChecked]) -> str:

@@ -30,9 +30,9 @@ from accordant.model.system import Linearizability, Model, Requested
 from accordant.model.term import Symbol
 from accordant.modelcheck.background import Beside, Question
 from accordant.modelcheck.confirm import confirmed
-from accordant.modelcheck.evaluated import EvaluatedSearch
 from accordant.modelcheck.instances.needs import claim_needs
 from accordant.modelcheck.linearizability import check as linearizability
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.shallow import first_look, usual_work
 from accordant.modelcheck.trace_transfer import by_name, taken_again
@@ -151,9 +151,9 @@ class _Proof(ProofState):
         return exact(_only(self._composed.model, self._required), self._stops, self._newly_reliable)
 
     @cached_property
-    def _begun(self) -> EvaluatedSearch:
+    def _begun(self) -> NoveltySearch:
         """Its search on the evaluator, which each later search continues."""
-        return EvaluatedSearch(self._real)
+        return NoveltySearch(self._real)
 
     def unknown(self, reason: str) -> Attempt:
         """Return the verdict without a proof or a counterexample."""
@@ -341,7 +341,7 @@ class _Proof(ProofState):
         search = Search(model, begun=self._begun)
         work = min(_FIRST_SEARCH, self.options.search_seconds)
         # Meeting a new value takes many steps, but no rare ones, so random walks find it first.
-        if self._row_uses and (met := next(search.walks.violations(self._row_uses, work), None)):
+        if self._row_uses and (met := next(search.novelty.violations(self._row_uses, work), None)):
             return met
         if len(model.actions) > _COMPILED:
             return next(search.shallow_violations(claim_needs(model), work), None)

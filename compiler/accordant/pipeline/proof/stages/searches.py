@@ -138,7 +138,7 @@ def searched_claims(state: SpecState) -> list[str]:
 
 def _search(state: SpecState, names: list[str], stage: Stage) -> None:
     """Add the executions that are found to the findings."""
-    from accordant.modelcheck.evaluated import EvaluatedSearch
+    from accordant.modelcheck.novelty.search import NoveltySearch
 
     model = state.one.model
     findings = state.findings
@@ -148,7 +148,7 @@ def _search(state: SpecState, names: list[str], stage: Stage) -> None:
     sizes = hints(state)
     work = state.budget.search(stage, model)
     if work > 0 or stage is Stage.SECOND_SEARCH:  # a report says how far it has looked
-        findings.search = findings.search or EvaluatedSearch(model, sizes, seed)
+        findings.search = findings.search or NoveltySearch(model, sizes, seed)
     if work > 0:
         state.progress(0, 1, "searching the smallest instances for a counterexample")
         found = first_look(model, names, sizes, work, seed, findings.search)

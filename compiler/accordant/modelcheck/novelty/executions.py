@@ -1,0 +1,98 @@
+"""Turns the path to a point into an execution of the model, without the steps it does not need."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import cast
+
+from accordant.deadline import spend
+from accordant.finite.structure import Structure
+from accordant.finite.unbounded import with_further_value
+from accordant.model.clocks import NANOSECONDS
+from accordant.model.term import INT
+from accordant.modelcheck.novelty.stepper import Point, Stepper
+from accordant.modelcheck.replay import ReplayError, is_broken, replay, violations
+from accordant.modelcheck.shrinking import shrunk
+from accordant.verdict import Step, Trace
+
+
+def is_certain(stepper: Stepper, point: Point) -> bool:
+    """Whether the violation at a point does not depend on where the instance's values end."""
+    assert point.broken is not None
+    points = [point] if point.before is None else [point.before, point]
+    trace = Trace(tuple(one.state for one in points), tuple(map(_step, points[1:])))
+    return is_broken(stepper.model, point.broken, trace)
+
+
+def shortest(stepper: Stepper, last: Point) -> Point:
+    """Return the end of a path with fewer steps to the same violation, and rounder ticks.
+
+    When a step is left out, the later ones adapt: they get other terms, answers and times.
+    """
+    if last.broken is None or not (path := last.path()):
+        return last
+    first, stepper.paused = path[0].before, None
+    stepper.watch((last.broken,))
+
+    def attempt(steps: Sequence[Point]) -> list[Point] | None:
+        point = first
+        assert point is not None
+        for like in steps:
+            point = stepper.again(point, like) or point
+            if point.broken:
+                break
+        spend(stepper.work)
+        stepper.work = 0.0
+        return point.path() if point.broken else None
+
+    best = shrunk(path, attempt)
+    for number in reversed(range(len(best))):
+        for ticks in _rounder(stepper, best, number):
+            other = attempt([*best[:number], *ticks])
+            if other is not None and len(other) <= number + len(ticks):
+                best = other
+                break
+    return best[-1] if is_certain(stepper, best[-1]) else last
+
+
+def _rounder(stepper: Stepper, path: Sequence[Point], number: int) -> Iterator[list[Point]]:
+    """Yield the rest of a path with a rounder amount for its first step, if that is a tick.
+
+    It then also takes the place of a tick that follows at once.
+    """
+    if (tick := stepper.tick) is None or number >= len(path) or path[number].move is not tick:
+        return
+    first, *rest = path[number:]
+    place = next(place for variable, place in tick.places.items() if variable.sort == INT)
+    amount = cast(int, first.values[place])
+    cases = [(amount, rest)]
+    if rest and rest[0].move is tick:
+        cases.insert(0, (amount + cast(int, rest[0].values[place]), rest[1:]))
+    for whole, later in cases:
+        for grain in (*(milliseconds * NANOSECONDS for milliseconds in (1000, 100, 10, 1)), 1):
+            if (rounded := -(-whole // grain) * grain) <= max(2 * whole, NANOSECONDS):
+                values = (*first.values[:place], rounded, *first.values[place + 1 :])
+                yield [replace(first, values=values), *later]
+
+
+def execution(stepper: Stepper, start: Structure, last: Point) -> Trace:
+    """Return the model's execution from `start` to a violation. Raises `ReplayError`.
+
+    Its links have as much capacity as it needs.
+    """
+    model, steps = stepper.model, [_step(point) for point in last.path()]
+    while (trace := replay(model, start, steps)) is None and model.positions is not None:
+        if (size := len(start.carriers[model.positions])) > last.position:
+            break
+        for _ in range(size):
+            start = with_further_value(model, start, model.positions)
+    if trace is None or last.broken not in violations(model, trace):
+        raise ReplayError("an execution to a violating state does not replay")
+    return trace
+
+
+def _step(point: Point) -> Step:
+    assert point.move is not None
+    action = point.move.origin
+    return Step(action, dict(zip(action.parameters, point.values, strict=True)))

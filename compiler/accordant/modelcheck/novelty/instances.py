@@ -1,0 +1,82 @@
+"""The instances of a search, their initial states, and how they share the work."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from random import Random
+from typing import cast
+
+from accordant.deadline import Deadline, spend
+from accordant.finite.domains.rigid import constants
+from accordant.finite.evaluate import evaluate
+from accordant.finite.steps.successors import initial_structure
+from accordant.finite.structure import Structure
+from accordant.model.sorts import SetSort
+from accordant.model.system import Model
+from accordant.model.term import INT
+from accordant.modelcheck.instances.initial_states import starts
+from accordant.modelcheck.instances.scenario_carriers import small_sets
+from accordant.modelcheck.instances.scope import Scope, carriers
+from accordant.modelcheck.novelty.stepper import Point
+from accordant.modelcheck.novelty.values import Inputs
+from accordant.verdict import Step
+
+_START = 1e-3
+"""The work of an initial state."""
+
+
+@dataclass(slots=True, eq=False)
+class Instance:
+    """A `scope` with its `weight` in the sharing of work, and what its searches have left.
+
+    `starts`: its initial states, once they are known. `path`: steps whose states every search
+    begins with. `points`: some of the last search, which began at `start`.
+    `doubts`: for each claim, the violations that only the end of the instance caused.
+    `exhausted`: grows with each search that runs out of novel states, and falls with each other.
+    """
+
+    scope: Scope
+    weight: float = 1.0
+    starts: Sequence[Structure] | None = None
+    path: Sequence[Step] = ()
+    work: float = 0.0
+    steps: int = 0
+    exhausted: int = 0
+    start: Structure | None = None
+    points: Sequence[Point] = ()
+    doubts: Counter[str] = field(default_factory=Counter)
+
+    @property
+    def due(self) -> float:
+        """The instance for which this is least has the next turn."""
+        return (self.work + 0.01) * (1 + self.exhausted / 4) / self.weight
+
+
+def initial_states(model: Model, scope: Scope, deadline: Deadline) -> list[Structure]:
+    """Return initial states, those with most Byzantine nodes first. Raises `OutOfTime`.
+
+    A type with many sets has only the small ones.
+    """
+    known = dict(carriers(model, scope))
+    for declaration in model.sorts_of(SetSort):
+        known[declaration.sort] = small_sets(declaration.element, known)
+    found = list(starts(model, known, dict(scope.parameters), deadline=deadline))
+    spend(_START * max(1, len(found)))
+    faulty = [byzantine.faulty for byzantine in model.byzantine]
+    return sorted(found, key=lambda start: -sum(len(start.relations[f]) for f in faulty))
+
+
+def with_drawn_constants(model: Model, start: Structure, inputs: Inputs, rng: Random) -> Structure:
+    """Return an initial state with other integer constants, as far as the assumptions allow."""
+    assumed = [axiom.formula for axiom in model.axioms if axiom.origin == "assumption"]
+    drawn = start
+    for symbol in (s for s in constants(model) if s.result == INT and s.kind != "start"):
+        for row in (row for row in sorted(start.functions[symbol], key=repr) if rng.random() < 0.7):
+            known, near = cast(int, start.functions[symbol][row]), inputs.constant()
+            table = {**drawn.functions[symbol], row: rng.choice((near, known + near, 2 * known))}
+            other = Structure(drawn.carriers, drawn.relations, {**drawn.functions, symbol: table})
+            spend(_START / 10)
+            drawn = other if all(evaluate(formula, other, {}) for formula in assumed) else drawn
+    return start if drawn is start else initial_structure(model, drawn)

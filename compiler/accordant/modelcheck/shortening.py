@@ -1,0 +1,88 @@
+"""Removes the steps, nodes and values that a counterexample does not need."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from accordant.deadline import spend
+from accordant.finite.domains.collections import values_inside
+from accordant.finite.domains.rigid import constants
+from accordant.finite.domains.substructures import without_elements
+from accordant.finite.steps.priority import HandlerPriority
+from accordant.model.system import Model
+from accordant.model.term import Sort
+from accordant.modelcheck.instances.scope import Scope, voters_of
+from accordant.modelcheck.replay import ReplayError, replay, take, violations
+from accordant.modelcheck.shrinking import shrunk
+from accordant.modelcheck.watch import Watch
+from accordant.verdict import Reachable, Step, Trace
+
+_STEP = 3e-5
+"""The work of taking a step."""
+
+
+def shortened(model: Model, scope: Scope, trace: Trace, broken: str) -> tuple[Scope, Reachable]:
+    """Return an execution that violates the same claim, and its instance. Raises `ReplayError`.
+
+    None of its steps can be left out while the others stay as they are. No handler gets an event
+    that an earlier one would take.
+    """
+    start, watch, priority = trace.states[0], Watch(model, (broken,)), HandlerPriority(model)
+
+    def violating(steps: Sequence[Step]) -> list[Step] | None:
+        """Take those of the steps that can be, up to the first violation; None if there is none."""
+        state, taken = start, list[Step]()
+        if watch.at(state):
+            return taken
+        for step in steps:
+            spend(_STEP)
+            result = take(model, state, step)
+            if result is not None and not priority.take(state, step.action, result[0].arguments):
+                before, (step, state) = state, result
+                taken.append(step)
+                if watch.after(before, step, state):
+                    return taken
+        return None
+
+    shorter = replay(model, start, shrunk(trace.steps, violating))
+    if shorter is None or broken not in violations(model, shorter):
+        raise ReplayError("an execution does not replay without some of its steps")
+    scope, shorter = _with_fewer_values(model, scope, shorter, broken)
+    bound = f"with {scope.describe(model)}, no single step can be removed"
+    return scope, Reachable(broken, replace(shorter, parameters=scope.parameters), bound)
+
+
+def _with_fewer_values(
+    model: Model, scope: Scope, trace: Trace, broken: str
+) -> tuple[Scope, Trace]:
+    """Remove the nodes and values that the execution does not use, if it still replays."""
+    start, spare = trace.states[0], _spare(model)
+    given = [(v.sort, value) for step in trace.steps for v, value in step.arguments.items()]
+    for symbol in constants(model):
+        given += [(symbol.result, value) for value in start.functions.get(symbol, {}).values()]
+    used = {inside for pair in given for inside in values_inside(start.carriers, *pair)}
+    for sort in (d.sort for d in model.sorts if d.sort in spare or d.sort in model.orders):
+        values = start.carriers[sort]
+        gone = [value for value in values if (sort, value) not in used]
+        if sort in model.orders or len(gone) == len(values):
+            gone = [value for value in gone if value != values[0]]
+        if sort in model.counters:  # a counter has no gaps
+            gone = [
+                v for v in gone if all((sort, w) not in used for w in values[values.index(v) :])
+            ]
+        smaller = replay(model, without_elements(start, sort, gone), trace.steps) if gone else None
+        if smaller is not None and broken in violations(model, smaller):
+            start, trace = smaller.states[0], smaller
+            scope = scope.resized(sort.name, len(values) - len(gone))
+    return scope, trace
+
+
+def _spare(model: Model) -> frozenset[Sort]:
+    """Return the sorts of nodes and values on whose size no threshold or assumption depends."""
+    if model.assumptions:
+        return frozenset()
+    voters = voters_of(model)
+    plain = (d.sort for d in model.sorts if d.symmetric)
+    return frozenset(sort for sort in plain if sort.name not in voters)

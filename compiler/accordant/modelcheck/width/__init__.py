@@ -1,1 +1,0 @@
-"""Width-based search for shallow bugs, on the evaluator."""

@@ -1,0 +1,165 @@
+"""Novelty search has real amounts, times, lists and links."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+
+import pytest
+from accordant.describe.common import deep
+from accordant.model.system import Model
+from accordant.model.term import conjunction, conjuncts
+from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.novelty import sparse
+from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.modelcheck.replay import ReplayError
+from accordant.modelcheck.scenarios.check import decide
+from accordant.report.text.instances import deep_lines
+from accordant.verdict import Reachable
+from msgspec.structs import replace
+
+from tests.compiling import compile_spec, model_of
+
+
+def violation(model: Model, name: str) -> Reachable:
+    found = NoveltySearch(model).violation(name, work=60)
+    assert isinstance(found, Reachable)
+    return found
+
+
+WALLET = """protocol Wallet
+request Deposit(amount: int)
+request Withdraw(amount: int)
+request Close
+output Closed
+role Bank single never crashes:
+    balance: int
+    on request Deposit(amount) when amount >= 2500: balance += amount - amount // 100
+    on request Withdraw(amount) when 1000 < amount <= balance: balance -= amount + 30
+    on request Close when balance < -30: output Closed
+safety covered: Bank.balance >= 0
+safety fee_only: Bank.balance >= -30
+"""
+
+STREAM = """protocol Stream
+network fifo
+request Write
+message Line(number: int)
+role Writer single never crashes:
+    written: list int
+    on request Write:
+        written += 7 * len(written)
+        send Line(len(written)) to Reader
+role Reader single never crashes:
+    last: int
+    on Line(number):
+        assert number = last + 1
+        last := number
+safety keeps_up: Reader.last = 0 or len(Writer.written) < Reader.last + 7
+"""
+
+LEASE = """protocol Lease
+clocks drift 1 percent
+record Grant(holder: Client, ends: int)
+request Acquire
+service Locks:
+    grants: list Grant
+    operation acquire(c: Client): int:
+        if grants != [] and now < grants[-1].ends: return 0
+        grants += Grant(c, now + 30000)
+        return 30000
+role Client:
+    until: int
+    async on request Acquire:
+        let asked = now
+        let left = await Locks.acquire(self)
+        until := asked + left - left // MARGIN
+safety alone: forall a, b: Client: a.now < a.until and b.now < b.until implies a = b
+"""
+
+
+def test_an_amount_is_drawn_from_the_state() -> None:
+    model = model_of(WALLET)
+    trace = confirmed(model, violation(model, "covered")).trace
+    assert [step.action.handler for step in trace.steps][-1] == "on_request_withdraw"
+
+
+def test_it_says_what_it_never_reached() -> None:
+    some = NoveltySearch(model_of(WALLET))
+    assert some.violation("fee_only", work=0.1) is None
+    assert (some.bound.unreached, some.bound.outputs) == (("Bank.on_request_close",), ("Closed",))
+
+
+def test_lists_and_links_have_no_bounds_and_keep_their_order() -> None:
+    model = model_of(STREAM)
+    found = {one.name: one for one in NoveltySearch(model).violations(None, 0.5)}
+    assert [*found] == ["keeps_up"]
+    assert len(confirmed(model, found["keeps_up"]).trace.steps) == 9
+
+
+@pytest.mark.ci
+def test_clocks_drift_as_far_as_the_spec_allows_and_no_further() -> None:
+    model = model_of(LEASE.replace("MARGIN", "100"))
+    trace = confirmed(model, violation(model, "alone")).trace
+    assert "tick" in {step.action.handler for step in trace.steps}
+    assert NoveltySearch(model_of(LEASE.replace("MARGIN", "40"))).violation("alone", 1) is None
+
+
+def test_a_step_that_the_model_lacks_is_not_believed(monkeypatch: pytest.MonkeyPatch) -> None:
+    def unguarded(model, action):
+        return replace(action, guard=conjunction(conjuncts(action.guard)[:-2]))
+
+    monkeypatch.setattr(sparse, "with_arming", unguarded)
+    with pytest.raises(ReplayError):
+        violation(model_of(WALLET), "fee_only")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "claim"),
+    [
+        ("checkpoint_lease_granted_twice", "one_at_a_time"),
+        ("late_call_frees_locker", "one_parcel_per_door"),
+        ("scheduled_message_posted_twice", "posted_once"),
+        ("syncobj_commits_older_term", "commits_only_its_own_term"),
+        ("wraft_term_falls", "term_never_falls"),
+    ],
+)
+def test_bugs_with_times_and_logs(name: str, claim: str) -> None:
+    model = compile_spec(f"benchmarks/broken/{name}.accord").model
+    found = NoveltySearch(model).violation(claim, work=120)
+    assert confirmed(model, found).name == claim
+
+
+@pytest.mark.slow
+def test_no_process_has_other_results() -> None:
+    code = (
+        "from accordant.modelcheck.novelty.search import NoveltySearch\n"
+        "from tests.compiling import compile_spec\n"
+        "for name in ('etcd_bug', 'checkpoint_lease_granted_twice'):\n"
+        "    some = NoveltySearch(compile_spec(f'benchmarks/broken/{name}.accord').model)\n"
+        "    print(some.violation(None, 0.7) is None, some.bound, some.work)"
+    )
+    outputs = {
+        subprocess.check_output(
+            [sys.executable, "-c", code], env=os.environ | {"PYTHONHASHSEED": s}
+        )
+        for s in "12"
+    }
+    assert len(outputs) == 1
+
+
+def test_a_scenario_may_need_an_amount_that_no_instance_has() -> None:
+    text = WALLET + "scenario large:\n    with b: Bank\n    b: request Deposit(_)\n"
+    model = model_of(text + "    b: request Deposit(_)\n    expect b.balance = 4950 + 2475\n")
+    verdict = confirmed(model, decide(model, model.scenarios[0], 5).verdict)
+    assert isinstance(verdict, Reachable)
+    assert verdict.bound.endswith("a shorter execution may match large")
+
+
+def test_a_report_says_what_was_never_reached() -> None:
+    some = NoveltySearch(model_of(WALLET))
+    some.violation("fee_only", work=0.02)
+    _, *unseen = deep_lines(deep(some.bound))
+    assert unseen == ["never ran Bank.on_request_close", "never output Closed"]
