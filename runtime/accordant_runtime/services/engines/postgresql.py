@@ -34,7 +34,7 @@ from psycopg.pq import Conninfo
 from accordant_runtime.contract import Role
 from accordant_runtime.services.connection import Caller, Connection, ServiceError, Unreachable
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.engines import postgresql_session
+from accordant_runtime.services.engines import postgresql_hosts, postgresql_session
 from accordant_runtime.services.engines.postgresql_link import RIGHTS, Link, one_line
 from accordant_runtime.services.engines.postgresql_script import CHECK, END_PAUSED, TURN, UNLOCK
 from accordant_runtime.services.engines.postgresql_standbys import HAS_STANDBYS
@@ -217,6 +217,8 @@ _URL: Final = (
 _CONNECTION_ADVICE: Final = {
     "unsupported startup parameter": "add it to `ignore_startup_parameters` in the pooler's "
     "configuration",
+    "is an old primary": "stop it, and let the host with the later timeline take writes. If that "
+    "host is a copy, take it out of the URL",
     "session is read-only": "check that the URL leads to the primary, and that "
     "`default_transaction_read_only` is off for this user and database",
     "timeout expired": "check the URL, and that the server runs. A pooler may stay silent if the "
@@ -368,7 +370,7 @@ class _PostgreSQL:
             raise Failure(text) from None
 
     def _connect(self) -> Link:
-        connection = psycopg.connect(autocommit=True, **self._options)
+        connection = postgresql_hosts.connect(self._options)
         link = self._link = Link(connection)
         self._info = connection.info
         if connection.info.parameter_status("server_encoding") not in ("UTF8", "SQL_ASCII"):
