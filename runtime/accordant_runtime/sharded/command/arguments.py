@@ -38,6 +38,10 @@ def _exact(text: str) -> float:
 
 
 def _value(text: str) -> object:
+    try:  # in an ASCII locale, Python gives us the other bytes as lone surrogates
+        text = text.encode(errors="surrogateescape").decode()
+    except UnicodeError:
+        raise ArgumentTypeError(f"{text!a:.60} is not text in UTF-8") from None
     with suppress(ValueError):
         return int(text)
     try:

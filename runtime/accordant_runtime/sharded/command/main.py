@@ -16,7 +16,7 @@ from accordant_common.errors import AccordantError, without_passwords
 from accordant_runtime.sharded.command.arguments import parser
 from accordant_runtime.sharded.command.commands import DONE, answer
 from accordant_runtime.sharded.command.folder import FolderStore
-from accordant_runtime.sharded.command.layout import new_layout, read_layout
+from accordant_runtime.sharded.command.layout import FILE, new_layout, read_layout
 from accordant_runtime.sharded.command.lines import lines, words
 from accordant_runtime.sharded.errors import (
     Damaged,
@@ -96,8 +96,9 @@ async def _run(options: Namespace) -> int:
     layout = read_layout(options.data) or new_layout(directory, options.slots)
     if directory not in (None, absolute(layout.directory, options.data)):
         raise UsageError(
-            f"the store in {options.data} exists, so --directory cannot change; give another "
-            "--data, or edit the URL in its layout.json"
+            f"the store in {options.data} exists, so --directory cannot change. For a copy or "
+            "another store, give another --data. If this store has moved, put the new URL into "
+            f"{options.data / FILE}, as `directory`"
         )
     async with FolderStore(options.data, layout, options.timeout) as store:
         if await store.exists() and options.slots not in (None, store.session.layout.slots):
