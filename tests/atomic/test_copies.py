@@ -265,10 +265,9 @@ def test_a_database_moves_by_a_dump(own, bank, way, caplog, unlock):
         assert sweep(moved) == 2
         if way == "by hand":
             bind_by_hand(bank.decisions, "east", moved.east)
-        else:
-            is_clear = way == "confirmed"
-            assert confirm(moved) == (0 if is_clear else 2)
-            assert confirm(moved, "--accept-unclear") == 0
+            assert sweep(moved) == 2
+        assert confirm(moved) == (0 if way in ("confirmed", "by hand") else 2)
+        assert confirm(moved, "--accept-unclear") == 0
         transfer(moved)
         assert (moved.moved(), sweep(moved)) == ((2, 2), 0)
     assert "unclear" not in caplog.text
@@ -315,7 +314,6 @@ def test_a_failover_needs_no_step_and_a_doubt_needs_one(own, bank, caplog):
     transfer(bank)
     with promoted(server, **PREPARING) as second:
         after = replace(bank, decisions=on(second, bank.decisions))
-        assert sweep(after) == 2  # the old primary still takes writes
         server.stop()
         assert sweep(after) == 0
         server.start()

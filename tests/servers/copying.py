@@ -2,6 +2,8 @@
 
 import subprocess
 
+import psycopg
+
 from tests.servers.postgresql import PostgreSQL, wait_until
 
 
@@ -47,3 +49,10 @@ def from_template(url, server):
     name = url.rpartition("/")[2]
     server.sql(f"CREATE DATABASE {name}_copy TEMPLATE {name}")
     return f"{url}_copy"
+
+
+def make_read_only(url, value="on"):
+    """Change the default of a database, which spares its open sessions."""
+    server, _, name = url.rpartition("/")
+    with psycopg.connect(f"{server}/postgres", autocommit=True) as connection:
+        connection.execute(f"ALTER DATABASE {name} SET default_transaction_read_only = {value}")

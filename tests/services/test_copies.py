@@ -14,13 +14,21 @@ from accordant_runtime.services.copies import command, operating, records
 from accordant_runtime.services.copies.connections import source_of
 from accordant_runtime.services.copies.partners import Partners
 from accordant_runtime.services.copies.records import Address
-from accordant_runtime.services.copies.sources import Miss
+from accordant_runtime.services.copies.rule import Found
 from accordant_runtime.services.snapshots import Reading
 
 from tests.atomic.bank import sql
 from tests.compiling import compile_text
 from tests.servers import postgresql
-from tests.servers.copying import Clone, become_standby, dumped, from_template, on, promoted
+from tests.servers.copying import (
+    Clone,
+    become_standby,
+    dumped,
+    from_template,
+    make_read_only,
+    on,
+    promoted,
+)
 from tests.servers.postgresql import PASSWORD, USER, PostgreSQL
 from tests.servers.proxy import Proxy
 from tests.servers.raft import RaftServers, in_thread
@@ -120,6 +128,42 @@ def test_a_folder_moves_without_a_step(way, doubts, monkeypatch):
     refused(WITH_DIRECTORY, **COPIES | {"directory": "three/directory"})
 
 
+def test_a_copy_with_the_inode_of_its_original_is_refused():
+    create()
+    Path("one/b.db").rename("copy.db")
+    shutil.copy("copy.db", "one/b.db")
+    refused(WITH_DIRECTORY, **FILES | {"b": "copy"})
+    opens(WITH_DIRECTORY, **FILES)
+
+
+def test_a_file_that_moves_alone_needs_confirm(copies):
+    create()
+    Path("one/b.db").rename("moved.db")
+    moved = FILES | {"b": "moved"}
+    refused(WITH_DIRECTORY, "copies confirm", **moved)
+    assert copies("confirm", **moved) == 0
+    opens(WITH_DIRECTORY, **moved)
+
+
+def test_a_copy_stays_one_until_it_is_confirmed(copies):
+    create()
+    shutil.copy("one/b.db", "copy.db")
+    refused(WITH_DIRECTORY, **FILES | {"b": "copy"})
+    Path("copy.db").replace("one/b.db")
+    refused(WITH_DIRECTORY, "copies confirm", **FILES)
+    assert copies("confirm", **FILES) == 0
+    opens(WITH_DIRECTORY, **FILES)
+
+
+def test_an_earlier_record_is_read():
+    seen = '{"kind":"sqlite","instance":"i","incarnation":"1:2","server":"/s","addresses":[%s]}'
+    seen %= '{"host":"/s/a.db","machine":"m"}'
+    text = f'{{"entries":{{"Store.a":{{"original":{seen},"candidate":{seen}}}}},"system":"x"}}'
+    record = records.parse_record(text)
+    assert record.system == "x"
+    assert record.entry("Store.a", "i").original.address == Address("/s/a.db", machine="m")
+
+
 def test_the_originals_vouch_against_a_copy_from_before_the_record(monkeypatch):
     with monkeypatch.context() as earlier:
         earlier.setattr(records.Record, "updated", lambda self, news: self)
@@ -167,6 +211,40 @@ def test_a_copied_database_is_refused_beside_originals(copy):
         refused(WITH_DIRECTORY, **urls | {name: copy(original, server)})
 
 
+@pytest.mark.ci
+def test_a_read_only_login_makes_no_copy_the_original(copies):
+    server = postgresql.shared()
+    urls = {"directory": server.database(), "a": "a"}
+    opens(WITH_DIRECTORY, **urls)
+    name = urls["directory"].rpartition("/")[2]
+    server.sql(f"CREATE ROLE {name} LOGIN SUPERUSER PASSWORD '{PASSWORD}'")
+    server.sql(f"ALTER ROLE {name} IN DATABASE {name} SET default_transaction_read_only = on")
+    copy = dumped(urls["directory"], server).replace(f"//{USER}:", f"//{name}:")
+    mixed = urls | {"directory": copy}
+    refused(WITH_DIRECTORY, **mixed)
+    assert copies("confirm", **mixed) == 2
+    opens(WITH_DIRECTORY, **urls)
+    make_read_only(urls["directory"])
+    refused(WITH_DIRECTORY, "copies confirm", **mixed)
+    assert copies("confirm", **mixed) == 0
+    opens(WITH_DIRECTORY, **mixed)
+
+
+@pytest.mark.ci
+def test_an_old_primary_is_refused_while_its_successor_is_down():
+    with PostgreSQL() as first:
+        urls = {"directory": first.database(), "a": "a"}
+        opens(WITH_DIRECTORY, **urls)
+        with promoted(first) as second:
+            ports = f"{first.port},127.0.0.1:{second.port}"
+            both = urls | {"directory": first.url("test_0", port=ports)}
+            opens(WITH_DIRECTORY, **both)
+            second.stop()
+            refused(WITH_DIRECTORY, "has been replaced", **both)
+            second.start()
+            opens(WITH_DIRECTORY, **both)
+
+
 def test_a_look_sends_no_password_to_a_server_that_was_not_given(monkeypatch):
     server = postgresql.shared()
     monkeypatch.setenv("PGPASSWORD", PASSWORD)
@@ -174,8 +252,8 @@ def test_a_look_sends_no_password_to_a_server_that_was_not_given(monkeypatch):
     given = source_of(declaration, server.url(), None)
     other = source_of(declaration, server.url(port=1), None)
     address = Address("127.0.0.1", server.port, "postgres", "public", USER)
-    assert other.look_at(address, []) is Miss.LOCKED
-    assert other.look_at(address, [given]).is_writable
+    assert other.look_at(address, []) is Found.LOCKED
+    assert other.look_at(address, [given]).state is Found.WRITABLE
 
 
 @pytest.mark.slow
@@ -204,15 +282,14 @@ def test_a_clone_is_noticed_without_the_originals_password(doubts, copies):
             mixed = urls | {"directory": on(clone, urls["directory"])}
             refused(WITH_DIRECTORY, **mixed)
             server.pause()
-            opens(WITH_DIRECTORY, **mixed)
+            refused(WITH_DIRECTORY, **mixed)
             server.resume()
-            assert len(doubts) == 1
-            refused(WITH_DIRECTORY, **mixed)  # it has not taken the original's place
             opens(WITH_DIRECTORY, **urls)
             server.stop()
+            refused(WITH_DIRECTORY, "copies confirm", **mixed)
             assert copies("confirm", **mixed) == 0
             opens(WITH_DIRECTORY, **mixed)
-            assert len(doubts) == 1
+            assert not doubts
 
 
 @pytest.mark.slow
@@ -286,4 +363,8 @@ def test_a_copied_bucket_is_refused_beside_originals():
         with pytest.raises(ServiceError, match="is a copy"):
             open_("w1", **changed)
     Path("archive").rename("moved")
+    with pytest.raises(ServiceError, match="copies confirm"):
+        open_("w1", Archive="file:moved")
+    given = ["Log=file:log", "Archive=file:moved", f"Manifest={url('manifest')}"]
+    assert main(["copies", "confirm", "bucket_log", *(f"--service={one}" for one in given)]) == 0
     open_("w1", Archive="file:moved")

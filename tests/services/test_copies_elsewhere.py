@@ -10,8 +10,9 @@ from accordant_runtime.services.copies.records import (
     machine_of,
     this_machine,
 )
-from accordant_runtime.services.copies.sources import Member, Miss, View
-from accordant_runtime.services.copies.standing import Standing, Survey
+from accordant_runtime.services.copies.rule import Found, Standing
+from accordant_runtime.services.copies.sources import Member, View
+from accordant_runtime.services.copies.standing import Survey
 from msgspec.structs import replace
 
 
@@ -23,10 +24,13 @@ class Unreachable:
         self.misses = dict(misses)
 
     def look(self):
-        return Miss.SILENT
+        return Found.SILENT
 
     def look_at(self, address, others):
-        return self.misses.get(address.host, Miss.SILENT)
+        return self.misses.get(address.host, Found.SILENT)
+
+    def amend(self, own, change):
+        pass
 
     def names(self, address):
         return bool(address.port) and address.reads_like(self.address)
@@ -91,11 +95,22 @@ def test_a_local_address_vouches_for_no_copy_beside_a_shared_server(case):
         assert record.updated(news).entries["hub"] == record.entries["hub"]
 
 
-@pytest.mark.parametrize("miss", [Miss.SILENT, Miss.LOCKED])
+def test_local_clones_do_not_record_themselves_before_they_meet_a_remote_site():
+    before = {"hub": on_old_machine(local()), "east": on_old_machine(local()), "west": REMOTE}
+    record = Record({label: Entry(one) for label, one in before.items()})
+    clone = changed(local())
+    source = Unreachable(clone.address)
+    partners = Partners(lambda _: None)
+    partners.admit(Member("hub", "hub", source, View(clone, record), is_hub=True))
+    partners.admit(Member("east", "east", source, View(clone, Record()), False, keeps_record=False))
+    assert partners.take_news("hub") is None
+
+
+@pytest.mark.parametrize("miss", [Found.SILENT, Found.LOCKED])
 @pytest.mark.parametrize("is_pooled", [True, False])
 def test_a_closed_endpoint_shows_a_failover_only_behind_a_pooler(miss, is_pooled):
     own = changed(server("other.example", "192.0.2.2"), timeline=2)
-    source = Unreachable(own.address, {"db.example": miss, "192.0.2.1": Miss.DOWN})
+    source = Unreachable(own.address, {"db.example": miss, "192.0.2.1": Found.DOWN})
     member = Member("hub", "hub", source, View(own, Record()), is_hub=True)
     finding = Survey([member], (), {}).compare(member, Entry(replace(REMOTE, is_pooled=is_pooled)))
     assert finding.standing is (Standing.SUCCESSOR if is_pooled else Standing.UNCLEAR)

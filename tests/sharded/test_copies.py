@@ -90,9 +90,10 @@ def test_the_plan_of_a_copy_is_not_carried_out_on_the_original():
 
 @pytest.fixture
 def unclear(copied, monkeypatch):
-    """The copy is on a machine that reaches the group b, and not the original directory."""
+    """Another machine has the directory's inode at another path, and reaches the group b."""
     monkeypatch.setattr(socket, "gethostname", lambda: "elsewhere")
-    shutil.rmtree("one")
+    shutil.rmtree("two")
+    os.rename("one", "two")
 
 
 def test_an_unclear_origin_warns_clients_and_stops_destructive_commands(unclear, caplog):
@@ -123,7 +124,10 @@ def test_a_group_that_has_moved_since_the_copy_is_not_detached(monkeypatch):
     with Store(ORIGINAL) as store:
         store.set_url("b", "sqlite:///successor.db")
     monkeypatch.setattr(socket, "gethostname", lambda: "elsewhere")
-    os.rename("one", "hidden")
+    # With the original's inode, the copy is only unclear.
+    copy_database("two/directory.db", "one/directory.db")
+    shutil.rmtree("two")
+    os.rename("one", "two")
     with Store(COPY) as copy, pytest.raises(UsageError, match=r"group b at .* is an original"):
         copy.detach({"b": "sqlite:///successor.db"}, accept_unclear=True)
 
@@ -149,7 +153,7 @@ def test_set_url_on_an_unclear_copy_tells_no_original_group(unclear):
 )
 def test_each_destructive_command_asks_if_the_origin_is_unclear(unclear, command, capsys):
     if command.startswith("set-url"):
-        os.rename("b.db", "moved.db")
+        os.symlink("b.db", "moved.db")
     elif command.startswith("abandon"):
         os.remove(next(Path("two").glob("*a.db")))
     elif command.startswith("repair"):

@@ -147,6 +147,7 @@ def _keep_sweeping(databases: Databases, options: argparse.Namespace) -> None:
 
 def _sweep(databases: Databases, options: argparse.Namespace, result: _Result) -> None:
     require_acceptance(databases.doubts(), "sweep", is_accepted=options.accept_unclear)
+    databases.accept_doubts()
     if options.every is None:
         _sweep_once(databases, options, result)
     else:

@@ -17,10 +17,11 @@ from accordant_runtime.atomic.log import DECISIONS, Log
 from accordant_runtime.atomic.sites import Sites, unchecked_member
 from accordant_runtime.atomic.sweeping import Sweeper
 from accordant_runtime.services.copies import decisions
-from accordant_runtime.services.copies.partners import assess
+from accordant_runtime.services.copies.assessment import assess
 from accordant_runtime.services.copies.records import Entry, Origin, Record
+from accordant_runtime.services.copies.rule import Standing
 from accordant_runtime.services.copies.sources import Member
-from accordant_runtime.services.copies.standing import Standing, Survey
+from accordant_runtime.services.copies.standing import Survey
 
 Accept: TypeAlias = Callable[[Sequence[str]], None]
 """Raises `Refused` unless the operator accepts some doubts."""
@@ -131,7 +132,7 @@ def _origin(hub: Member, sites: Sequence[Member], recorded: Mapping[str, str], n
     earlier = record.origin or Origin(now, ())
     ours = {site.sighting.incarnation for site in sites}
     entries = [site.entry_in(record) for site in sites]
-    seen = [one for entry in entries for one in (entry.original, entry.candidate) if one]
+    seen = [entry.original for entry in entries if entry.original]
     left = tuple(one for one in (*earlier.sightings, *seen) if one.incarnation not in ours)
     instances = {*earlier.instances, *recorded.values(), *(one.instance for one in left)}
     return Origin(now, tuple(sorted(instances)), left)

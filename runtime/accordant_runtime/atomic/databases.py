@@ -5,6 +5,8 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 from contextlib import AbstractContextManager, suppress
+from functools import partial
+from itertools import product
 from typing import Final, Self
 
 from accordant_common.errors import AccordantError
@@ -78,7 +80,7 @@ class Databases:
         """Return the final outcome of a transaction. If it is still undecided, this aborts it.
 
         Raises `Unavailable` if the decisions cannot be reached, and `UsageError` for an id that is
-        not from these databases.
+        not from these databases, or if the decisions may be a copy.
         """
         return Signals().watch(lambda: self._outcome(id))
 
@@ -91,6 +93,8 @@ class Databases:
             raise UsageError(
                 f"the transaction {id} was decided elsewhere; give the URL of its decisions"
             )
+        self._log.require_original()
+        self._log.require_knowledge(tx)
         node = Node("Sweeper", {"Log": self._log})
         outputs = node.request(spec.Resolve(tx))
         if not outputs:
@@ -125,16 +129,19 @@ class Databases:
         """Finish the branches that are older than `grace`, and purge old decisions.
 
         If a database fails, this sweeps the others and then raises `Unavailable` or `UsageError`.
+        If one may be a copy, it raises `UsageError` and changes nothing.
         `report` is called with each `Branch` that has been finished, and its `Outcome`.
         """
-        failures = []
-        for sweeper in self._sweepers(report):
+        failures: dict[Sweeper, AccordantError] = {}
+        sweepers = self._sweepers(report)
+        for step, sweeper in product((Sweeper.compare, Sweeper.sweep), sweepers):
             try:
-                Signals().watch(sweeper.sweep)
+                if sweeper not in failures:
+                    Signals().watch(partial(step, sweeper))
             except AccordantError as error:
-                failures.append(error)
-        if failures:
-            raise type(failures[0])("\n".join(dict.fromkeys(map(str, failures))))
+                failures[sweeper] = error
+        if errors := [failures[sweeper] for sweeper in sweepers if sweeper in failures]:
+            raise type(errors[0])("\n".join(dict.fromkeys(map(str, errors))))
 
     def sweeping(
         self, interval: float = INTERVAL, *, report: Report | None = None
@@ -152,6 +159,10 @@ class Databases:
             with suppress(Unavailable, UsageError):  # whatever uses the site reports it
                 Signals().watch(site.examine)
         return list(self._log.partners.doubts.copy().values())
+
+    def accept_doubts(self) -> None:
+        """Sweep and answer despite the `doubts` found so far, as `--accept-unclear` does."""
+        self._log.accepted = self._log.partners.doubts.copy()
 
     def close(self) -> None:
         """Close the connections that this object has opened."""

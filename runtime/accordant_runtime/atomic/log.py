@@ -25,13 +25,15 @@ from typing import Any, Final
 import msgspec
 from accordant_common.command_line.spelling import spelled
 
+from accordant_runtime.atomic import names
 from accordant_runtime.atomic.errors import Unavailable, UsageError
 from accordant_runtime.atomic.pool import Pool
 from accordant_runtime.atomic.protocol import spec
 from accordant_runtime.services.copies.partners import Mixed, Partners
 from accordant_runtime.services.copies.postgresql import PostgreSQLSource
-from accordant_runtime.services.copies.records import KEY, Entry, Record, parse_record
-from accordant_runtime.services.copies.sources import Member
+from accordant_runtime.services.copies.records import KEY, Entry, Record, Sighting, parse_record
+from accordant_runtime.services.copies.rule import Found, Standing
+from accordant_runtime.services.copies.sources import Change, Member
 from accordant_runtime.services.engines.postgresql import Server
 from accordant_runtime.services.engines.postgresql_session import Run
 from accordant_runtime.services.sql.transaction import Database, Statement, Unusable
@@ -78,27 +80,36 @@ _BATCH_END: Final = f"""SELECT began + 1 FROM {_DECISIONS}
 _RECORD: Final = f"SELECT branches[1] FROM {_DECISIONS} WHERE began = -1 AND id = '{KEY}'"
 _STORE_RECORD: Final = f"""INSERT INTO {_DECISIONS} VALUES (-1, '{KEY}', false, ARRAY[$1::text])
     ON CONFLICT (began, id) DO UPDATE SET branches = excluded.branches"""
+_AMEND_RECORD: Final = f"""UPDATE {_DECISIONS} SET branches = ARRAY[$1::text]
+    WHERE began = -1 AND id = '{KEY}' AND branches[1] = $2"""
 _REBIND: Final = f"UPDATE {_SITES} SET identity = $2 WHERE name = $1"
 _UNUSED: Final = f"""SELECT 1 FROM {_HORIZON} WHERE horizon <= $1::bigint
     AND NOT EXISTS (SELECT FROM {_DECISIONS} WHERE began >= $1::bigint)"""
 _AT_ONCE: Final = "SET LOCAL synchronous_commit = local"
 
 
+class Mismatch(UsageError):
+    """A database is or may be a copy."""
+
+
 class Log:
     """The log at a URL. Its tables are created at the first use, if it `may_create` them.
 
-    If it `compares`, it and its sites are admitted as `partners`.
+    If it `compares`, it and its sites are admitted as `partners`. An operator has `accepted` these
+    doubts about them, by label.
     """
 
     def __init__(self, place: object, *, may_create: bool, compares: bool = True) -> None:
         self._may_create = may_create
         self._instance: str | None = None
         self._pool = Pool(_TITLE, place, _TABLES, self._check)
-        self._source = PostgreSQLSource(self._pool.url, _TABLES[0], _read_record)
+        self._source = PostgreSQLSource(self._pool.url, _TABLES[0], _InDecisions())
         self._compares = compares
         self._pinned: Mapping[str, str] = {}
         self._is_recorded = False
+        self._sighting: Sighting | None = None
         self.partners = Partners(_warn)
+        self.accepted: Mapping[str, str] = {}
 
     # --- the operations of the spec ---
 
@@ -147,11 +158,58 @@ class Log:
             if self._compares:
                 self.partners.admit(member)
         except Mixed as error:
-            raise UsageError(f"{error}. {_advice()}") from None
+            raise Mismatch(f"{error}. {_advice()}") from None
 
-    def recheck(self) -> None:
-        """Raise `UsageError` if a pooler has come to lead to a copy."""
-        self._pool.recheck()
+    def require_original(self, *sites: Member) -> None:
+        """Raise `Mismatch` unless the log may decide for some sites, or else for anybody.
+
+        An open connection outlasts a move, and through a pooler it can come to lead elsewhere.
+        """
+        hub = self._pool.use(self._check)
+        if not self._compares:
+            return
+        try:
+            assessment = self.partners.compare_afresh(hub, *sites)
+        except Mixed as error:
+            self.close()  # a new connection may reach the successor
+            raise Mismatch(f"{error}. {_advice()}") from None
+        for member in assessment.members:
+            standing = assessment.findings[member.label].standing
+            if member.view.state is not Found.WRITABLE:
+                raise Mismatch(
+                    f"{member.title} at {member.sighting.address} has been made read-only, so it "
+                    "may have moved; give its new URL, or let it take writes again"
+                )
+            if standing < Standing.UNCLEAR or (sites and assessment.are_all_on_one_copy):
+                continue
+            doubt = assessment.doubt(member)
+            if standing.is_copy or self.accepted.get(member.label) != doubt:
+                raise Mismatch(f"{doubt}. {_advice()}")
+
+    def require_knowledge(self, tx: Any) -> None:
+        """Raise `Mismatch` if a transaction's id shows that it began with a later log."""
+        id = names.transaction_id(self.instance, tx)
+        if names.is_of_successor(tx, self.sighting):
+            self.close()  # as above
+            raise Mismatch(
+                f"{_TITLE} at {self.sighting.address} is an old primary, which was replaced before "
+                f"{id} began; stop it, and give the URL of the new primary. If that is lost for "
+                "good, finish the branches of this transaction yourself"
+            )
+        if names.is_of_recorded_log(tx) and not self.is_recorded(afresh=True):
+            raise Mismatch(
+                f"the decisions are a copy from before {id} began, so they cannot say how it ends; "
+                "give the URL of the original. If they are the original, and a failover has lost "
+                f"their record, run `{spelled('commit confirm')}`"
+            )
+
+    @property
+    def sighting(self) -> Sighting:
+        """Where the log was at the latest connection."""
+        if self._sighting is None:
+            self.connect()
+        assert self._sighting is not None
+        return self._sighting
 
     def member(self) -> Member:
         """Return where the log is now."""
@@ -258,11 +316,11 @@ class Log:
                 raise UsageError(f"{head}, which is recorded as {called}; correct it")
             origin = self._record().origin
             if origin is not None and identity in origin.instances:
-                raise UsageError(
+                raise Mismatch(
                     f"{_TITLE} has been detached, and not together with the database that is given "
                     f"as `{site}`; give the URL of its copy"
                 )
-            raise UsageError(f"{head}, perhaps a copy. {_advice()}")
+            raise Mismatch(f"{head}, perhaps a copy. {_advice()}")
         if known and not any(name in given for name in known):
             raise UsageError(
                 f"the database given as `{site}` is recorded as {called}; use the name that the "
@@ -275,7 +333,7 @@ class Log:
         """Close the idle connections."""
         self._pool.close()
 
-    def _check(self, database: Server) -> None:
+    def _check(self, database: Server) -> Member:
         if not database.run([(_EXISTS, _TABLES[:1])])[0]:
             if not self._may_create or self._instance is not None:
                 raise Unusable(
@@ -294,12 +352,23 @@ class Log:
         member = self._member(database)
         self.admit(member)
         self._is_recorded = bool(member.view.record.entries)
+        self._sighting = member.sighting
         self._instance = instance
+        return member
 
 
-def _read_record(run: Run) -> tuple[str, Record]:
-    instances, records = run([(f"SELECT instance FROM {_HORIZON}", ()), (_RECORD, ())])
-    return instances[0][0] if instances else "", parse_record(records[0][0] if records else None)
+class _InDecisions:
+    """The log's `Keeper`."""
+
+    def read(self, run: Run) -> tuple[str, Record]:
+        instances, records = run([(f"SELECT instance FROM {_HORIZON}", ()), (_RECORD, ())])
+        return instances[0][0] if instances else "", parse_record(
+            records[0][0] if records else None
+        )
+
+    def amend(self, run: Run, change: Change) -> None:
+        for (text,) in run([(_RECORD, ())])[0]:
+            run([(_AMEND_RECORD, [change(parse_record(text)).text, text])])
 
 
 def _storing(record: Record, identities: Mapping[str, str]) -> list[Statement]:
@@ -310,8 +379,9 @@ def _storing(record: Record, identities: Mapping[str, str]) -> list[Statement]:
 def _advice() -> str:
     return (
         "Give the URLs of only the originals, or of only their copies, also for the decisions; "
-        f"`{spelled('commit detach')}` makes copies independent. If an original has moved while "
-        f"nothing was in doubt, run `{spelled('commit confirm')}`"
+        f"`{spelled('commit detach')}` makes copies independent. If an original has failed over, "
+        "or has moved while nothing was in doubt, see that the old one takes no writes, and run "
+        f"`{spelled('commit confirm')}`"
     )
 
 

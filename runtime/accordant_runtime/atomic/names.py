@@ -6,29 +6,46 @@ Only its own log can decide a transaction, so a name with another instance is no
 
 The UUID has the version 8 if the log had a record of its place, and otherwise 4. Sites have no
 table in which to vouch for the log, but such a branch shows that a log without a record is a copy.
+
+In the same way it shows that a log is an old primary. After the variant digit `e`, which no other
+UUID of ours has, follow 4 digits of the log's timeline, and 6 of a hash of its lineage.
 """
 
 from __future__ import annotations
 
 import re
+from hashlib import sha256
 from typing import Any, Final
 from uuid import uuid4
 
 from accordant_runtime.atomic.protocol import spec
+from accordant_runtime.services.copies.records import Sighting
 
 DATABASE: Final = re.compile(r"[A-Za-z0-9_-]{1,63}")
 _ID: Final = re.compile(r"(?P<log>[0-9a-f]{16})-(?P<began>[1-9][0-9]{0,17})-(?P<id>[0-9a-f]{32})")
 _BRANCH: Final = re.compile(rf"accordant:(?P<id>[^:]+):(?P<database>{DATABASE.pattern})")
 _VERSION_AT: Final = 12
 _OF_RECORDED_LOG: Final = "8"
+_VARIANT_AT: Final = 16
 
 
-def random_part(*, is_recorded: bool) -> str:
+def random_part(log: Sighting, *, is_recorded: bool) -> str:
     """Return the `id` of a new `Tx`, for a log that `is_recorded` or not."""
     digits = uuid4().hex
-    if not is_recorded:
-        return digits
-    return digits[:_VERSION_AT] + _OF_RECORDED_LOG + digits[_VERSION_AT + 1 :]
+    version = _OF_RECORDED_LOG if is_recorded else digits[_VERSION_AT]
+    head = digits[:_VERSION_AT] + version + digits[_VERSION_AT + 1 : _VARIANT_AT] + _stamp(log)
+    return head + digits[len(head) :]
+
+
+def is_of_successor(tx: Any, log: Sighting) -> bool:
+    """Whether a transaction began on a later timeline of a log."""
+    own = _stamp(log)
+    found = tx.id[_VARIANT_AT : _VARIANT_AT + len(own)]
+    return bool(log.timeline and (found[0], found[5:]) == (own[0], own[5:]) and found > own)
+
+
+def _stamp(log: Sighting) -> str:
+    return f"e{min(log.timeline, 0xFFFF):04x}{sha256(log.lineage.encode()).hexdigest()[:6]}"
 
 
 def is_of_recorded_log(tx: Any) -> bool:

@@ -7,6 +7,7 @@ for ever for a server connection that the application holds, and a client cannot
 from __future__ import annotations
 
 import os
+import select
 import threading
 import time
 from collections import deque
@@ -42,7 +43,7 @@ class Pool:
     """Connections to the database that errors call `title`. `check` examines each new one."""
 
     def __init__(
-        self, title: str, place: object, tables: list[str], check: Callable[[Server], None]
+        self, title: str, place: object, tables: list[str], check: Callable[[Server], object]
     ) -> None:
         url = as_url(place)
         if not isinstance(url, str) or scheme(url) not in ("postgresql", "postgres"):
@@ -74,11 +75,6 @@ class Pool:
     def connect(self) -> None:
         """Have a connection ready."""
         self.run()
-
-    def recheck(self) -> None:
-        """Examine a pooled connection again, since it can come to lead to another server."""
-        if self.may_be_pooled:
-            self.use(self._check)
 
     def use(self, work: Callable[[Server], _T]) -> _T:
         """Lend a connection. After an error it is dropped, so it never reconnects unchecked."""
@@ -121,7 +117,7 @@ class Pool:
         except IndexError:
             return None
         try:
-            if time.monotonic() - used > _TRUSTED_SECONDS:
+            if time.monotonic() - used > _TRUSTED_SECONDS or _has_input(database):
                 database.run([("SELECT 1", ())])
         except Failure:
             database.close()
@@ -147,3 +143,10 @@ class Pool:
             raise UsageError(f"{self._title}: {error}") from None
         except Failure as error:
             raise Unavailable(f"{self._title}: {error}") from None
+
+
+def _has_input(database: Server) -> bool:
+    """Whether an idle connection can be read, as when its server has closed it."""
+    poll = select.poll()
+    poll.register(database.info().pgconn.socket, select.POLLIN)
+    return bool(poll.poll(0))

@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 
 from accordant_runtime.atomic import names
 from accordant_runtime.atomic.errors import Unavailable, UsageError
-from accordant_runtime.atomic.log import Log
+from accordant_runtime.atomic.log import Log, Mismatch
 from accordant_runtime.atomic.pool import Pool
 from accordant_runtime.atomic.results import Branch
 from accordant_runtime.atomic.signals import Signals
@@ -68,6 +68,7 @@ class Site:
         self._login: Login | None = None
         self._bound_identity: str | None = None
         self._fresh_until = math.inf
+        self._mismatch: str | None = None
         self._pool = Pool(_title(name), place, [_NO_TABLE], self._check)
         self._source = PostgreSQLSource(self._pool.url, _NO_TABLE, None)
 
@@ -148,9 +149,24 @@ class Site:
         """Find out again where the URL leads, since the server may have restarted."""
         self._pool.use(self._check)
 
-    def recheck(self) -> None:
-        """Raise `UsageError` if a pooler has come to lead to a copy."""
-        self._pool.recheck()
+    def compare(self) -> None:
+        """Raise `Mismatch` unless the log may decide for this database."""
+        mismatch = None
+        try:
+            self.examine()
+            self._log.require_original(self._pool.use(partial(_member, self.name, self._source)))
+        except Mismatch as error:
+            mismatch = str(error)
+            self.close()  # a new connection may reach the successor
+            raise
+        finally:
+            self._mismatch = mismatch
+
+    def require_no_mismatch(self) -> None:
+        """Raise the `Mismatch` of any site, since the URLs may then be those of two systems."""
+        for site in self._sites.values():
+            if (mismatch := site._mismatch) is not None:
+                raise Mismatch(mismatch)
 
     def refresh(self) -> None:
         """Notice a restart behind a pooler now, while the caller holds no server connection."""
@@ -260,7 +276,7 @@ class Sites(dict[str, Site]):
         return site
 
     def _search(self, login: Login) -> Site:
-        failure = None
+        failure: Exception | None = None
         for site in self.values():
             try:
                 site.examine()
@@ -268,6 +284,12 @@ class Sites(dict[str, Site]):
                 failure = error
             if site.is_reached_by(login):
                 return site
+            if site._login is not None and site._login.identity == login.identity:
+                failure = UsageError(
+                    f"a connection leads to another server than the URL of `{site.name}`, so no "
+                    "sweeper would look there. If that is an old primary, stop it. If it is a "
+                    "further database, add its URL to `Databases`"
+                )
         raise failure or UsageError(
             f"a connection leads to a database {login.database} that is none of "
             f"{', '.join(self)}, so no sweeper would look there; add its URL to `Databases`"

@@ -9,10 +9,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, Final, TypeAlias
 
-from accordant_common.command_line.spelling import spelled
 from accordant_common.errors import AccordantError
 
-from accordant_runtime.atomic import names
 from accordant_runtime.atomic.errors import UsageError
 from accordant_runtime.atomic.log import Log
 from accordant_runtime.atomic.protocol import Node, spec
@@ -39,6 +37,10 @@ class Sweeper:
         self._misnamed: list[Branch] = []
         self._is_purging = False
         self._node = Node("Sweeper", {"Db": self, "Log": log}, self._is_overdue)
+
+    def compare(self) -> None:
+        """Raise `Mismatch` if the site or the log may be a copy. That stops all sweepers."""
+        self._site.compare()
 
     def sweep(self) -> None:
         """Finish the overdue branches, and purge. Raises the first failure, after the rest."""
@@ -72,15 +74,10 @@ class Sweeper:
         # A branch that a failover brings back would need its decision.
         found = self._site.in_doubt(confirmed=self._is_purging)
         # A copy of the site would lack branches, and a copy of the log their decisions.
-        self._site.recheck()
-        self._log.recheck()
-        for tx, branch in found:
-            if names.is_of_recorded_log(tx) and not self._log.is_recorded(afresh=True):
-                raise UsageError(
-                    f"the decisions are a copy from before {branch.id} began, so they cannot say "
-                    "how it ends; give the URL of the original. If they are the original, and a "
-                    f"failover has lost their record, run `{spelled('commit confirm')}`"
-                )
+        self._site.compare()
+        self._site.require_no_mismatch()
+        for tx, _ in found:
+            self._log.require_knowledge(tx)
         self._found = {tx: branch for tx, branch in found if branch.database == site}
         self._misnamed = [branch for _, branch in found if branch.database != site]
         return frozenset(self._found)
@@ -115,6 +112,7 @@ def in_background(sweepers: list[Sweeper], interval: float) -> Iterator[None]:
     def run(sweeper: Sweeper) -> None:
         while not stopped.is_set():
             try:
+                sweeper.compare()
                 sweeper.sweep()
             except AccordantError as error:
                 _logger.warning("a sweep has failed, and will be repeated: %s", error)

@@ -135,7 +135,7 @@ class Writer:
             participant.begin()
 
     def _fresh(self) -> str:
-        return names.random_part(is_recorded=self._log.is_recorded())
+        return names.random_part(self._log.sighting, is_recorded=self._log.is_recorded())
 
     def _refuse_second(self, site: str) -> None:
         if site in self._branches:

@@ -80,6 +80,9 @@ class Caller:
 
     Unless the caller `is_patient`, `connect` does not wait for servers that are down.
 
+    A caller that `is_probe` writes only what is stored already. In a database its writes leave no
+    mark, so a copy that lacks them has not gone back.
+
     `on_connect` gets the database after each new connection to PostgreSQL, before that is used, in
     the connection's thread. It may raise `ServiceError`, which closes the connection.
     """
@@ -92,6 +95,7 @@ class Caller:
     seen: str | None = None
     went_back: Callable[[str], None] = _ignore
     is_patient: bool = True
+    is_probe: bool = False
     on_adapter_error: Callable[[BaseException], object] | None = None
     on_connect: Callable[[Any], None] | None = None
 

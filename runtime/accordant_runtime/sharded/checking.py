@@ -6,7 +6,8 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from typing import Any, Final
 
-from accordant_runtime.sharded import health
+from accordant_runtime.services.copies.records import Entry
+from accordant_runtime.sharded import health, reserves
 from accordant_runtime.sharded.errors import Damaged, Unavailable
 from accordant_runtime.sharded.holdings import SlotState, look
 from accordant_runtime.sharded.layout import NOWHERE, Layout, interrupted
@@ -45,8 +46,17 @@ async def check(session: Session, progress: Progress | None = None) -> list[str]
     usable = [group.name for group in groups if group.state in ("ok", "paused")]
     problems = []
     for group in groups:
-        if group.state == "damaged":
+        if group.name not in usable and _was_left_behind(session, group.name):
+            problems.append(
+                f"the group {group.name} was in the directory's database, which has moved. Run "
+                f"`set-url {group.name} {session.urls.shown}`, and then `confirm`"
+            )
+        elif group.state == "damaged":
             problems.append(group.reason)
+        elif group.name not in usable and reserves.is_full(group.reason):
+            problems.append(
+                f"{group.reason}. Make room; `repair` calls off a move that has filled it"
+            )
         elif group.name not in usable:
             problems.append(
                 f"{group.reason}. Bring it back, or give its new URL to `set-url`. If it is lost "
@@ -63,6 +73,17 @@ async def check(session: Session, progress: Progress | None = None) -> list[str]
         if awaited := state.awaited:
             problems.append(f"the move of slot {state.slot} is stuck until {awaited} is back")
     return [*problems, *contradictions(layout, states)]
+
+
+def _was_left_behind(session: Session, group: str) -> bool:
+    """Whether a group was in the directory's database, and its URL has not followed that."""
+    directory = session.partners.partners.member("Directory")
+    if directory is None or session.layout.groups[group].url == session.urls.shown:
+        return False
+    entries = directory.view.record.entries
+    old, own = (entries.get(label, Entry()).original for label in ("Directory", f"Store.{group}"))
+    now = directory.sighting.incarnation
+    return old is not None and own is not None and own.incarnation == old.incarnation != now
 
 
 async def require_agreement(session: Session) -> list[SlotState]:

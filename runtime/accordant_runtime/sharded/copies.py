@@ -14,6 +14,7 @@ from accordant_runtime.services.copies.operating import Service, carry_out, deci
 from accordant_runtime.services.identity import described
 from accordant_runtime.sharded.errors import Unavailable, UsageError
 from accordant_runtime.sharded.layout import Layout
+from accordant_runtime.sharded.links import log
 from accordant_runtime.sharded.membership import instance_at
 from accordant_runtime.sharded.session import Session
 from accordant_runtime.sharded.urls import absolute
@@ -56,13 +57,16 @@ async def confirm(session: Session) -> None:
     groups = (await session.read()).groups
     services = await _services(session, {name: member.url for name, member in groups.items()})
     with _translating():
-        await carry_out(services, await decide(services, decisions.confirmation))
+        decision = await decide(services, decisions.confirmation)
+        for doubt in decision.doubts:
+            log.warning("%s", doubt)
+        await carry_out(services, decision)
         await session.partners.reconsider()
 
 
-async def note_move(session: Session, group: str, url: str) -> None:
+async def note_move(session: Session, group: str, url: str, instance: str | None) -> None:
     """Record that an operator has named a group's new place."""
-    services = await _services(session, {group: url})
+    services = [session.new_link(group, url, instance).as_service(), session.directory.as_service()]
     label = services[0].declaration.label
     with _translating():
         await carry_out(services, await decide(services, partial(decisions.move, label=label)))

@@ -6,7 +6,7 @@ import asyncio
 import re
 from collections import Counter
 from collections.abc import Collection
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from typing import Final, Literal, TypeAlias
 
 from accordant_runtime.sharded import links
@@ -30,6 +30,11 @@ async def probe(session: Session, group: str) -> tuple[State, str]:
             paused = await is_paused(session, group)
         async with asyncio.timeout(links.CALL_SECONDS):
             await session.call("scan", (group, 0, spec.Page(PAGES)))
+        async with (
+            asyncio.timeout(2 * links.CALL_SECONDS),
+            aclosing(session.probe_link(group)) as link,
+        ):
+            await link.call("set_pause", (group, None, None))
     except TimeoutError:
         return "hanging", f"the group {group} {links.SILENT}"
     except StoreError as error:

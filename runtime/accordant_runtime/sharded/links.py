@@ -39,6 +39,9 @@ log: Final = logging.getLogger("accordant_runtime.sharded")
 CALL_SECONDS = 5.0
 SILENT: Final = "does not answer"
 
+READ_PAUSE: Final = ("nobody", None)
+"""The arguments with which `set_pause` only reads, since no pause has that owner."""
+
 _OTHER_ARGUMENTS: Final = " " * 1024
 """Stands for all that a call has beside the rows of a page."""
 
@@ -68,7 +71,8 @@ def new_partners() -> PartnerConnections:
 
     advice = (
         f"If the whole store was copied, `{spelled('store detach')}` makes that copy independent. "
-        f"If a database has moved, drop the old one, or run `{spelled('store confirm')}`"
+        "If a database has moved or failed over, see that the old one takes no writes. Then give "
+        f"each group's new URL to `set-url`, and run `{spelled('store confirm')}`"
     )
     return PartnerConnections(warn, _title, advice)
 
@@ -84,6 +88,7 @@ class Link:
     then gets no more calls. `written` marks this link's own last write.
 
     It connects through its `partners`. If it `is_trial`, that leaves no trace in their records.
+    For `is_probe`, see `Caller`.
     """
 
     def __init__(
@@ -96,6 +101,7 @@ class Link:
         founding: Mapping[str, str] | None = None,
         *,
         is_trial: bool = False,
+        is_probe: bool = False,
     ) -> None:
         self.declaration = Declaration(spec, label, CLUSTER, founding)
         self.title = _title(self.declaration)
@@ -106,7 +112,9 @@ class Link:
         self._seen = seen
         self.written: str | None = None
         self.went_back: str | None = None
-        self._caller = Caller("client", _Events(), went_back=self._alarm, is_patient=False)
+        self._caller = Caller(
+            "client", _Events(), went_back=self._alarm, is_patient=False, is_probe=is_probe
+        )
         self._connection: Connection | None = None
         self._opening: asyncio.Task[None] | None = None
         self._is_closed = False
@@ -191,7 +199,7 @@ class Link:
         """Run an operation at most once. It has not run if the error is no `OutcomeUnknown`."""
         connection = self._connection or await self.open()
         result = await self._answer(connection, connection.call(operation, arguments), seconds)
-        if self.declaration.operations[operation].changes:
+        if self.declaration.operations[operation].changes and arguments[1:] != READ_PAUSE:
             self.written = connection.seen
         return result
 

@@ -16,6 +16,7 @@ from uuid import uuid4
 
 from accordant_runtime.sharded.errors import StoreError, Unavailable
 from accordant_runtime.sharded.layout import Layout, Lease
+from accordant_runtime.sharded.links import READ_PAUSE
 from accordant_runtime.sharded.session import Session
 from accordant_runtime.sharded.waiting import answered, each
 
@@ -125,11 +126,8 @@ class Lock:
 
 
 async def is_paused(session: Session, group: str) -> bool:
-    """Return whether a running command has paused a group, and end the pause of one that has died.
-
-    If the group is not paused, this is a write that changes nothing.
-    """
-    token = await session.call("set_pause", (group, None, None))
+    """Return whether a running command has paused a group, and end that of a dead one."""
+    token = await session.call("set_pause", (group, *READ_PAUSE))
     if token is None:
         return False
 

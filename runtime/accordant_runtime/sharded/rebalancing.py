@@ -8,8 +8,11 @@ the limit after the first test, a repair calls the move off.
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from functools import partial
 from typing import Any, Final
 
+from accordant_runtime.services.copies.connections import in_thread
+from accordant_runtime.sharded import reserves
 from accordant_runtime.sharded.checking import require_agreement
 from accordant_runtime.sharded.errors import TooLarge, UsageError
 from accordant_runtime.sharded.layout import Layout
@@ -53,10 +56,14 @@ async def rebalance(lock: Lock, progress: Progress | None = None) -> int:
         await lock.update()
         # The fullest slot goes first, so a group that cannot store rows fails before it has any.
         order = sorted(targets, key=lambda slot: -sum(map(len, states[slot].pages.values())))
+        for target in {targets[slot] for slot in order if any(states[slot].pages.values())}:
+            await in_thread(partial(reserves.create, session, target))
         await move_one(order[0])
         await each(move_one, order[1:], _AT_ONCE if session.layout.is_ready else 16 * _AT_ONCE)
         if barred and await session.ask_directory("unfinished"):
             await _call_off(lock, leaving)
+    for group in session.layout.groups:
+        await in_thread(partial(reserves.release, session, group))
     if left := [why for (slot, _), why in barred.items() if routes[slot].target in leaving]:
         advice = "Delete some of these keys or add a group on PostgreSQL or SQLite, and try again"
         raise UsageError("\n".join([*left, advice]))

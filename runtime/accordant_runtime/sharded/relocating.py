@@ -131,7 +131,9 @@ async def _list(lock: Lock, name: str, url: str, member: Member) -> None:
         with suppress(StoreError):  # it may be down too, and wait for its own new URL
             await session.annotate(group, note)
 
+    # Clients would refuse the new place if the records still had the old one.
+    await lock.update()
+    await copies.note_move(session, name, url, member.instance)
     await lock.update(change)
     await each(tell, session.layout.groups.keys() - {name})
-    await copies.note_move(session, name, url)
     await session.wait_for_clients()

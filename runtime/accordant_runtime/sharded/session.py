@@ -16,11 +16,12 @@ from contextlib import suppress
 from functools import partial
 from math import inf
 from time import monotonic
-from typing import Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from accordant_runtime.calls import Call, Values
-from accordant_runtime.services.copies.connections import CopyRefused, PartnerConnections
+from accordant_runtime.services.copies.connections import CopyRefused, PartnerConnections, in_thread
 from accordant_runtime.services.identity import INSTANCE_OF
+from accordant_runtime.services.sql.database_urls import scheme
 from accordant_runtime.sharded import links
 from accordant_runtime.sharded.errors import (
     Damaged,
@@ -38,6 +39,9 @@ from accordant_runtime.sharded.protocol import Node, require_assertions
 from accordant_runtime.sharded.urls import Urls
 from accordant_runtime.sharded.waiting import answered, each
 
+if TYPE_CHECKING:
+    from accordant_runtime.sharded.standbys import Standbys
+
 FRESH = 1.0
 
 _REPORT_AFTER: Final = 2.0
@@ -54,7 +58,8 @@ class Session:
     """The connections of one event loop. An operation gives up after `timeout` s without progress.
 
     `calls` counts the calls to groups, by group and outcome. `accepted_doubts` has the labels of
-    the databases whose origin the operator has accepted as unclear.
+    the databases whose origin the operator has accepted as unclear. The groups that are `full` have
+    used up their disks.
     """
 
     layout: Layout
@@ -64,6 +69,7 @@ class Session:
         self.timeout = timeout
         self.partners = links.new_partners()
         self.accepted_doubts: set[str] = set()
+        self.full: set[str] = set()
         self.directory = Link("Directory", lambda: urls.directory, self.partners)
         self.router = Node("Router", self._make)
         self.mover = Node("Mover", self._make)
@@ -74,6 +80,7 @@ class Session:
         self._is_cut_off = False
         self._in_order = asyncio.Lock()
         self._links: dict[str, Link] = {}
+        self._standbys: dict[str, Standbys] = {}
         self._called_at: dict[str, float] = {}
         self._witness_failed_at = -inf
         self._untold: set[str] = set()
@@ -217,10 +224,19 @@ class Session:
     def new_link(self, group: str, url: str, instance: str | None, seen: str | None = None) -> Link:
         """Return a link with which to try a URL of a group. The caller has to close it."""
         trial = self.partners.for_trial()
-        listed = self.layout.groups.get(group)
-        if listed and listed.damage is not None and listed.url != self.urls.public(url):
-            trial.partners.confirmed.add(f"Store.{group}")  # no client uses the listed database
-        return self._link_through(trial, group, url, instance, seen)
+        link = self._link_through(trial, group, url, instance, seen)
+        if listed := self.layout.groups.get(group):
+            old = self.urls.private(group, listed.url)
+            trial.expect_move(link.declaration, old, link.as_service().caller)
+            if listed.damage is not None and listed.url != self.urls.public(url):
+                trial.partners.confirmed.add(f"Store.{group}")  # no client uses the listed database
+        return link
+
+    def probe_link(self, group: str) -> Link:
+        """Return a link whose writes do not count as a group's. The caller has to close it."""
+        member = self.layout.member(group)
+        trial = self.partners.for_trial()
+        return self._link_through(trial, group, member.url, member.instance, None, is_probe=True)
 
     def _own_link(self, group: str, url: str, instance: str | None, seen: str | None) -> Link:
         return self._link_through(self.partners, group, url, instance, seen)
@@ -232,12 +248,21 @@ class Session:
         url: str,
         instance: str | None,
         seen: str | None,
+        *,
+        is_probe: bool = False,
     ) -> Link:
         founding = {f"{INSTANCE_OF}Directory": str(self.directory.instance)}
         private = partial(self.urls.private, group, url)
         is_trial = partners is not self.partners
         return Link(
-            f"Store.{group}", private, partners, instance, seen, founding, is_trial=is_trial
+            f"Store.{group}",
+            private,
+            partners,
+            instance,
+            seen,
+            founding,
+            is_trial=is_trial,
+            is_probe=is_probe,
         )
 
     async def connect_all(self) -> None:
@@ -270,6 +295,7 @@ class Session:
         if call.site.operation == "freeze":  # after which no group serves the page until it arrives
             source, slot, _, target = call.arguments
             await self.require_room(str(source), str(target), cast(int, slot), most=1)
+            await self._wait_for_standbys(str(target))
         return await self.call(call.site.operation, call.arguments)
 
     async def require_room(self, source: str, target: str, slot: int, most: int = PAGES) -> None:
@@ -291,7 +317,23 @@ class Session:
         self._called_at[group] = monotonic()
         if self.layout.is_restoring and not was_restoring and operation != "set_pause":
             raise Unavailable("a `restore` has begun")
-        return await self._call(operation, arguments)
+        result = await self._call(operation, arguments)
+        if operation == "install" and arguments[-1]:  # whose rows are deleted elsewhere next
+            await self._wait_for_standbys(group)
+        return result
+
+    async def _wait_for_standbys(self, group: str) -> None:
+        """Wait until a group's standbys have all that it has now. Raises `Unavailable`."""
+        url = self.urls.private(group, self.layout.member(group).url)
+        if scheme(url) not in ("postgresql", "postgres"):
+            return
+        from accordant_runtime.sharded.standbys import Standbys  # which needs psycopg
+
+        if url not in self._standbys:
+            self._standbys[url] = Standbys(group, url)
+        standbys = self._standbys[url]
+        if (position := await in_thread(standbys.position)) is not None:
+            await answered(partial(in_thread, partial(standbys.require, position)), self.timeout)
 
     async def _call(self, operation: str, arguments: Values) -> Any:
         group = str(arguments[0])
@@ -458,5 +500,7 @@ class Session:
                     await asyncio.wait(self._tasks)
         for task in self._tasks:
             task.cancel()
+        for standbys in self._standbys.values():
+            standbys.close()
         await self.partners.close()
         await each(Link.aclose, [*self._links.values(), self.directory])

@@ -20,6 +20,7 @@ from accordant_runtime.sharded import (
     rebalancing,
     relocating,
     repairing,
+    reserves,
     restoring,
     values,
 )
@@ -284,7 +285,7 @@ class AsyncStore:
 
         It also calls off the moves that are stuck.
         """
-        async with self._locked("repair") as lock:
+        async with reserves.released_if_full(self._session), self._locked("repair") as lock:
             return await repairing.repair(lock, (), Approval(accept_loss, plan, show), progress)
 
     async def abandon(

@@ -26,6 +26,8 @@ async def _obstacle(session: Session, groups: Collection[str], slot: int) -> str
     route = state.route
     if has_ended(route) or state.dissenters or not state.needed <= {*groups}:
         return None
+    if route.target in session.full:
+        return f"the disk of the group {route.target} is full"
     try:
         await answered(
             lambda: session.require_room(route.source, route.target, slot), session.timeout

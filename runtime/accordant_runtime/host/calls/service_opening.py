@@ -143,8 +143,9 @@ def new_partners(logger: Any) -> PartnerConnections:
 
     advice = (
         "Give the URLs of only the originals, or of only their copies; "
-        f"`{spelled('copies detach')}` makes copies independent. If the service has moved, drop "
-        f"the old database, or run `{spelled('copies confirm')}`"
+        f"`{spelled('copies detach')}` makes copies independent. If the service has moved or "
+        f"failed over, see that the old database takes no writes, and run "
+        f"`{spelled('copies confirm')}`"
     )
     return PartnerConnections(warn, lambda declaration: declaration.label, advice)
 

@@ -2,6 +2,6 @@
 
 A copy has all that its original has, so nothing inside it tells them apart. But each database can
 record where it and its partners were seen (records.py). A database that is no longer there has been
-restarted, moved or copied, and a look at the recorded place tells which (standing.py). A process
-uses no copy together with an original (partners.py).
+restarted, promoted, moved or copied. standing.py gathers the evidence, and rule.py decides. A
+process uses no copy together with an original (partners.py).
 """

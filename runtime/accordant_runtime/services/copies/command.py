@@ -49,6 +49,8 @@ def run(options: Namespace) -> int:
         decisions.require_acceptance(decision.doubts, "detach", is_accepted=options.accept_unclear)
     else:
         decision = asyncio.run(decide(found, decisions.confirmation))
+        for doubt in decision.doubts:
+            print(f"warning: {doubt}", file=sys.stderr)
     asyncio.run(carry_out(found, decision))
     done = "detached" if options.command == "detach" else "confirmed"
     if options.json:

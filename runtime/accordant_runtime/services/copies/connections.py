@@ -22,8 +22,15 @@ from accordant_runtime.services.connection import (
 )
 from accordant_runtime.services.copies.other_places import OtherSource
 from accordant_runtime.services.copies.partners import Mixed, Partners
-from accordant_runtime.services.copies.records import KEY, Record
-from accordant_runtime.services.copies.sources import Member, Source, View, record_in
+from accordant_runtime.services.copies.records import Record
+from accordant_runtime.services.copies.sources import (
+    Change,
+    Member,
+    Source,
+    View,
+    amended,
+    record_in,
+)
 from accordant_runtime.services.copies.sqlite import SQLiteSource
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, parse_identity
@@ -66,24 +73,32 @@ def source_of(declaration: Declaration, place: object, caller: Caller) -> Source
             with suppress(ImportError):
                 from accordant_runtime.services.copies.postgresql import PostgreSQLSource
 
-                return PostgreSQLSource(url, table, partial(_read_identity, table))
+                return PostgreSQLSource(url, table, _InIdentity(table))
         case "raft" | "s3" | "file":
             return OtherSource(declaration, url, caller)
     return None
 
 
-def _read_identity(table: str, run: Run) -> tuple[str, Record]:
-    [rows] = run([(f"SELECT value FROM $schema.\"{table}\" WHERE id = 'identity'", ())])
-    with suppress(ServiceError):  # the connection itself reports that
-        for (text,) in rows:
-            identity = parse_identity(table, text)
-            return identity.instance, record_in(identity)
-    return "", Record()
+class _InIdentity:
+    """The `Keeper` of a service in PostgreSQL, whose own table has a name."""
 
+    def __init__(self, table: str) -> None:
+        self._table = table
+        self._select = f"SELECT value FROM $schema.\"{table}\" WHERE id = 'identity'"
 
-def with_record(identity: Identity, record: Record) -> Identity:
-    """Return an identity that has a record."""
-    return msgspec.structs.replace(identity, founding=identity.founding | {KEY: record.text})
+    def read(self, run: Run) -> tuple[str, Record]:
+        with suppress(ServiceError):  # the connection itself reports that
+            for (text,) in run([(self._select, ())])[0]:
+                identity = parse_identity(self._table, text)
+                return identity.instance, record_in(identity)
+        return "", Record()
+
+    def amend(self, run: Run, change: Change) -> None:
+        update = (
+            f"UPDATE $schema.\"{self._table}\" SET value = $1 WHERE id = 'identity' AND value = $2"
+        )
+        for (text,) in run([(self._select, ())])[0]:
+            run([(update, [amended(parse_identity(self._table, text), change).text, text])])
 
 
 class PartnerConnections:
@@ -107,6 +122,12 @@ class PartnerConnections:
         trial = PartnerConnections(lambda _: None, self._title, self._advice)
         trial.partners = self.partners.for_trial()
         return trial
+
+    def expect_move(self, declaration: Declaration, old: object, caller: Caller) -> None:
+        """Admit a service elsewhere, unless it still takes writes at its `old` place."""
+        self.partners.moved.add(declaration.label)
+        if source := source_of(declaration, old, caller):
+            self.partners.logins.append(source)
 
     async def stored_identity(
         self, declaration: Declaration, place: object, caller: Caller
@@ -252,7 +273,7 @@ class PartnerConnections:
 
         def change(identity: Identity) -> Identity:
             records.append(record_in(identity).updated(news))
-            return with_record(identity, records[-1])
+            return amended(identity, lambda _: records[-1])
 
         with suppress(ServiceError, Unknown):  # the next process that connects will write it
             await connection.update_identity(change)

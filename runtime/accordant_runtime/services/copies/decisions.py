@@ -9,11 +9,12 @@ from uuid import uuid4
 
 from accordant_common.errors import AccordantError
 
+from accordant_runtime.services.copies.assessment import Assessment, assess
 from accordant_runtime.services.copies.options import FLAG
-from accordant_runtime.services.copies.partners import Assessment, assess
 from accordant_runtime.services.copies.records import Entry, Record
+from accordant_runtime.services.copies.rule import Found, Kin, Standing
 from accordant_runtime.services.copies.sources import Member
-from accordant_runtime.services.copies.standing import Standing, Survey
+from accordant_runtime.services.copies.standing import Finding, Survey
 
 
 class Refused(AccordantError):
@@ -42,7 +43,7 @@ def detachment(members: Sequence[Member]) -> Decision:
     system = detached[0].view.record.system if detached else uuid4().hex
     rest = [one for one in members if not detached or (one.keeps_record and one not in detached)]
     assessment = assess(rest, survey)
-    if mixture := assessment.copy_with_original() or _beside_twin(assessment):
+    if mixture := assessment.copy_with_original(is_asking=True) or _beside_twin(assessment):
         raise Refused(f"{mixture}. Give the URLs of only copies")
     for member in _vouched_for(assessment):
         raise Refused(
@@ -52,17 +53,17 @@ def detachment(members: Sequence[Member]) -> Decision:
     doubts = [
         f"{one.title} at {one.sighting.address} cannot be shown to be a copy"
         for one in rest
-        if assessment.findings[one.label].standing is not Standing.COPY and not one.is_created
+        if not _has_original(assessment.findings[one.label]) and not one.is_created
     ]
-    record = Record(_entries(members), system)
+    record = Record({one.label: Entry(one.sighting) for one in members}, system)
     return Decision(members, {one.label: record for one in rest if one.keeps_record}, doubts)
 
 
 def confirmation(members: Sequence[Member]) -> Decision:
     """Return the records that make members the originals. Raises `Refused`.
 
-    Unless the original has made way for it, there is a doubt about a member that `is_created`, and
-    about one that may have succeeded a former original.
+    There is a doubt about a member that has been replaced. Unless the original is seen to take no
+    writes, there is also one if it `is_created`, or may have succeeded a former original.
     """
     assessment = assess(members, Survey(members, (), {}))
     if mixture := assessment.other_system():
@@ -73,15 +74,18 @@ def confirmation(members: Sequence[Member]) -> Decision:
             head = assessment.stranger(member) or f"{named} is a copy of the one at {twin.address}"
             raise Refused(
                 f"{head}, which takes writes. If nothing uses {twin.address} any more, make it "
-                "read-only"
+                "read-only or remove it, and repeat the command"
             )
     origins = [one.view.record.origin for one in members]
     left = {instance for origin in origins if origin for instance in origin.instances}
     doubts = []
     for member in members:
-        if assessment.findings[member.label].standing.is_original:
+        finding = assessment.findings[member.label]
+        if finding.kin is Kin.EARLIER:
+            doubts.append(f"{assessment.doubt(member)}, and lacks all commits since then")
+        elif finding.standing.is_original or finding.found in (Found.READ_ONLY, Found.ABSENT):
             continue
-        if member.is_created:
+        elif member.is_created:
             doubts.append(assessment.doubt(member))
         elif member.sighting.instance in left:
             doubts.append(
@@ -93,7 +97,8 @@ def confirmation(members: Sequence[Member]) -> Decision:
 
 def move(members: Sequence[Member], label: str) -> Decision:
     """Return the records that make one member an original, if its partners are originals."""
-    if assess(members, Survey(members, (), {}), [label]).having(Standing.COPY, Standing.UNCLEAR):
+    assessment = assess(members, Survey(members, (), {}), [label])
+    if assessment.having(Standing.UNCLEAR, Standing.MOVED, Standing.COPY):
         return Decision(members, {})
     return _with_originals(members, [one for one in members if one.label == label])
 
@@ -112,13 +117,19 @@ def require_acceptance(doubts: Sequence[str], action: str, *, is_accepted: bool)
 
 
 def _with_originals(members: Sequence[Member], originals: Sequence[Member]) -> Decision:
-    news = Record(_entries(originals), max(one.view.record.system for one in members))
-    holders = [one for one in members if one.keeps_record]
-    return Decision(members, {one.label: one.view.record.updated(news) for one in holders})
+    system = max(one.view.record.system for one in members)
+    records = {}
+    for holder in (one for one in members if one.keeps_record):
+        record = holder.view.record
+        entries = {one.label: one.entry_in(record).confirming(one.sighting) for one in originals}
+        records[holder.label] = Record({**record.entries, **entries}, system, record.origin)
+    return Decision(members, records)
 
 
-def _entries(members: Sequence[Member]) -> dict[str, Entry]:
-    return {one.label: Entry(one.sighting) for one in members}
+def _has_original(finding: Finding) -> bool:
+    """Whether it is a copy, or is another database while a server still runs at the old address."""
+    is_beside = finding.standing is Standing.MOVED and finding.found is Found.LOCKED
+    return is_beside or finding.standing is Standing.COPY
 
 
 def _detached(assessment: Assessment) -> list[Member]:

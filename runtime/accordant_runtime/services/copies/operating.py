@@ -8,10 +8,12 @@ from functools import partial
 
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import Caller, ServiceError
-from accordant_runtime.services.copies.connections import in_thread, source_of, with_record
+from accordant_runtime.services.copies.connections import in_thread, source_of
 from accordant_runtime.services.copies.decisions import Decision
-from accordant_runtime.services.copies.sources import Member, View
+from accordant_runtime.services.copies.records import Record
+from accordant_runtime.services.copies.sources import Member, View, amended
 from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.identity import Identity
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,9 +47,13 @@ async def carry_out(services: Sequence[Service], decision: Decision) -> None:
             now = await in_thread(partial(_member, service))
             if now.sighting.incarnation != own.incarnation:
                 raise ServiceError(f"{service.title} has moved or restarted; repeat the command")
-            await connection.update_identity(partial(with_record, record=record))
+            await connection.update_identity(partial(_with_record, record))
         finally:
             await connection.close()
+
+
+def _with_record(record: Record, identity: Identity) -> Identity:
+    return amended(identity, lambda _: record)
 
 
 def _member(service: Service) -> Member:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 from urllib.parse import parse_qs, unquote, urlsplit
@@ -17,7 +19,8 @@ from accordant_common.errors import AccordantError
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import Caller
 from accordant_runtime.services.copies.records import Address, Sighting
-from accordant_runtime.services.copies.sources import Miss, Source, View, record_in
+from accordant_runtime.services.copies.rule import Found
+from accordant_runtime.services.copies.sources import Change, Source, View, amended, record_in
 from accordant_runtime.services.copies.sqlite import view_of_path
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity
@@ -40,30 +43,35 @@ class OtherSource:
         """Return the view of the own place, which has an identity. Raises `OSError`."""
         return self._view(self._url, identity)
 
-    def look(self) -> View | Miss:
+    def look(self) -> View | Found:
         """Return what the URL leads to now."""
         try:
             return self.view(asyncio.run(self._identity(self._url)))
         except (AccordantError, OSError):
-            return Miss.SILENT
+            return Found.SILENT
 
-    def look_at(self, address: Address, others: Sequence[Source]) -> View | Miss:
+    def look_at(self, address: Address, others: Sequence[Source]) -> View | Found:
         """Look for the same state elsewhere; see `Source`."""
         options = "".join(self._url.partition("?")[1:])
         if self._scheme == "s3":
             if address.database != _endpoint(self._url):  # it would get our credentials
-                return Miss.SILENT
+                return Found.SILENT
             url = address.host + options
         elif self._scheme == "raft":
             url = f"raft:{address.host}{options}"
         elif os.path.exists(address.host):
             url = Path(address.host).parent.as_uri()
         else:
-            return Miss.ABSENT
+            return Found.ABSENT
         try:
             return asyncio.run(self._view_at(url))
         except (AccordantError, OSError):
-            return Miss.SILENT
+            return Found.SILENT
+
+    def amend(self, own: Sighting, change: Change) -> None:
+        """Store a change to the record; see `Source`."""
+        with suppress(AccordantError, OSError):
+            asyncio.run(self._update(own.instance, partial(amended, change=change)))
 
     def names(self, address: Address) -> bool:
         """A URL has only one place."""
@@ -83,18 +91,20 @@ class OtherSource:
             return self.view(identity)
         return self._view(url, identity)
 
-    async def _is_ours(self, url: str, identity: Identity) -> bool:
-        value = uuid4().hex
-        caller = replace(self._caller, instance=identity.instance)
+    async def _update(self, instance: str, change: Callable[[Identity], Identity]) -> None:
+        caller = replace(self._caller, instance=instance)
         own = await places.connect(self._declaration, self._url, caller)
-
-        def change(old: Identity) -> Identity:
-            return msgspec.structs.replace(old, founding=old.founding | {_PROBE: value})
-
         try:
             await own.update_identity(change)
         finally:
             await own.close()
+
+    async def _is_ours(self, url: str, identity: Identity) -> bool:
+        founding = {_PROBE: uuid4().hex}
+        await self._update(
+            identity.instance,
+            lambda old: msgspec.structs.replace(old, founding=old.founding | founding),
+        )
         # Another client may have written its own value meanwhile.
         theirs = await self._identity(url)
         return theirs is not None and theirs.founding.get(_PROBE) != identity.founding.get(_PROBE)

@@ -7,14 +7,15 @@ compared by reading alone, and the lag of a standby does not matter.
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Sequence
-from contextlib import closing
-from typing import Any, Final, TypeAlias
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from typing import Any, Final, Protocol
 
 import psycopg
 from msgspec.structs import replace
 from psycopg.pq import Conninfo
 
+from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.copies.records import (
     Address,
     Record,
@@ -23,31 +24,39 @@ from accordant_runtime.services.copies.records import (
     machine_of,
     this_machine,
 )
-from accordant_runtime.services.copies.sources import Miss, Source, View
+from accordant_runtime.services.copies.rule import Found
+from accordant_runtime.services.copies.sources import Change, Source, View
 from accordant_runtime.services.engines.postgresql import Server, open_database, parse_url
 from accordant_runtime.services.engines.postgresql_link import Link
 from accordant_runtime.services.engines.postgresql_session import Run
 from accordant_runtime.services.sql.transaction import Failure
 
-Reader: TypeAlias = Callable[[Run], tuple[str, Record]]
-"""Returns the instance and the record in a table that exists."""
-
 _KNOCK_SECONDS: Final = 1.5
 _CONNECT_SECONDS: Final = 3
 _DEFAULT_PORT: Final = "5432"
 
-_BASICS: Final = """SELECT
+_IS_READ_ONLY: Final = """(
+    SELECT coalesce(bool_and(split_part(given, '=', 2)::bool), true) AND (
+        SELECT (coalesce(bool_or(setrole = 0), false) AND source <> 'client')
+            OR (reset_val = 'on' AND source IN ('configuration file', 'command line'))
+        FROM pg_catalog.pg_settings WHERE name = 'default_transaction_read_only')
+    FROM pg_catalog.pg_db_role_setting, unnest(setconfig) AS given
+    WHERE setdatabase IN (0, d.oid) AND given LIKE 'default_transaction_read_only=%')"""
+"""Whether the database or its server is read-only by default, and no role is exempt.
+
+The session's own setting may be that of one login, or be older than an `ALTER DATABASE`.
+"""
+
+_BASICS: Final = f"""SELECT
     (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint, oid, datname,
     $literal::text, host(pg_catalog.inet_server_addr()), current_setting('port'),
-    pg_catalog.pg_is_in_recovery() OR (
-        SELECT reset_val = 'on' FROM pg_catalog.pg_settings
-        WHERE name = 'default_transaction_read_only'),
+    pg_catalog.pg_is_in_recovery(), {_IS_READ_ONLY},
     EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = $literal AND tablename = $1),
     has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE'),
     has_function_privilege('pg_catalog.pg_walfile_name(pg_lsn)', 'EXECUTE')
         AND has_function_privilege('pg_catalog.pg_current_wal_lsn()', 'EXECUTE')
         AND NOT pg_catalog.pg_is_in_recovery() AND to_regproc('aurora_version') IS NULL
-    FROM pg_catalog.pg_database WHERE datname = current_database()"""
+    FROM pg_catalog.pg_database AS d WHERE datname = current_database()"""
 _SYSTEM: Final = "SELECT system_identifier FROM pg_catalog.pg_control_system()"
 _TIMELINE: Final = "SELECT left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8)"
 _NOTHING: Final = "SELECT ''"
@@ -59,22 +68,32 @@ _WITHOUT_SECRETS: Final = (
 """The options that a look at an unknown server takes from the URL."""
 
 
-class PostgreSQLSource:
-    """The state in a `table` at a URL. Without a `reader`, the state is the database itself."""
+class Keeper(Protocol):
+    """How a state keeps its record, in tables that exist."""
 
-    def __init__(self, url: str, table: str, reader: Reader | None) -> None:
+    def read(self, run: Run) -> tuple[str, Record]:
+        """Return the instance and the record."""
+
+    def amend(self, run: Run, change: Change) -> None:
+        """Change the record, unless another process changes it meanwhile."""
+
+
+class PostgreSQLSource:
+    """The state in a `table` at a URL. Without a `keeper`, the state is the database itself."""
+
+    def __init__(self, url: str, table: str, keeper: Keeper | None) -> None:
         self._url = url
         self._table = table
-        self._reader = reader
+        self._keeper = keeper
         self._peers: set[tuple[str, int]] = set()  # to which the URL's names have led
 
-    def look(self) -> View | Miss:
+    def look(self) -> View | Found:
         """Return what a new connection leads to."""
         try:
             with closing(open_database(self._url, [self._table])) as server:
                 return self.look_through(server)
         except Failure:
-            return Miss.SILENT
+            return Found.SILENT
 
     def look_through(self, server: Server) -> View:
         """Return what a connection to the URL leads to. Raises `Failure`."""
@@ -84,20 +103,29 @@ class PostgreSQLSource:
             self._peers = {(view.peer.host.lower(), view.peer.port)}
         return view
 
-    def look_at(self, address: Address, others: Sequence[Source]) -> View | Miss:
+    def look_at(self, address: Address, others: Sequence[Source]) -> View | Found:
         """Look for the same state elsewhere; see `Source`."""
         if (miss := _knock(address)) is not None:
             return miss
-        miss = Miss.LOCKED
+        miss = Found.LOCKED
         for login in self._logins(address, others):
             try:
                 return self._view_at(address, login)
             except psycopg.errors.ConnectionTimeout:
-                return Miss.SILENT
+                return Found.SILENT
             except (psycopg.Error, Failure, OSError) as error:
                 if f'database "{address.database}" does not exist' in str(error):
-                    miss = Miss.ABSENT
+                    miss = Found.ABSENT
         return miss
+
+    def amend(self, own: Sighting, change: Change) -> None:
+        """Store a change to the record; see `Source`."""
+        with (
+            suppress(Failure, ServiceError),
+            closing(open_database(self._url, [self._table])) as server,
+        ):
+            if self._keeper and self.look_through(server).sighting.incarnation == own.incarnation:
+                self._keeper.amend(server.run, change)
 
     def names(self, address: Address) -> bool:
         """Whether the URL lists the server of an address, or has led to it."""
@@ -111,7 +139,7 @@ class PostgreSQLSource:
 
     def guesses(self, own: Sighting, partner: Sighting) -> list[Address]:
         """Return the partner's database, and the one with our name on its server."""
-        if partner.kind != "postgresql" or self._reader is None:
+        if partner.kind != "postgresql" or self._keeper is None:
             return []
         beside = replace(partner.address, schema=own.address.schema)
         return [beside, replace(beside, database=own.address.database)]
@@ -152,7 +180,7 @@ class PostgreSQLSource:
     def _view(self, run: Run, info: psycopg.ConnectionInfo, *, is_pooled: bool = False) -> View:
         [[row]] = run([(_BASICS, [self._table])])
         started, oid, database, schema, host, port, *flags = row
-        is_read_only, exists, has_system, has_timeline = (flag == "t" for flag in flags)
+        is_standby, is_read_only, exists, has_system, has_timeline = (flag == "t" for flag in flags)
         [[(system,)], [(timeline,)]] = run(
             [
                 (_SYSTEM if has_system else _NOTHING, ()),
@@ -160,11 +188,11 @@ class PostgreSQLSource:
             ]
         )
         lineage = f"{system}/{oid}" if system else ""
-        if self._reader is None:
+        if self._keeper is None:
             instance = lineage
             record = Record()
         else:
-            instance, record = self._reader(run) if exists else ("", Record())
+            instance, record = self._keeper.read(run) if exists else ("", Record())
         address = Address(
             info.host, info.port, info.dbname, schema, info.user, machine_of(info.host)
         )
@@ -176,7 +204,7 @@ class PostgreSQLSource:
         sighting = Sighting(
             "postgresql",
             instance,
-            f"{started}/{oid}/{schema if self._reader else ''}",
+            f"{started}/{oid}/{schema if self._keeper else ''}",
             started,
             (address,),
             endpoint,
@@ -186,7 +214,8 @@ class PostgreSQLSource:
             is_pooled=is_pooled,
         )
         peer = replace(address, host=info.hostaddr or info.host)
-        return View(sighting, record, not is_read_only, peer)
+        state = Found.STANDBY if is_standby else Found.READ_ONLY if is_read_only else Found.WRITABLE
+        return View(sighting, record, state, peer)
 
 
 def _defaults() -> dict[str, Any]:
@@ -194,7 +223,7 @@ def _defaults() -> dict[str, Any]:
     return {one.keyword.decode(): one.val.decode() for one in Conninfo.get_defaults() if one.val}
 
 
-def _knock(address: Address) -> Miss | None:
+def _knock(address: Address) -> Found | None:
     """Tell a closed port from a silent one, which libpq does only in translated messages."""
     try:
         if address.host.startswith(("/", "@")):
@@ -205,7 +234,7 @@ def _knock(address: Address) -> Miss | None:
         else:
             socket.create_connection((address.host, address.port), _KNOCK_SECONDS).close()
     except (ConnectionRefusedError, FileNotFoundError):
-        return Miss.DOWN
+        return Found.DOWN
     except (OSError, ValueError):
-        return Miss.SILENT
+        return Found.SILENT
     return None

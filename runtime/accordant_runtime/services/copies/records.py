@@ -14,12 +14,17 @@ from typing import Final, Literal, TypeAlias
 import msgspec
 from msgspec.structs import replace
 
+from accordant_runtime.services.copies.rule import Mark
+
 KEY: Final = "places"
 
 Kind: TypeAlias = Literal["postgresql", "sqlite", "file", "raft", "s3"]
 
 _KEPT: Final = 4
 """So many local addresses are kept, and as many others."""
+
+_MARKED: Final = 32
+"""So many marks are kept for the clones of a database that keeps no record."""
 
 
 class Address(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -79,6 +84,25 @@ class Sighting(msgspec.Struct, frozen=True, omit_defaults=True):
         return self.addresses[0]
 
     @property
+    def is_file(self) -> bool:
+        """Whether its incarnation is an inode."""
+        return self.kind in ("sqlite", "file")
+
+    @property
+    def is_remote(self) -> bool:
+        """Whether its incarnation is the address of its servers."""
+        return self.kind in ("raft", "s3")
+
+    def is_later_than(self, other: Sighting) -> bool:
+        """Whether it has been a standby of another, or has been recovered from it."""
+        return self.lineage == other.lineage != "" and self.timeline > other.timeline > 0
+
+    def is_like(self, other: Sighting) -> bool:
+        """Whether it is the same database as another, perhaps after a restart."""
+        is_there = self.address.reads_like(other.address) and self.timeline == other.timeline
+        return self.incarnation == other.incarnation or (is_there and self.lineage == other.lineage)
+
+    @property
     def is_on_machine(self) -> bool:
         """Whether it was on its client's machine. A local name may also lead to another one."""
         if self.kind != "postgresql":
@@ -107,19 +131,48 @@ class Sighting(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Where the `original` of a database is.
+    """Where the `original` of a database is, and the lineages of its `former` originals.
 
-    A database that may or may not have succeeded it notes itself as the `candidate`, so that its
-    own copies are recognized.
+    A database has its `mark` in its own record, so its copies inherit it. One that keeps no record
+    is among the `marked` in those of its partners.
     """
 
     original: Sighting | None = None
-    candidate: Sighting | None = None
+    former: tuple[str, ...] = ()
+    mark: Mark = Mark.UNMARKED
+    marked: tuple[tuple[Sighting, Mark], ...] = ()
+
+    @property
+    def sightings(self) -> list[Sighting]:
+        """The original, and the databases that are `marked`."""
+        return [*filter(None, [self.original]), *(seen for seen, _ in self.marked)]
 
     def of(self, instance: str) -> Entry:
-        """Return the entry without the sightings of a state that has been replaced since."""
-        sightings = (self.original, self.candidate)
-        return Entry(*(one if one and one.instance == instance else None for one in sightings))
+        """Return the entry, unless it is about a state that has been replaced since."""
+        return Entry() if self.original and self.original.instance != instance else self
+
+    def mark_of(self, sighting: Sighting) -> Mark:
+        """Return the mark of a database."""
+        return max([self.mark, *(mark for seen, mark in self.marked if seen.is_like(sighting))])
+
+    def with_mark(self, mark: Mark, sighting: Sighting | None) -> Entry:
+        """Give a mark to a database, or without a `sighting` to the one that has this entry."""
+        if sighting is None:
+            return replace(self, mark=max(self.mark, mark))
+        return replace(self, marked=(*self._others(sighting), (sighting, mark))[-_MARKED:])
+
+    def moved_to(self, sighting: Sighting) -> Entry:
+        """Return the entry with a new original, which has no mark."""
+        return Entry(sighting.after(self.original), self.former, marked=self._others(sighting))
+
+    def confirming(self, sighting: Sighting) -> Entry:
+        """Like `moved_to`, and the original until now has been replaced."""
+        lineages = {*self.former, self.original.lineage if self.original else ""}
+        former = tuple(sorted(lineages - {"", sighting.lineage})) if sighting.lineage else ()
+        return replace(self.moved_to(sighting), former=former)
+
+    def _others(self, sighting: Sighting) -> tuple[tuple[Sighting, Mark], ...]:
+        return tuple((seen, mark) for seen, mark in self.marked if not seen.is_like(sighting))
 
 
 class Origin(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -146,17 +199,26 @@ class Record(msgspec.Struct, frozen=True, omit_defaults=True):
         return self.entries.get(label, Entry()).of(instance)
 
     def updated(self, news: Record) -> Record:
-        """Return this record with some newer entries. A record never changes its system."""
+        """Return this record with some newer originals. A record never changes its system.
+
+        The news may have been overtaken, so they undo no failover, no `confirm` and no mark.
+        """
         if self.entries and self.system != news.system:
             return self
         entries = dict(self.entries)
         for label, entry in news.entries.items():
+            if (new := entry.original) is None:
+                continue
             old = entries.get(label, Entry())
-            if entry.original is not None:
-                entries[label] = Entry(entry.original.after(old.original))
-            elif entry.candidate is not None:
-                entries[label] = Entry(old.original, entry.candidate.after(old.candidate))
+            known = old.of(new.instance).original
+            is_replaced = new.lineage in old.former or (known and known.is_later_than(new))
+            if not is_replaced and old.mark_of(new) is not Mark.COPIED:
+                entries[label] = old.moved_to(new)
         return Record(entries, news.system, self.origin)
+
+    def with_entry(self, label: str, entry: Entry) -> Record:
+        """Return this record with another entry."""
+        return replace(self, entries={**self.entries, label: entry})
 
     @property
     def text(self) -> str:
@@ -170,7 +232,7 @@ def parse_record(text: str | None) -> Record:
         record = msgspec.json.decode(text or "{}", type=Record)
     except msgspec.MsgspecError:
         return Record()
-    sightings = [one for e in record.entries.values() for one in (e.original, e.candidate) if one]
+    sightings = [one for entry in record.entries.values() for one in entry.sightings]
     if record.origin is not None:
         sightings += record.origin.sightings
     return record if all(one.addresses for one in sightings) else Record()

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from enum import Enum, auto
-from typing import Protocol
+from typing import Protocol, TypeAlias
+
+from msgspec.structs import replace
 
 from accordant_runtime.services.copies.records import (
     KEY,
@@ -15,20 +16,10 @@ from accordant_runtime.services.copies.records import (
     Sighting,
     parse_record,
 )
+from accordant_runtime.services.copies.rule import Found
 from accordant_runtime.services.stored_identity import Identity
 
-
-class Miss(Enum):
-    """Why a look has not shown a database."""
-
-    ABSENT = auto()
-    """The file or the database does not exist."""
-    DOWN = auto()
-    """The machine answers, and nothing listens at the port."""
-    LOCKED = auto()
-    """Something is there, and does not let us read it."""
-    SILENT = auto()
-    """There is no answer."""
+Change: TypeAlias = Callable[[Record], Record]
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,21 +31,24 @@ class View:
 
     sighting: Sighting
     record: Record
-    is_writable: bool = True
+    state: Found = Found.WRITABLE
     peer: Address | None = None
 
 
 class Source(Protocol):
     """The URL that a process was given for a database. Its methods may block, and never raise."""
 
-    def look(self) -> View | Miss:
+    def look(self) -> View | Found:
         """Return what the URL leads to now."""
 
-    def look_at(self, address: Address, others: Sequence[Source]) -> View | Miss:
+    def look_at(self, address: Address, others: Sequence[Source]) -> View | Found:
         """Look for the same state elsewhere, and change nothing there.
 
         Credentials come only from a source, this or one of the `others`, that names that server.
         """
+
+    def amend(self, own: Sighting, change: Change) -> None:
+        """Try to change the record at the URL, if that still leads to a database that was seen."""
 
     def names(self, address: Address) -> bool:
         """Whether the URL lists the server of an address."""
@@ -95,3 +89,8 @@ class Member:
 def record_in(identity: Identity | None) -> Record:
     """Return the record of a service."""
     return parse_record(identity.founding.get(KEY) if identity else None)
+
+
+def amended(identity: Identity, change: Change) -> Identity:
+    """Return the identity of a service, with a change to its record."""
+    return replace(identity, founding=identity.founding | {KEY: change(record_in(identity)).text})

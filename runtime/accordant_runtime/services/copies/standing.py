@@ -1,9 +1,8 @@
-"""Whether a database is the original that a record describes.
+"""Gathering what the rule (rule.py) needs to know of a database and of its record.
 
-It is if it has the recorded incarnation, which needs no look elsewhere. Otherwise all recorded
-addresses are tried at once. A *twin* is another place with the same state that takes writes. With a
-twin at a recorded address, the database is a copy. Without one, it takes evidence that the original
-has become this database, or has made way for it.
+A database with the recorded incarnation at a recorded address needs no look elsewhere. Otherwise
+all recorded addresses are tried at once. A *twin* is another place with the same state that takes
+writes.
 """
 
 from __future__ import annotations
@@ -11,13 +10,13 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from enum import IntEnum, auto
 from functools import partial
 from typing import Final, TypeAlias, TypeVar
 
 from accordant_runtime import threads
 from accordant_runtime.services.copies.records import Address, Entry, Record, Sighting, is_loopback
-from accordant_runtime.services.copies.sources import Member, Miss, View
+from accordant_runtime.services.copies.rule import Found, Kin, Mark, Standing, marked, standing
+from accordant_runtime.services.copies.sources import Member, Source, View
 
 K = TypeVar("K")
 
@@ -27,38 +26,22 @@ LOOK_SECONDS = 4.0
 _SILENCE_KEPT: Final = 30.0
 """Seconds for which a silent address is not tried again, since each attempt delays a connection."""
 
-Answers: TypeAlias = Mapping[Address, View | Miss]
-
-
-class Standing(IntEnum):
-    """Of two standings that different records give, the later in this list counts."""
-
-    UNRECORDED = auto()
-    ORIGINAL = auto()
-    """It is at its recorded place."""
-    SUCCESSOR = auto()
-    """It is elsewhere, and the original has made way, as in a failover."""
-    PRESUMED = auto()
-    """It is on another machine, like all its partners. So it shares nothing with the original."""
-    UNCLEAR = auto()
-    COPY = auto()
-
-    @property
-    def is_original(self) -> bool:
-        """Whether clients treat the database as the original."""
-        return self in (Standing.ORIGINAL, Standing.SUCCESSOR, Standing.PRESUMED)
+Answers: TypeAlias = Mapping[Address, View | Found]
 
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """A `standing`. For a database that is elsewhere, `recorded` says where the original was.
+    """A `standing`, with what the rule has decided it from, and the `mark` that results.
 
-    It has a `twin` if that was seen, and not only inferred.
+    `recorded` says where the original was, and `twin` is one that a look has shown.
     """
 
     standing: Standing
     recorded: Sighting | None = None
     twin: Sighting | None = None
+    kin: Kin = Kin.HIDDEN
+    found: Found = Found.SILENT
+    mark: Mark = Mark.UNMARKED
 
     @property
     def address(self) -> Address | None:
@@ -67,43 +50,68 @@ class Finding:
         return other.address if other else None
 
 
-def at_once(looks: Mapping[K, Callable[[], View | Miss]]) -> dict[K, View | Miss]:
+def at_once(looks: Mapping[K, Callable[[], View | Found]]) -> dict[K, View | Found]:
     """Make some looks in threads. One that takes too long is left to end by itself."""
-    results = {key: threads.Future[View | Miss]() for key in looks}
+    results = {key: threads.Future[View | Found]() for key in looks}
     for key, look in looks.items():
         threads.start(partial(threads.settle, results[key], look), "accordant look")
     deadline = time.monotonic() + LOOK_SECONDS
     for result in results.values():
         result.wait(max(deadline - time.monotonic(), 0))
-    return {key: one.result() if one.done() else Miss.SILENT for key, one in results.items()}
+    return {key: one.result() if one.done() else Found.SILENT for key, one in results.items()}
 
 
 class Survey:
     """One comparison of some `members` with records. It looks at no address twice.
 
-    `silent` has the time at which each address was last found silent, and outlasts the survey.
+    A look may use the login of a member or of the `known` sources. `silent` has the time at which
+    each address was last found silent, and outlasts the survey.
     """
 
     def __init__(
-        self, members: Collection[Member], known: Iterable[Member], silent: dict[Address, float]
+        self, members: Collection[Member], known: Iterable[Source], silent: dict[Address, float]
     ) -> None:
-        self._sources = [member.source for member in (*members, *known)]
-        self._are_local = all(member.sighting.address.machine for member in members)
+        self._sources = [*(member.source for member in members), *known]
+        places = [member.sighting for member in members]
+        if not all(member.keeps_record for member in members):  # absent ones could not object later
+            entries = (entry for member in members for entry in member.view.record.entries.values())
+            places += (entry.original for entry in entries if entry.original)
+        self._are_local = all(place.address.machine for place in places)
         self._silent = silent
-        self._answers: dict[str, dict[Address, View | Miss]] = {}
+        self._answers: dict[str, dict[Address, View | Found]] = {}
 
     def compare(self, member: Member, entry: Entry) -> Finding:
         """Return what one record's entry says of a member."""
-        findings = [Finding(Standing.UNRECORDED)]
-        if entry.original is not None:
-            findings.append(self._against(member, entry.original))
-        if entry.candidate is not None:
-            finding = self._against(member, entry.candidate)
-            if finding.standing is Standing.COPY:
-                findings.append(finding)
-            elif entry.original is None:
-                findings.append(Finding(Standing.UNCLEAR))
-        return max(findings, key=lambda finding: finding.standing)
+        own = member.sighting
+        recorded = entry.original
+        mark = entry.mark_of(own)
+        if recorded is None:
+            return Finding(Standing.COPY if mark is Mark.COPIED else Standing.UNRECORDED, mark=mark)
+        everywhere = [*recorded.addresses, *filter(None, [recorded.endpoint])]
+        ours = [address for address in everywhere if _leads_to(address, member.view)]
+        # A path is tried on any machine, since a container may have the same files.
+        elsewhere = [a for a in everywhere if a not in ours and not (a.is_foreign and a.port)]
+        is_in_place = own.incarnation == recorded.incarnation and (ours or own.is_remote)
+        answers = self._look(member, [] if is_in_place or own.kind != recorded.kind else elsewhere)
+        ours += [a for a, answer in answers.items() if _shows(answer, own)]
+        twin = self._twin(member, recorded.instance, answers)
+        found = Found.WRITABLE if twin else _found(member, recorded, answers)
+        # On another machine, `localhost` is another server.
+        servers = [a for a in recorded.addresses if not (a.is_foreign and recorded.is_on_machine)]
+        is_listed = any(map(member.source.names, twin.sighting.addresses if twin else servers))
+        kin = _kin(own, recorded, ours, found, is_listed=is_listed)
+        if own.lineage in entry.former:
+            kin = Kin.EARLIER
+        is_presumed = recorded.is_presumed
+        has_only_foreign = bool(ours) and all(address.is_foreign for address in ours)
+        if kin is Kin.SAME and has_only_foreign and own.incarnation != recorded.incarnation:
+            is_presumed = True
+            kin = Kin.SAME if self._are_local else Kin.HIDDEN
+        result = standing(kin, found, mark, is_listed=is_listed)
+        if result is Standing.ORIGINAL and is_presumed:
+            result = Standing.PRESUMED
+        mark = marked(kin, found, mark, is_listed=is_listed)
+        return Finding(result, recorded, twin.sighting if twin else None, kin, found, mark)
 
     def is_former_original(self, member: Member, record: Record) -> bool:
         """Whether a member is one of the databases that a detached record has left behind."""
@@ -111,14 +119,13 @@ class Survey:
         if record.origin is None or own.instance not in record.origin.instances:
             return False
         entries = (entry.of(own.instance) for entry in record.entries.values())
-        clones = [entry.original for entry in entries if entry.original]
-        left = [one for one in record.origin.sightings if one.instance == own.instance]
-        if not clones or any(one.incarnation == own.incarnation for one in left):
+        clones = [entry for entry in entries if entry.original]
+        left = [Entry(one) for one in record.origin.sightings if one.instance == own.instance]
+        if not clones or any(one.incarnation == own.incarnation for one in record.origin.sightings):
             return True
-        in_place = Standing.ORIGINAL, Standing.PRESUMED
-        if any(self._against(member, one).standing in in_place for one in clones):
+        if any(self.compare(member, entry).kin is Kin.SAME for entry in clones):
             return False
-        return any(self._against(member, one).standing is Standing.ORIGINAL for one in left)
+        return any(self.compare(member, entry).standing is Standing.ORIGINAL for entry in left)
 
     def search(self, member: Member, partners: Iterable[Member]) -> Finding:
         """Look for a twin of a member that no record has, beside its partners.
@@ -135,60 +142,8 @@ class Survey:
         if (twin := self._twin(member, own.instance, self._look(member, guesses))) is None:
             return Finding(Standing.UNRECORDED)
         is_recorded = twin.record.entry(member.label, own.instance).original is not None
-        standing = Standing.COPY if is_recorded else Standing.UNCLEAR
-        return Finding(standing, twin.sighting, twin.sighting)
-
-    def _against(self, member: Member, recorded: Sighting) -> Finding:
-        own = member.sighting
-        if recorded.incarnation == own.incarnation:
-            return Finding(Standing.PRESUMED if recorded.is_presumed else Standing.ORIGINAL)
-        if recorded.kind != own.kind:
-            return Finding(Standing.UNCLEAR, recorded)
-        everywhere = [*recorded.addresses, *filter(None, [recorded.endpoint])]
-        ours = [address for address in everywhere if _leads_to(address, member.view)]
-        # A path is tried on any machine, since a container may have the same files.
-        elsewhere = [a for a in everywhere if a not in ours and not (a.is_foreign and a.port)]
-        answers = self._look(member, elsewhere)
-        if (twin := self._twin(member, recorded.instance, answers)) is not None:
-            return Finding(Standing.COPY, recorded, twin.sighting)
-        ours += [a for a, answer in answers.items() if _shows(answer, own)]
-        standing = self._without_twin(member, recorded, ours, answers)
-        if standing is Standing.ORIGINAL and recorded.is_presumed:
-            standing = Standing.PRESUMED
-        return Finding(standing, recorded)
-
-    def _without_twin(
-        self, member: Member, recorded: Sighting, ours: Sequence[Address], answers: Answers
-    ) -> Standing:
-        """`ours` are the recorded addresses that lead to the member."""
-        own = member.sighting
-        is_promoted = _is_promoted(own, recorded)
-        if recorded.endpoint and answers.get(recorded.endpoint) is Miss.LOCKED:
-            # A server runs where the original did. After a failover that is usually a standby, and
-            # after a restart of several containers it may be another one.
-            if not is_promoted and _is_other_server(own, recorded, is_named=bool(ours)):
-                return Standing.COPY
-            if not is_promoted and ours and own.lineage != recorded.lineage:
-                return Standing.UNCLEAR
-        if any(not address.is_foreign for address in ours):
-            return Standing.ORIGINAL
-        if ours and self._are_local:
-            return Standing.PRESUMED
-        named = [answers[a] for a in recorded.addresses if a in answers and not a.is_foreign]
-        if any(_is_retired(answer, recorded) for answer in answers.values()) or any(
-            _is_gone(answer, recorded) for answer in named
-        ):
-            return Standing.SUCCESSOR
-        is_down = bool(named) and all(answer is Miss.DOWN for answer in named)
-        if recorded.is_pooled and recorded.endpoint and answers.get(recorded.endpoint) is Miss.DOWN:
-            # A pooler outlives its server. Without one, an endpoint that differs from the address
-            # may be a container's, and mean nothing here.
-            is_down |= bool(named) and all(isinstance(answer, Miss) for answer in named)
-        # On another machine, `localhost` is another server.
-        servers = [a for a in recorded.addresses if not (a.is_foreign and recorded.is_on_machine)]
-        if is_promoted and (is_down or any(map(member.source.names, servers))):
-            return Standing.SUCCESSOR
-        return Standing.UNCLEAR
+        result = Standing.COPY if is_recorded else Standing.UNCLEAR
+        return Finding(result, twin.sighting, twin.sighting)
 
     def _look(self, member: Member, addresses: Sequence[Address]) -> Answers:
         answers = self._answers.setdefault(member.label, {})
@@ -196,12 +151,12 @@ class Survey:
         looks = {}
         for address in addresses:
             if address in self._silent and now < self._silent[address] + _SILENCE_KEPT:
-                answers.setdefault(address, Miss.SILENT)
+                answers.setdefault(address, Found.SILENT)
             if address not in answers:
                 looks[address] = partial(member.source.look_at, address, self._sources)
         for address, answer in at_once(looks).items():
             answers[address] = answer
-            if answer is Miss.SILENT:
+            if answer is Found.SILENT:
                 self._silent[address] = now
         return {address: answers[address] for address in addresses}
 
@@ -211,7 +166,7 @@ class Survey:
             answer
             for answer in answers.values()
             if isinstance(answer, View)
-            and answer.is_writable
+            and answer.state is Found.WRITABLE
             and answer.sighting.instance == instance
             and answer.sighting.incarnation != own.incarnation
         ]
@@ -227,41 +182,78 @@ def _leads_to(address: Address, view: View) -> bool:
     return any(map(address.reads_like, (own.address, own.endpoint, view.peer)))
 
 
-def _is_promoted(own: Sighting, recorded: Sighting) -> bool:
-    """Whether it has been a standby, or has been recovered to a point in time."""
-    return own.lineage == recorded.lineage and own.timeline > recorded.timeline > 0
-
-
-def _shows(answer: View | Miss, sighting: Sighting) -> bool:
+def _shows(answer: View | Found, sighting: Sighting) -> bool:
     return isinstance(answer, View) and answer.sighting.incarnation == sighting.incarnation
 
 
-def _is_retired(answer: View | Miss, recorded: Sighting) -> bool:
-    """Whether a place has the state, but is a standby or read-only."""
-    if not isinstance(answer, View):
+def _found(member: Member, recorded: Sighting, answers: Answers) -> Found:
+    """Sum up the answers of the recorded addresses, none of which has shown a twin."""
+    states = {}
+    for address, answer in answers.items():
+        if not isinstance(answer, View):
+            states[address] = answer
+        elif answer.sighting.instance != recorded.instance:
+            states[address] = Found.ABSENT
+        elif answer.state is Found.STANDBY and _follows_another(answer, member):
+            states[address] = Found.READ_ONLY
+        elif answer.state is not Found.WRITABLE:
+            states[address] = answer.state
+    named = {states[a] for a in recorded.addresses if a in states and not a.is_foreign}
+    for state in Found.READ_ONLY, Found.STANDBY:
+        if state in states.values():
+            return state
+    # A pooler outlives its server. Without one, an endpoint that differs from the address may be a
+    # container's, and mean nothing here.
+    pooled = recorded.endpoint if recorded.is_pooled else None
+    if named == {Found.DOWN} or (named and pooled and states.get(pooled) is Found.DOWN):
+        return Found.DOWN
+    if Found.ABSENT in named:
+        return Found.ABSENT
+    return Found.LOCKED if Found.LOCKED in states.values() else Found.SILENT
+
+
+def _follows_another(standby: View, member: Member) -> bool:
+    """Whether the record that a standby has received names another successor."""
+    known = member.entry_in(standby.record).original
+    if known is None or known.timeline < member.sighting.timeline:
         return False
-    return answer.sighting.instance == recorded.instance and not answer.is_writable
+    return not any(_leads_to(address, member.view) for address in known.addresses)
 
 
-def _is_gone(answer: View | Miss, recorded: Sighting) -> bool:
-    if isinstance(answer, View):
-        return answer.sighting.instance != recorded.instance
-    return answer is Miss.ABSENT
+def _kin(
+    own: Sighting, recorded: Sighting, ours: Sequence[Address], found: Found, *, is_listed: bool
+) -> Kin:
+    """`ours` are the recorded addresses that lead to the database."""
+    if own.is_later_than(recorded):
+        return Kin.LATER
+    if recorded.is_later_than(own):
+        return Kin.EARLIER
+    if found is Found.WRITABLE or own.kind != recorded.kind:
+        return Kin.UNRELATED
+    if own.incarnation == recorded.incarnation:
+        if ours or not own.is_file:
+            return Kin.SAME
+        # A new file may get a freed inode. But a container may also mount a file at another path.
+        return Kin.HIDDEN if all(a.is_foreign for a in recorded.addresses) else Kin.UNRELATED
+    if own.kind != "postgresql":
+        return Kin.SAME if ours else Kin.UNRELATED if own.is_file else Kin.HIDDEN
+    is_elsewhere = _is_other_server(own, recorded)
+    if own.lineage and recorded.lineage and own.lineage != recorded.lineage:
+        is_restored_in_place = not is_elsewhere and any(not a.is_foreign for a in ours)
+        return Kin.SAME if is_restored_in_place else Kin.UNRELATED
+    if ours and own.port == recorded.port:
+        # A container gets another IP address when it restarts, and leaves none behind that answers.
+        is_occupied = found in (Found.LOCKED, Found.READ_ONLY)
+        return Kin.HIDDEN if is_elsewhere and is_occupied else Kin.SAME
+    may_be_promoted = is_listed and not (own.lineage and own.timeline and recorded.timeline)
+    return Kin.UNRELATED if is_elsewhere and not may_be_promoted else Kin.HIDDEN
 
 
-def _is_other_server(own: Sighting, recorded: Sighting, *, is_named: bool) -> bool:
-    """Whether the recorded endpoint cannot be ours, nor have passed to a stranger by chance.
-
-    A server may listen on several addresses, but on only one port. If a recorded name still leads
-    to us (`is_named`), containers may have swapped their addresses.
-    """
+def _is_other_server(own: Sighting, recorded: Sighting) -> bool:
+    """Whether the endpoints differ. A server may listen on several addresses, but on one port."""
     if own.port != recorded.port:
         return True
-    if is_named or recorded.endpoint is None:
-        return False
-    if own.lineage != recorded.lineage:
-        return True
-    if own.endpoint is None:
+    if own.endpoint is None or recorded.endpoint is None:
         return False
     hosts = own.endpoint.host, recorded.endpoint.host
     is_same_family = (":" in hosts[0]) == (":" in hosts[1])

@@ -53,6 +53,7 @@ class Marks:
         self._database = database
         self._table = table
         self._went_back = caller.went_back
+        self._is_probe = caller.is_probe
         self._refusal: ServiceError | None = None
         self.seen: Seen = {}
         with suppress(msgspec.MsgspecError):  # a damaged mark is as good as none
@@ -125,6 +126,8 @@ class Marks:
 
     def advance(self, clock: int) -> tuple[Seen, dict[str, tuple[str, str]]]:
         """Return what is seen once a change has committed, and the row to store with it."""
+        if self._is_probe:
+            return self.seen, {}
         # The clock may have stepped back since this writer's mark was stored or deleted.
         mark = max(clock, self.seen.get(self.row, self.seen.get(_FORGOTTEN, 0)) + 1)
         return {self.row: mark}, _row(self.row, mark)

@@ -1,0 +1,230 @@
+"""Moves of databases and of pages lose nothing, and the advice of each refusal works."""
+
+import os
+import secrets
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from accordant_runtime.sharded import Damaged, Store, Unavailable, UsageError, reserves
+from accordant_runtime.sharded.command.main import main
+from accordant_runtime.sharded.errors import OutcomeUnknown
+
+from tests.atomic.bank import sql
+from tests.servers import postgresql
+from tests.servers.copying import dumped, make_read_only
+from tests.servers.postgresql import PASSWORD, USER, PostgreSQL, wait_until
+from tests.sharded.stores import FULL, URL, everything
+from tests.sharded.test_copies import fill, held_by
+
+
+def create(directory, **groups):
+    with Store(directory) as store:
+        store.create(slots=4)
+        for name, url in groups.items():
+            store.add(name, url)
+        fill(store, FULL)
+
+
+@pytest.mark.ci
+def test_a_group_moves_from_a_running_server_after_a_refusal(monkeypatch):
+    monkeypatch.setenv("PGPASSWORD", PASSWORD)
+    old = postgresql.shared().database()
+    create(URL, b=old)
+    with PostgreSQL() as server:
+        moved = dumped(old, server)
+        with Store(URL) as store:
+            assert {group.state for group in store.status()} == {"ok"}
+            assert store.check() == []
+            with pytest.raises(UsageError, match="see that the old one takes no writes"):
+                store.set_url("b", moved)
+            assert everything(store) == FULL  # so it has seen all marks of the old database
+            make_read_only(old)
+            store.set_url("b", moved)
+            assert everything(store) == FULL
+        assert held_by(URL) == FULL
+
+
+@pytest.mark.slow
+def test_a_store_in_one_database_moves_as_check_advises(capsys):
+    old = postgresql.shared().database()
+    create(old)
+    make_read_only(old)
+    with PostgreSQL() as server:
+        moved = dumped(old, server)
+        assert main(["--directory", moved, "check"]) == 1
+        advice = "".join(capsys.readouterr())
+        assert f"`set-url a {moved.replace(f':{PASSWORD}', '')}`" in advice
+        assert "abandon" not in advice
+        for command in ["set-url", "a", moved], ["confirm"], ["check"]:
+            assert main(["--directory", moved, *command]) == 0
+        assert held_by(moved) == FULL
+
+
+@pytest.mark.slow
+def test_a_directory_moves_by_a_dump_with_confirm():
+    old = postgresql.shared().database()
+    with Store(old) as store:
+        store.create("a", "sqlite:///group.db", slots=4)
+        fill(store, FULL)
+    moved = dumped(old, postgresql.shared())
+    make_read_only(old)
+    with pytest.raises(Damaged, match="store confirm"):
+        held_by(moved)
+    assert main(["--directory", moved, "confirm"]) == 0
+    assert held_by(moved) == FULL
+
+
+@pytest.mark.ci
+def test_a_renamed_database_does_not_displace_the_restored_one():
+    server = postgresql.shared()
+    url = server.database()
+    create(url)
+    name = url.rpartition("/")[2]
+    restored = dumped(url, server).rpartition("/")[2]
+    wait_until(lambda: not server.sql(f"SELECT 1 FROM pg_stat_activity WHERE datname = '{name}'"))
+    server.sql(f"ALTER DATABASE {name} RENAME TO {name}_old")
+    server.sql(f"ALTER DATABASE {restored} RENAME TO {name}")
+    assert main(["--directory", f"{url}_old", "status"]) == 2
+    assert held_by(url) == FULL
+
+
+@pytest.mark.parametrize(
+    "user",
+    [pytest.param(USER, marks=pytest.mark.ci), pytest.param("plain", marks=pytest.mark.slow)],
+)
+def test_no_page_is_dropped_while_a_standby_of_its_target_lacks_it(store, calls, user):
+    """A plain user cannot see how much a standby has, and so asks the hosts of the URL."""
+    dropped = []
+
+    async def drop(run):
+        dropped.append(await run())
+
+    async def install_without_standby(run):
+        del calls.instead["install"]
+        standby.stop()
+        return await run()
+
+    with PostgreSQL() as primary:
+        primary.sql(f"CREATE ROLE plain LOGIN PASSWORD '{PASSWORD}'")
+        primary.sql("CREATE DATABASE b OWNER plain")
+        with PostgreSQL(primary) as standby:
+            wait_until(
+                lambda: primary.sql("SELECT 1 FROM pg_stat_replication WHERE flush_lsn > '0/0'")
+            )
+            url = primary.url("b", user=user, port=f"{primary.port},127.0.0.1:{standby.port}")
+            calls.instead = {"drop": drop, "install": install_without_standby}
+            with Store(URL, timeout=1) as hasty, pytest.raises(Unavailable, match="a standby of"):
+                hasty.add("b", url)
+            assert dropped == []
+            standby.start()
+            wait_until(
+                lambda: primary.sql("SELECT 1 FROM pg_stat_replication WHERE flush_lsn > '0/0'")
+            )
+            with Store(URL, passwords={"b": PASSWORD}) as patient:
+                patient.rebalance()
+            primary.kill()
+            standby.sql("SELECT pg_promote(true, 120)")
+            with Store(URL, passwords={"b": PASSWORD}) as later:
+                later.repair(accept_loss=True)
+                assert everything(later) == FULL
+
+
+def test_a_file_that_was_renamed_is_given_to_set_url():
+    create(URL, b="sqlite:///b.db")
+    os.rename("b.db", "moved.db")
+    with Store(URL) as store:
+        store.set_url("b", "sqlite:///moved.db")
+        assert everything(store) == FULL
+
+
+def test_repair_frees_the_reserve_on_a_full_disk(store, calls, monkeypatch):
+    reserve = Path("group-b.db-reserve")
+
+    async def unless_full(run):
+        if reserve.exists():
+            raise OutcomeUnknown("database or disk is full")
+        return await run()
+
+    calls.instead["install"] = unless_full
+    with (
+        Store(URL, timeout=0.1) as hasty,
+        pytest.raises(Unavailable, match="`repair` calls it off"),
+    ):
+        hasty.add("b")
+    assert reserve.stat().st_size == reserves.SIZE
+    monkeypatch.setattr(shutil, "disk_usage", lambda file: file.stat() and SimpleNamespace(free=0))
+    assert store.repair() == 1
+    assert (everything(store), store.check()) == (FULL, [])
+    del calls.instead["install"]
+    store.rebalance()
+    assert not reserve.exists()
+
+
+@pytest.mark.slow
+def test_repair_calls_off_a_move_to_a_file_system_that_is_full(tmp_path):
+    values = {f"k{number}": secrets.token_hex(50_000) for number in range(200)}
+    with Store(URL) as store:
+        store.create(slots=4)
+        fill(store, values)
+    Path("disk").mkdir()
+    command = f"{sys.executable} -m accordant store --directory {URL} --timeout 2"
+    script = f"""
+        mount -t tmpfs -o size=12m none disk || exit
+        {command} add b sqlite:///disk/b.db; test $? = 3 || exit
+        cat /dev/zero > disk/filler 2> /dev/null
+        {command} repair && {command} check && {command} remove b
+    """
+    private = ["unshare", "--map-root-user", "--mount"]
+    subprocess.run([*private, "sh", "-c", script], check=True, timeout=300)
+    assert held_by(URL) == values
+
+
+@pytest.mark.slow
+def test_a_move_to_postgresql_keeps_a_reserve_until_it_ends(store, calls):
+    url = postgresql.shared().database()
+    size = "SELECT pg_relation_size(to_regclass('sharded_store__reserve'))"
+    with calls.dying("install"):
+        store.add("b", url)
+    assert store.repair() == 0
+    assert sql(url, size)[0][0] >= reserves.SIZE
+    store.rebalance()
+    assert sql(url, size) == [(None,)]
+
+
+def test_put_reads_its_value_as_utf_8_in_any_locale(store):
+    assert (
+        main(["--directory", URL, "put", "ada", '"é"'.encode().decode("ascii", "surrogateescape")])
+        == 0
+    )
+    assert store.get("ada") == "é"
+    assert main(["--directory", URL, "put", "ada", os.fsdecode(b'"\xe9"')]) == 2
+
+
+@pytest.mark.slow
+def test_a_store_moves_by_logical_replication():
+    with PostgreSQL(wal_level="logical") as blue, PostgreSQL() as green:
+        old, new = blue.database(), green.database()
+        create(old)
+        schema = subprocess.run(["pg_dump", "--schema-only", old], capture_output=True, check=True)
+        subprocess.run(["psql", new], input=schema.stdout, capture_output=True, check=True)
+        sql(old, "CREATE PUBLICATION move FOR ALL TABLES")
+        sql(new, f"CREATE SUBSCRIPTION move CONNECTION '{old}' PUBLICATION move")
+        wait_until(
+            lambda: not sql(new, "SELECT 1 FROM pg_subscription_rel WHERE srsubstate <> 'r'")
+        )
+        later = dict.fromkeys(FULL, 7)
+        with Store(old) as store:
+            fill(store, later)
+        make_read_only(old)
+        [(end,)] = sql(old, "SELECT pg_current_wal_lsn()")
+        wait_until(
+            lambda: sql(old, f"SELECT 1 FROM pg_stat_replication WHERE replay_lsn >= '{end}'")
+        )
+        sql(new, "DROP SUBSCRIPTION move")
+        for command in ["set-url", "a", new], ["confirm"], ["check"]:
+            assert main(["--directory", new, *command]) == 0
+        assert held_by(new) == later
