@@ -94,6 +94,6 @@ def marked(kin: Kin, found: Found, mark: Mark, *, is_listed: bool) -> Mark:
         return mark
     if found is Found.WRITABLE:
         return Mark.COPIED
-    if kin is Kin.LATER and found in (Found.LOCKED, Found.READ_ONLY):
+    if kin is not Kin.HIDDEN and found in (Found.LOCKED, Found.READ_ONLY):
         return Mark.DOUBTED
     return mark
