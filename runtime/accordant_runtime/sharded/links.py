@@ -199,7 +199,8 @@ class Link:
         """Run an operation at most once. It has not run if the error is no `OutcomeUnknown`."""
         connection = self._connection or await self.open()
         result = await self._answer(connection, connection.call(operation, arguments), seconds)
-        if self.declaration.operations[operation].changes and arguments[1:] != READ_PAUSE:
+        only_reads = operation == "set_pause" and arguments[1:] == READ_PAUSE
+        if self.declaration.operations[operation].changes and not only_reads:
             self.written = connection.seen
         return result
 
