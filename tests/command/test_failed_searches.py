@@ -65,6 +65,7 @@ def test_the_other_searches_and_the_proof_go_on(tmp_path, monkeypatch, text, sta
     assert saved.endswith("TypeError: no such term\n")
 
 
+@pytest.mark.slow
 def test_a_failure_of_inference_leaves_a_report(tmp_path, monkeypatch):
     monkeypatch.setattr(portfolio, "find_in_parallel", failing(KeyError("atom")))
     monkeypatch.setattr(SymbolicSearch, "violation", failing(KeyError("layer")))
@@ -75,6 +76,7 @@ def test_a_failure_of_inference_leaves_a_report(tmp_path, monkeypatch):
     assert "inference has failed" in result.text
 
 
+@pytest.mark.slow
 def test_a_claim_does_not_pass_without_its_search_from_deep_states(tmp_path, monkeypatch):
     monkeypatch.setattr(probe, "Stalls", failing(IndexError("row")))
     result = verified(tmp_path, without_amounts(batch("open")))

@@ -123,7 +123,7 @@ def test_the_deep_search_goes_beyond_a_threshold_on_a_size(tmp_path, monkeypatch
 
 
 def test_a_register_without_the_write_back_is_refuted(tmp_path):
-    text = (BOUNDED / "abd_without_write_back.accord").read_text("utf-8")
+    text = (BOUNDED / "unmarked_abd.accord").read_text("utf-8")
     # This limit leaves three nodes to the deep search, as the usual one does.
     result = verified(tmp_path, text, liveness_states=200_000)
     assert (claim_of(result)["status"], result.exit_code) == ("refuted", 1)
