@@ -87,3 +87,11 @@ def test_a_call_gives_way_to_a_migration_of_several_tables():
     # By then the server has looked for a deadlock on the node's behalf, which it does only once.
     statements = [rewrite("open"), "SELECT pg_sleep(1.2)", rewrite("items")]
     assert call_during_migration(url, tables, statements, "add", ("a", 1)) == 1
+
+
+def test_a_start_gives_way_to_a_migration_of_several_tables():
+    url = shared().database()
+    found = reflected(url, ITEMS, "CREATE TABLE open (id text PRIMARY KEY)")
+    tables = Tables(url, stock=Rows(found["items"]), open=Rows(found["open"]))
+    statements = [rewrite("open"), "SELECT pg_sleep(1.2)", rewrite("items")]
+    assert during_migration(url, statements, partial(call, tables, "add", "a", 1)) == 1

@@ -325,6 +325,7 @@ class _Transactions(DatabaseConnection):
 
     def _prepare(self, *, is_first_start: bool) -> None:
         declaration = self._declaration
+        self._database.run([self._sql("give_way")])  # the checks lock one table after another
         variables = self._fit()
         sets = getattr(declaration.code(), "_sets", None)
         apply_usage(variables, self._usage, sets.initial if sets else {})
