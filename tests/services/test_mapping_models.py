@@ -12,6 +12,7 @@ import sqlalchemy as sa
 from accordant_runtime import Rows, Tables
 from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import CallRefused, ServiceError
+from sqlalchemy.ext.compiler import compiles
 from sqlalchemy.orm import (
     DeclarativeBase,
     Mapped,
@@ -74,6 +75,19 @@ def test_a_generator_of_versions_gets_the_present_one(url):
     item = versioned(engine_for(url), version_id_generator=lambda old: (old or 0) + 10)
     assert answers(Tables(url, stock=Rows(item)), ("add", "a", 1)) == [2]
     assert sql(url, "SELECT version FROM items") == [(20,)]
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_second_model_of_a_table_hides_no_rule_of_the_first(sqlite, order):
+    item = versioned(engine_for(sqlite))
+    sql(sqlite, "ALTER TABLE items ADD price int")
+    columns = sa.Column("id", sa.Text, primary_key=True), sa.Column("price", sa.Integer)
+    rows = [("stock", Rows(item)), ("price", Rows(sa.Table("items", sa.MetaData(), *columns)))]
+    assert answers(Tables(sqlite, **dict(rows[::order])), ("add", "a", 1), ("add", "b", 1)) == [
+        2,
+        1,
+    ]
+    assert sql(sqlite, "SELECT id, version FROM items ORDER BY id") == [("a", 2), ("b", 1)]
 
 
 def test_a_version_that_only_the_application_sets_must_be_raised_by_the_operation(sqlite):
@@ -170,6 +184,45 @@ def test_local_times_are_refused(url, monkeypatch):
     table = created(engine, sa.Column("stock", sa.DateTime, default=default))
     assert "stores local times there (J" in refusal(Tables(engine, stock=Rows(table)))
     engine.dispose()
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("default", "is_local"),
+    [
+        ("CURRENT_TIMESTAMP(3)", True),
+        ("date_trunc('milliseconds', clock_timestamp())", True),
+        ("now() AT TIME ZONE 'utc'", False),
+        ("timezone('utc', now())", False),
+    ],
+)
+def test_any_expression_on_the_sessions_clock_shows_local_times(postgresql, default, is_local):
+    url = f"{postgresql}?options=-ctimezone%3DJapan"
+    tables = items(
+        url, f"CREATE TABLE items (id text PRIMARY KEY, stock timestamp DEFAULT ({default}))"
+    )
+    if is_local:
+        assert "stores local times there (Japan)" in refusal(tables)
+    else:
+        assert call(tables, "add", "a", 1) == 1
+
+
+def test_sqlites_local_clock_shows_local_times(sqlite, monkeypatch):
+    monkeypatch.setattr(time, "tzname", ("JST", "JST"))
+    column = sa.Column("stock", sa.DateTime, default=sa.func.datetime("now", "localtime"))
+    tables = Tables(sqlite, stock=Rows(created(engine_for(sqlite), column)))
+    assert "stores local times there (JST)" in refusal(tables)
+
+
+def test_a_default_may_have_sql_for_only_one_database(sqlite):
+    class UtcNow(sa.sql.expression.FunctionElement):
+        type = sa.DateTime()
+        inherit_cache = True
+
+    compiles(UtcNow, "sqlite")(lambda *_, **__: "CURRENT_TIMESTAMP")
+    columns = sa.Column("stock", sa.Integer), sa.Column("at", sa.DateTime, default=UtcNow())
+    tables = Tables(sqlite, stock=Rows(created(engine_for(sqlite), *columns)))
+    assert call(tables, "add", "a", 1) == 1
 
 
 def test_jsons_null_is_none(url):

@@ -43,7 +43,7 @@ def in_sqlite(values, shop, url):
     database = django_database(url) | {"OPTIONS": {}}
     settings.configure(
         DATABASES={"default": database},
-        INSTALLED_APPS=[__package__],
+        INSTALLED_APPS=[__package__, "django.contrib.contenttypes"],
         USE_TZ=False,
         TIME_ZONE="Asia/Tokyo",
     )
@@ -66,6 +66,18 @@ def in_sqlite(values, shop, url):
     for rows, reason in (Rows(cafe), "Cafe inherits from Place"), (Rows(guarded), "rows of Guard"):
         with pytest.raises(ServiceError, match=f"`leave` removes from `open`, but .*{reason}"):
             run(shop, Tables(open=rows))
+
+    from django.contrib.contenttypes.fields import GenericRelation
+
+    class Tagged(model("Plain")):
+        tags = GenericRelation(room)
+
+        class Meta:
+            app_label = "mapped"
+            proxy = True
+
+    with pytest.raises(ServiceError, match=r"`leave` removes from `open`, but .*rows of Room"):
+        run(shop, Tables(open=Rows(Tagged)))
 
     class Status(models.TextChoices):
         QUEUED = "q", "Waiting"

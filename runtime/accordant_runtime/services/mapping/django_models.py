@@ -208,7 +208,7 @@ def _no_delete(model: Any) -> str | None:
             f"{model.__name__} inherits from {parent.__name__}, whose row an operation would leave "
             "behind; keep the row, or let the application delete it"
         )
-    for one in options.get_fields(include_hidden=True):
+    for one in model._meta.get_fields(include_hidden=True):  # a proxy may add generic relations
         is_reverse = getattr(one, "on_delete", None) not in (None, _models.DO_NOTHING)
         if (is_reverse and not getattr(one.field, "db_constraint", False)) or hasattr(
             one, "bulk_related_objects"

@@ -182,6 +182,7 @@ class _Fitter:
         self, declaration: Declaration, library: Library, dialect: Dialect, spellings: Spellings
     ) -> None:
         self.tables: dict[str, MappedTable] = {}
+        self._models: dict[MappedTable, list[Model]] = {}
         self._declaration = declaration
         self._library = library
         self._dialect = dialect
@@ -218,8 +219,10 @@ class _Fitter:
             )
         variable = Variable(name, table, keys, value, is_owner, rows.skip_null_keys)
         table.variables.append(variable)
-        _plan_inserts(table, model)
-        _plan_changes(table, model)
+        models = self._models.setdefault(table, [])
+        models.append(model)
+        _plan_inserts(table, models)
+        _plan_changes(table, models)
         return variable
 
     def _keys(
@@ -399,15 +402,23 @@ def _in_order_of_index(table: MappedTable, key: Sequence[Column]) -> list[Column
     )
 
 
-def _plan_inserts(table: MappedTable, model: Model) -> None:
+def _unmapped(table: MappedTable, model: Model) -> list[Field]:
+    mapped = {column.stored.name for column in (*table.key, *table.values)}
+    unmapped = table.stored.columns.keys() - mapped
+    return [field for field in model.fields.values() if field.column in unmapped]
+
+
+def _one_per_column(fields: Iterable[Field]) -> list[Field]:
+    """Several models may describe a column. One for which it is the version counter prevails."""
+    return [*{one.column: one for one in sorted(fields, key=lambda one: one.is_counter)}.values()]
+
+
+def _plan_inserts(table: MappedTable, models: Sequence[Model]) -> None:
     """Find the defaults of a table's other columns, or why it cannot get a new row."""
     mapped = {column.stored.name for column in (*table.key, *table.values)}
     columns = table.stored.columns
-    table.others = [
-        field
-        for field in dict.fromkeys(model.fields.values())
-        if field.column in columns.keys() - mapped and (field.default or field.has_sql_default)
-    ]
+    fields = [field for model in models for field in _unmapped(table, model)]
+    table.others = _one_per_column(one for one in fields if one.default or one.has_sql_default)
     filled = mapped | {field.column for field in table.others}
     table.no_insert = None
     for column in columns.values():
@@ -415,9 +426,7 @@ def _plan_inserts(table: MappedTable, model: Model) -> None:
             table.no_insert = (
                 f"a new row needs a value for {column.label}; map that column, or give it a default"
             )
-    for field in model.fields.values():
-        if field.column not in columns.keys() - mapped:
-            continue
+    for field in fields:
         label = columns[field.column].label
         if field.is_required and not (field.column in filled or columns[field.column].has_default):
             table.no_insert = (
@@ -432,22 +441,22 @@ def _plan_inserts(table: MappedTable, model: Model) -> None:
             )
 
 
-def _plan_changes(table: MappedTable, model: Model) -> None:
-    """Find what the model sets in an update, or why a row cannot be changed or deleted."""
-    mapped = {column.stored.name for column in (*table.key, *table.values)}
-    unmapped = table.stored.columns.keys() - mapped
-    fields = [field for field in dict.fromkeys(model.fields.values()) if field.column in unmapped]
-    table.touched = [field for field in fields if field.on_update or field.has_sql_update]
-    table.no_update = model.no_update
-    table.no_delete = table.no_delete or model.no_delete
-    table.hooks = model.hooks
-    for field in fields:
-        if field.is_counter and field not in table.touched:
-            table.no_update = (
-                f"the application itself sets the version counter {field.column} of {model.name}; "
-                "give the model a `version_id_generator`, or map that column and raise it. If a "
-                "trigger raises it, give it server_onupdate=FetchedValue()"
-            )
+def _plan_changes(table: MappedTable, models: Sequence[Model]) -> None:
+    """Find what the models set in an update, or why a row cannot be changed or deleted."""
+    fields = [field for model in models for field in _unmapped(table, model)]
+    table.touched = _one_per_column(one for one in fields if one.on_update or one.has_sql_update)
+    table.hooks = [*dict.fromkeys(hook for model in models for hook in model.hooks)]
+    table.no_update = None
+    for model in models:
+        table.no_update = table.no_update or model.no_update
+        table.no_delete = table.no_delete or model.no_delete
+        for field in _unmapped(table, model):
+            if field.is_counter and not (field.on_update or field.has_sql_update):
+                table.no_update = (
+                    f"the application itself sets the version counter {field.column} of "
+                    f"{model.name}; give the model a `version_id_generator`, or map that column "
+                    "and raise it. If a trigger raises it, give it server_onupdate=FetchedValue()"
+                )
 
 
 def _check_opaque_types(tables: Sequence[MappedTable]) -> None:

@@ -44,7 +44,10 @@ _KINDS: Final = (
     (_sql.String, Kind.TEXT),
 )
 _LOCAL_CLOCKS: Final = (datetime.now, datetime.today)
-_SESSION_CLOCK: Final = re.compile(r"now\(\)|current_timestamp|localtimestamp", re.IGNORECASE)
+_SESSION_CLOCK: Final = re.compile(
+    r"\b(now\(\)|(current_|local|clock_|statement_|transaction_)timestamp)"
+)
+_OTHER_ZONE: Final = re.compile(r"\bat time zone\b|\btimezone\b")
 _EVENTS: Final = [
     f"{at}_{do}" for at in ("before", "after") for do in ("insert", "update", "delete")
 ]
@@ -192,7 +195,7 @@ class SQLAlchemy:
             on_update=(lambda old: convert(on_update(old))) if on_update else None,
             has_sql_update=_is_sql(column.onupdate, dialect) and not count,
             is_counter=counting is not None and bool(count or not _counts_itself(column)),
-            zone=_zone(column, default),
+            zone=_zone(column, default, dialect),
             has_json_null=isinstance(base, _sql.JSON) and not base.none_as_null,
             targets=[(one.table.name, one.name) for one in _targets(column)],
         )
@@ -284,14 +287,19 @@ def _is_sql(default: Any, dialect: Any) -> bool:
     return bool(getattr(default, "is_clause_element", False))
 
 
-def _zone(column: Any, default: object) -> str | None:
+def _zone(column: Any, default: Any, dialect: Any) -> str | None:
     """Only a default shows that a column's times are local. Otherwise they count as UTC."""
     rules = column.default, column.onupdate, column.server_default
     for source in default, *(getattr(rule, "arg", None) for rule in rules):
         if callable(source) and getattr(source, "__wrapped__", source) in _LOCAL_CLOCKS:
             return time.tzname[-1]
-        if isinstance(source, _sql.ClauseElement) and _SESSION_CLOCK.fullmatch(str(source)):
-            return SESSION_ZONE
+        with suppress(Exception):  # it is no SQL, or the application's code cannot compile it
+            compiled = source.compile(dialect=dialect)
+            text = f"{compiled} {[*(compiled.params or {}).values()]}".lower()
+            if "'localtime'" in text:  # in SQLite
+                return time.tzname[-1]
+            if _SESSION_CLOCK.search(text) and not _OTHER_ZONE.search(text):
+                return SESSION_ZONE
     return None
 
 
