@@ -17,6 +17,7 @@ from accordant_runtime.payloads import pack
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.services.snapshots import Reading
+from psycopg_pool import ConnectionPool
 from sqlalchemy.dialects.postgresql import HSTORE
 from sqlalchemy.ext.asyncio import create_async_engine
 
@@ -254,6 +255,58 @@ def test_an_hstore_is_the_value_that_the_application_has(postgresql, driver):
     tables = Tables(engine_of(postgresql, driver), kept=Rows(table))
     assert answers(tables, ("put", "k", value)) == [None]
     assert answers(tables, ("get", "k"), ("has", value)) == [value, True]
+
+
+@pytest.mark.ci
+def test_a_setting_of_the_server_that_a_function_reads_is_not_set_again(postgresql):
+    name = postgresql.rpartition("/")[2]
+    reads = "SELECT current_setting('plpgsql.variable_conflict')"  # only a superuser may set it
+    sql(
+        postgresql,
+        ITEMS,
+        f"CREATE FUNCTION reads() RETURNS text LANGUAGE sql AS $${reads}$$",
+        f"ALTER DATABASE {name} SET session_preload_libraries = plpgsql",
+        f"CREATE ROLE of_{name}",
+        f"GRANT ALL ON items TO of_{name}",
+        f"GRANT ALL ON SCHEMA public TO of_{name}",
+    )
+    engine = engine_of(postgresql, connect_args={"options": f"-crole=of_{name}"})
+    assert call(Tables(engine, stock=stock()), "add", "a", 1) == 1
+
+
+def test_a_node_leaves_the_applications_attached_files_alone(sqlite, tmp_path):
+    other = tmp_path / "other.db"
+    sql(sqlite, ITEMS)
+    sql(f"sqlite:///{other}", "CREATE TABLE notes (text text)")
+    engine = sa.create_engine(
+        sqlite, poolclass=sa.NullPool, connect_args={"check_same_thread": False}
+    )
+    listen(engine, "connect", lambda driver, _: driver.execute("ATTACH ? AS other", [str(other)]))
+    assert call(Tables(engine, stock=stock()), "add", "a", 1) == 1
+    assert sql(f"sqlite:///{other}", "PRAGMA journal_mode") == [("delete",)]
+
+
+def test_a_node_never_takes_the_only_connection_of_an_engine(url):
+    sql(url, ITEMS)
+    with closing(application(url)) as own:
+        address = url.replace("postgresql:", "postgresql+psycopg:")
+        engine = sa.create_engine(address, poolclass=sa.StaticPool, creator=lambda: own)
+        tables = Tables(engine, stock=stock())
+        if url.startswith("sqlite"):
+            assert call(tables, "add", "a", 1) == 1
+        else:
+            assert "a node needs a connection of its own" in refusal(tables)
+        assert own.execute("SELECT 1").fetchall() == [(1,)]
+
+
+@pytest.mark.ci
+def test_a_connection_from_psycopgs_pool_is_given_back(postgresql):
+    sql(postgresql, ITEMS)
+    with ConnectionPool(postgresql, min_size=1, max_size=1, timeout=10, open=True) as pool:
+        tables = Tables(engine_of(postgresql, creator=pool.getconn), stock=stock())
+        assert [call(tables, "add", "a", 1) for _ in range(2)] == [1, 2]
+        with pool.connection() as own:
+            assert own.execute("SHOW row_security").fetchall() == [("on",)]
 
 
 # --- tenants ---

@@ -48,9 +48,12 @@ _FACTS: Final = f"""SELECT json_build_object(
                 UNION ALL SELECT pg_get_expr(adbin, 0) FROM pg_catalog.pg_attrdef
                 WHERE strpos(adbin::text, 'VAR ') = 0
                 ) AS sources (code)
+            EXCEPT SELECT name FROM pg_catalog.pg_settings
+            WHERE strpos(name, '.') > 0 AND source NOT IN ('client', 'session')
             ) AS names (name) WHERE current_setting(name, true) <> ''))::text"""
 """No catalog lists settings such as `app.tenant`, so their names come from the code that reads
-them, in functions and defaults."""
+them, in functions and defaults. The user may not be allowed to set those of an extension, which
+every session has anyway unless the application has set them."""
 
 
 class _Opened(NamedTuple):
@@ -159,10 +162,23 @@ _ADVICE: Final = (
 )
 
 
+class _Borrowed(psycopg.Connection[Any]):
+    """A connection on the socket of its `lender`, which would warn if it were collected."""
+
+    lender: Any
+
+    def close(self) -> None:
+        """Disconnect. If the lender is from one of psycopg's pools, that then replaces it."""
+        super().close()
+        pool = getattr(self.lender, "_pool", None)
+        if pool is not None and isinstance(self.lender, psycopg.Connection):
+            pool.putconn(self.lender)
+
+
 def _taken_over(driver: Any) -> psycopg.Connection[Any]:
     """Return a synchronous connection on the same socket, without the application's handlers."""
-    connection = psycopg.Connection[Any](driver.pgconn)
-    vars(connection)["lender"] = driver  # which would warn if it were collected while open
+    connection = _Borrowed(driver.pgconn)
+    connection.lender = driver
     connection.autocommit = True
     # A pooler keeps these two apart for each client.
     if connection.info.parameter_status("client_encoding") != "UTF8":

@@ -65,7 +65,12 @@ class SQLAlchemy:
             )
         self.url = url
         self._engine: Any = getattr(getattr(database, "sync_engine", database), "engine", None)
-        self.connects = self._engine is not None
+        self.connects = self._engine is not None and not _may_share(self._engine.pool)
+        if self._engine is not None and not self.connects and scheme(url) != "sqlite":
+            raise Misfit(
+                "the engine's `creator` may return the application's only connection, and a node "
+                "needs a connection of its own; give `Tables` an engine with another `poolclass`"
+            )
         options: dict[str, Any] = getattr(database, "get_execution_options", dict)()
         self._schemas = options.get("schema_translate_map") or {}
         self._own: Any = getattr(self._engine, "dialect", None)
@@ -207,6 +212,12 @@ class SQLAlchemy:
         return next(
             (one.type for one in compiled.binds.values() if one.value is value), column.type
         )
+
+
+def _may_share(pool: Any) -> bool:
+    """Whether a pool for one connection gets that from the application, perhaps always the same."""
+    is_single = isinstance(pool, _sql.pool.StaticPool | _sql.pool.SingletonThreadPool)
+    return is_single and "sqlalchemy." not in str(getattr(pool._creator, "__module__", ""))
 
 
 def _table(model: Any) -> Any:
