@@ -258,6 +258,19 @@ def test_an_hstore_is_the_value_that_the_application_has(postgresql, driver):
 
 
 @pytest.mark.ci
+def test_a_function_with_a_standard_body_has_the_applications_setting(postgresql):
+    sql(
+        postgresql,
+        "CREATE FUNCTION actor() RETURNS text RETURN current_setting('app.user', true)",
+        "CREATE TABLE items (id text PRIMARY KEY, stock int, actor text DEFAULT actor())",
+    )
+    engine = engine_of(postgresql)
+    listen(engine, "begin", lambda own: own.connection.execute("SET LOCAL \"app.user\" = 'ann'"))
+    assert call(Tables(engine, stock=stock()), "add", "a", 1) == 1
+    assert sql(postgresql, "SELECT actor FROM items") == [("ann",)]
+
+
+@pytest.mark.ci
 def test_a_setting_of_the_server_that_a_function_reads_is_not_set_again(postgresql):
     name = postgresql.rpartition("/")[2]
     reads = "SELECT current_setting('plpgsql.variable_conflict')"  # only a superuser may set it

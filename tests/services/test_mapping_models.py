@@ -152,6 +152,20 @@ def test_a_deletion_that_only_the_orm_would_cascade_is_refused(sqlite):
     assert "Order.address cascades deletions" in refusal(Tables(sqlite, open=Rows(Order)))
 
 
+def test_a_deletion_from_the_table_of_a_child_class_is_refused(sqlite):
+    class Place(declarative_base()):
+        __tablename__ = "places"
+        id = sa.Column(sa.Text, primary_key=True)
+
+    class Cafe(Place):
+        __tablename__ = "cafes"
+        id = sa.Column(sa.ForeignKey(Place.id), primary_key=True)
+
+    Place.metadata.create_all(engine_for(sqlite))
+    assert "Cafe inherits from Place" in refusal(Tables(sqlite, open=Rows(Cafe.__table__)))
+    assert call(Tables(sqlite, open=Rows(Place)), "leave", "a") is None
+
+
 def test_a_model_whose_relatives_are_not_imported_yet_works(sqlite):
     base = declarative_base()
 
@@ -296,3 +310,9 @@ def test_djangos_functions_times_children_and_choices(sqlite):
 @pytest.mark.ci
 def test_djangos_own_backend_and_adapters(postgresql):
     in_own_process("tests.services.mapped.django_rules.in_postgresql", built(VALUES), postgresql)
+
+
+@pytest.mark.ci
+def test_djangos_db_default_applies_in_any_database(sqlite):
+    check = "tests.services.mapped.django_rules.without_default_database"
+    in_own_process(check, built(SHOP), sqlite)

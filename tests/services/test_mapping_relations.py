@@ -64,6 +64,13 @@ def test_a_trigger_behind_a_cascade_that_deletes_mapped_rows_is_refused(url):
     assert f"{REMOVAL}, through tidy on " in refusal(tables)
 
 
+@pytest.mark.ci
+def test_a_deletion_in_a_function_with_a_standard_body_is_refused(postgresql):
+    _, *calling = trigger(postgresql, "DELETE", "open", "")
+    work = "CREATE FUNCTION work() RETURNS void BEGIN ATOMIC DELETE FROM items; END"
+    assert f"{REMOVAL}, through tidy on " in refusal(both(postgresql, ITEMS, work, *calling))
+
+
 def test_an_insert_whose_trigger_deletes_mapped_rows_is_refused(url):
     tables = both(url, ITEMS, *trigger(url, "INSERT", "open", "DELETE FROM items"))
     assert "`enter` adds to `open`, but creating a row of open would also" in refusal(tables)

@@ -103,6 +103,24 @@ def in_sqlite(values, shop, url):
     assert [one["code"] for one in log if "code" in one] == [["save"]]
 
 
+def without_default_database(shop, url):
+    settings.configure(DATABASES={"default": {}, "other": django_database(url)})
+    django.setup()
+    sql(url, "CREATE TABLE items (id text PRIMARY KEY, stock int, channel text DEFAULT 'web')")
+
+    class Item(models.Model):
+        id = models.TextField(primary_key=True)
+        stock = models.IntegerField()
+        channel = models.TextField(db_default="web")
+
+        class Meta:
+            app_label = "mapped"
+            db_table = "items"
+
+    assert run(shop, Tables("other", stock=Rows(Item)), ("add", "a", 1)) == [1]
+    assert sql(url, "SELECT * FROM items") == [("a", 1, "web")]
+
+
 def in_postgresql(values, url):
     sys.modules["mydbengine"] = ModuleType("mydbengine")
     sys.modules["mydbengine.base"] = backend = ModuleType("mydbengine.base")

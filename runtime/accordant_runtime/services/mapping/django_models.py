@@ -238,7 +238,9 @@ def _default(field: Any) -> Callable[[], object] | None:
         return lambda: datetime.datetime.now().time()
     if field.has_default():
         return lambda: call_and_close(field.get_default)
-    is_left_to_database = getattr(field, "generated", False) or field.db_returning
+    # `db_returning` depends on the database `default`, which may be another one.
+    has_db_default = getattr(field, "db_default", _models.NOT_PROVIDED) is not _models.NOT_PROVIDED
+    is_left_to_database = getattr(field, "generated", False) or has_db_default or field.db_returning
     # A field that fills itself when it is saved, like a slug, would not stay empty.
     if is_left_to_database or _fills_itself(field) or field.get_default() is None:
         return None

@@ -44,7 +44,7 @@ from accordant_runtime.services.mapping.dialect import (
     quoted,
 )
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
-from accordant_runtime.services.mapping.sessions import Sessions
+from accordant_runtime.services.mapping.sessions import FUNCTION_CODE, Sessions
 from accordant_runtime.services.mapping.statements import Expression, Infix, Term, call
 from accordant_runtime.services.sql.transaction import Result, Statement
 
@@ -110,7 +110,7 @@ _PARTITIONS: Final = """
     SELECT nspname, relname
     FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
     WHERE c.oid = ANY ($1::oid || ARRAY(SELECT relid::oid FROM pg_partition_tree($1::oid)))"""
-_TRIGGERS: Final = """
+_TRIGGERS: Final = f"""
     WITH RECURSIVE tables AS (
         SELECT c.oid AS id, nspname, relname
         FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid
@@ -125,7 +125,7 @@ _TRIGGERS: Final = """
             substring(pg_get_ruledef(oid) FROM ' DO .*')
         FROM pg_catalog.pg_rewrite
         WHERE ev_class IN (SELECT id FROM tables) AND ev_enabled <> 'D' AND ev_type <> '1'
-        UNION SELECT id, name, events, prosrc FROM actions, pg_catalog.pg_proc AS p
+        UNION SELECT id, name, events, {FUNCTION_CODE} FROM actions, pg_catalog.pg_proc AS p
         WHERE p.oid >= 16384 AND strpos(lower(code), lower(proname || '(')) > 0)
     SELECT nspname, relname, name, events, string_agg(code, ';')
     FROM actions JOIN tables USING (id) GROUP BY 1, 2, 3, 4 ORDER BY 3"""

@@ -31,6 +31,13 @@ _PATIENCE: Final = 10.0
 _ADDRESS: Final = ("host", "hostaddr", "port")
 _VERIFYING: Final = ("verify-ca", "verify-full")
 
+FUNCTION_CODE: Final = """CASE WHEN prosrc = '' AND prokind <> 'a'
+    THEN pg_get_functiondef(p.oid) ELSE prosrc END"""
+"""Of the row `p` of `pg_proc`. A body in standard SQL, as after BEGIN ATOMIC, has no source."""
+
+_READS_SETTING: Final = "':funcid (2077|3294) '"
+"""In a parsed body, these are `current_setting`. Printing any other would lock tables in vain."""
+
 _SETTING_NAME: Final = "concat('current_setting[(] *', chr(39), '([a-z0-9_]+[.][a-z0-9_.]+)')"
 _FACTS: Final = f"""SELECT json_build_object(
     'place', concat_ws(' ', extract(epoch FROM pg_postmaster_start_time()), current_database(),
@@ -44,7 +51,8 @@ _FACTS: Final = f"""SELECT json_build_object(
         SELECT json_object_agg(name, current_setting(name, true)) FROM (
             SELECT unnest(ARRAY['role', 'search_path', 'timezone'])
             UNION SELECT lower((regexp_matches(code, {_SETTING_NAME}, 'gi'))[1]) FROM (
-                SELECT prosrc FROM pg_catalog.pg_proc WHERE oid >= 16384
+                SELECT {FUNCTION_CODE} FROM pg_catalog.pg_proc AS p WHERE oid >= 16384
+                    AND (prosrc <> '' OR to_jsonb(p) ->> 'prosqlbody' ~ {_READS_SETTING})
                 UNION ALL SELECT pg_get_expr(adbin, 0) FROM pg_catalog.pg_attrdef
                 WHERE strpos(adbin::text, 'VAR ') = 0
                 ) AS sources (code)

@@ -103,6 +103,7 @@ class SQLAlchemy:
         attributes = mapper.columns.items()
         fields |= {name: by_column[one] for name, one in attributes if one in by_column}
         names = {field: name for name, field in fields.items()}
+        own = (one for one in mappers if one.local_table is table)
         return Model(
             name=getattr(model, "__name__", table.name),
             schema=self._schemas.get(table.schema, table.schema),
@@ -110,7 +111,7 @@ class SQLAlchemy:
             fields=fields,
             primary_key=[names[by_column[column]] for column in table.primary_key],
             no_update=_no_update(table, mappers),
-            no_delete=_no_delete(mapper),
+            no_delete=next(filter(None, map(_no_delete, own)), None),
             hooks=_hooks(mapper),
         )
 
@@ -356,7 +357,12 @@ def _no_delete(mapper: Any) -> str | None:
     The public way to a relationship would configure all mappers, which fails for good if the
     application has not imported them all yet.
     """
-    for one in getattr(mapper, "_props", {}).values():
+    if mapper.inherits is not None and not (mapper.single or mapper.concrete):
+        return (
+            f"{mapper.class_.__name__} inherits from {mapper.inherits.class_.__name__}, whose row "
+            "an operation would leave behind; keep the row, or let the application delete it"
+        )
+    for one in mapper._props.values():
         if not isinstance(one, _sql.orm.RelationshipProperty) or not one.cascade.delete:
             continue
         name = getattr(one.argument, "__name__", str(one.argument)).rpartition(".")[2]
