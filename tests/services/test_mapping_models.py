@@ -221,6 +221,21 @@ def test_any_expression_on_the_sessions_clock_shows_local_times(postgresql, defa
         assert call(tables, "add", "a", 1) == 1
 
 
+@pytest.mark.parametrize(
+    ("default", "is_local"),
+    [(lambda: datetime.datetime.now(), True), (lambda: datetime.datetime.now(datetime.UTC), False)],
+    ids=["local", "UTC"],
+)
+def test_a_function_around_the_clock_may_show_local_times(sqlite, monkeypatch, default, is_local):
+    monkeypatch.setattr(time, "tzname", ("JST", "JST"))
+    column = sa.Column("stock", sa.DateTime, default=default)
+    tables = Tables(sqlite, stock=Rows(created(engine_for(sqlite), column)))
+    if is_local:
+        assert "stores local times there (JST)" in refusal(tables)
+    else:
+        assert call(tables, "add", "a", 1) == 1
+
+
 def test_sqlites_local_clock_shows_local_times(sqlite, monkeypatch):
     monkeypatch.setattr(time, "tzname", ("JST", "JST"))
     column = sa.Column("stock", sa.DateTime, default=sa.func.datetime("now", "localtime"))

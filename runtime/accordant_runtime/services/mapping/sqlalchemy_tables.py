@@ -44,6 +44,7 @@ _KINDS: Final = (
     (_sql.String, Kind.TEXT),
 )
 _LOCAL_CLOCKS: Final = (datetime.now, datetime.today)
+_LOCAL_CALL: Final = re.compile(r"(dt\.)?datetime\.(now|today)(\.replace)?")
 _SESSION_CLOCK: Final = re.compile(
     r"\b(now\(\)|(current_|local|clock_|statement_|transaction_)timestamp)"
 )
@@ -299,11 +300,12 @@ def _is_sql(default: Any, dialect: Any) -> bool:
     return bool(getattr(default, "is_clause_element", False))
 
 
-def _zone(column: Any, default: Any, dialect: Any) -> str | None:
+def _zone(column: Any, default: object, dialect: Any) -> str | None:
     """Only a default shows that a column's times are local. Otherwise they count as UTC."""
     rules = column.default, column.onupdate, column.server_default
-    for source in default, *(getattr(rule, "arg", None) for rule in rules):
-        if callable(source) and getattr(source, "__wrapped__", source) in _LOCAL_CLOCKS:
+    sources: list[Any] = [default, *(getattr(rule, "arg", None) for rule in rules)]
+    for source in sources:
+        if callable(source) and _is_local_clock(getattr(source, "__wrapped__", source)):
             return time.tzname[-1]
         with suppress(Exception):  # it is no SQL, or the application's code cannot compile it
             compiled = source.compile(dialect=dialect)
@@ -313,6 +315,14 @@ def _zone(column: Any, default: Any, dialect: Any) -> str | None:
             if _SESSION_CLOCK.search(text) and not _OTHER_ZONE.search(text):
                 return SESSION_ZONE
     return None
+
+
+def _is_local_clock(function: object) -> bool:
+    """Besides `datetime.now`, this finds a function that calls it, and names no zone."""
+    code = getattr(function, "__code__", None)
+    if code is None or code.co_freevars or code.co_argcount:
+        return function in _LOCAL_CLOCKS
+    return _LOCAL_CALL.fullmatch(".".join(code.co_names)) is not None
 
 
 def _targets(column: Any) -> list[Any]:
