@@ -43,7 +43,7 @@ def in_sqlite(values, shop, url):
     database = django_database(url) | {"OPTIONS": {}}
     settings.configure(
         DATABASES={"default": database},
-        INSTALLED_APPS=[__package__],
+        INSTALLED_APPS=[__package__, "django.contrib.contenttypes"],
         USE_TZ=False,
         TIME_ZONE="Asia/Tokyo",
     )
@@ -67,6 +67,18 @@ def in_sqlite(values, shop, url):
         with pytest.raises(ServiceError, match=f"`leave` removes from `open`, but .*{reason}"):
             run(shop, Tables(open=rows))
 
+    from django.contrib.contenttypes.fields import GenericRelation
+
+    class Tagged(model("Plain")):
+        tags = GenericRelation(room)
+
+        class Meta:
+            app_label = "mapped"
+            proxy = True
+
+    with pytest.raises(ServiceError, match=r"`leave` removes from `open`, but .*rows of Room"):
+        run(shop, Tables(open=Rows(Tagged)))
+
     class Status(models.TextChoices):
         QUEUED = "q", "Waiting"
         DONE = "d", "Over"
@@ -89,6 +101,24 @@ def in_sqlite(values, shop, url):
     assert run(shop, Tables(tasks=Rows(job)), ("take",), log=log) == ["a"]
     assert (job.objects.get().status, job.objects.get().changed.year > 2001) == ("d", True)
     assert [one["code"] for one in log if "code" in one] == [["save"]]
+
+
+def without_default_database(shop, url):
+    settings.configure(DATABASES={"default": {}, "other": django_database(url)})
+    django.setup()
+    sql(url, "CREATE TABLE items (id text PRIMARY KEY, stock int, channel text DEFAULT 'web')")
+
+    class Item(models.Model):
+        id = models.TextField(primary_key=True)
+        stock = models.IntegerField()
+        channel = models.TextField(db_default="web")
+
+        class Meta:
+            app_label = "mapped"
+            db_table = "items"
+
+    assert run(shop, Tables("other", stock=Rows(Item)), ("add", "a", 1)) == [1]
+    assert sql(url, "SELECT * FROM items") == [("a", 1, "web")]
 
 
 def in_postgresql(values, url):

@@ -208,7 +208,7 @@ def _no_delete(model: Any) -> str | None:
             f"{model.__name__} inherits from {parent.__name__}, whose row an operation would leave "
             "behind; keep the row, or let the application delete it"
         )
-    for one in options.get_fields(include_hidden=True):
+    for one in model._meta.get_fields(include_hidden=True):  # a proxy may add generic relations
         is_reverse = getattr(one, "on_delete", None) not in (None, _models.DO_NOTHING)
         if (is_reverse and not getattr(one.field, "db_constraint", False)) or hasattr(
             one, "bulk_related_objects"
@@ -238,7 +238,9 @@ def _default(field: Any) -> Callable[[], object] | None:
         return lambda: datetime.datetime.now().time()
     if field.has_default():
         return lambda: call_and_close(field.get_default)
-    is_left_to_database = getattr(field, "generated", False) or field.db_returning
+    # `db_returning` depends on the database `default`, which may be another one.
+    has_db_default = getattr(field, "db_default", _models.NOT_PROVIDED) is not _models.NOT_PROVIDED
+    is_left_to_database = getattr(field, "generated", False) or has_db_default or field.db_returning
     # A field that fills itself when it is saved, like a slug, would not stay empty.
     if is_left_to_database or _fills_itself(field) or field.get_default() is None:
         return None

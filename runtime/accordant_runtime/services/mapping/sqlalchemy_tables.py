@@ -44,7 +44,11 @@ _KINDS: Final = (
     (_sql.String, Kind.TEXT),
 )
 _LOCAL_CLOCKS: Final = (datetime.now, datetime.today)
-_SESSION_CLOCK: Final = re.compile(r"now\(\)|current_timestamp|localtimestamp", re.IGNORECASE)
+_LOCAL_CALL: Final = re.compile(r"(dt\.)?datetime\.(now|today)(\.replace)?")
+_SESSION_CLOCK: Final = re.compile(
+    r"\b(now\(\)|(current_|local|clock_|statement_|transaction_)timestamp)"
+)
+_OTHER_ZONE: Final = re.compile(r"\bat time zone\b|\btimezone\b")
 _EVENTS: Final = [
     f"{at}_{do}" for at in ("before", "after") for do in ("insert", "update", "delete")
 ]
@@ -62,7 +66,12 @@ class SQLAlchemy:
             )
         self.url = url
         self._engine: Any = getattr(getattr(database, "sync_engine", database), "engine", None)
-        self.connects = self._engine is not None
+        self.connects = self._engine is not None and not _may_share(self._engine.pool)
+        if self._engine is not None and not self.connects and scheme(url) != "sqlite":
+            raise Misfit(
+                "the engine's `creator` may return the application's only connection, and a node "
+                "needs a connection of its own; give `Tables` an engine with another `poolclass`"
+            )
         options: dict[str, Any] = getattr(database, "get_execution_options", dict)()
         self._schemas = options.get("schema_translate_map") or {}
         self._own: Any = getattr(self._engine, "dialect", None)
@@ -95,6 +104,7 @@ class SQLAlchemy:
         attributes = mapper.columns.items()
         fields |= {name: by_column[one] for name, one in attributes if one in by_column}
         names = {field: name for name, field in fields.items()}
+        own = (one for one in mappers if one.local_table is table)
         return Model(
             name=getattr(model, "__name__", table.name),
             schema=self._schemas.get(table.schema, table.schema),
@@ -102,7 +112,7 @@ class SQLAlchemy:
             fields=fields,
             primary_key=[names[by_column[column]] for column in table.primary_key],
             no_update=_no_update(table, mappers),
-            no_delete=_no_delete(mapper),
+            no_delete=next(filter(None, map(_no_delete, own)), None),
             hooks=_hooks(mapper),
         )
 
@@ -192,7 +202,7 @@ class SQLAlchemy:
             on_update=(lambda old: convert(on_update(old))) if on_update else None,
             has_sql_update=_is_sql(column.onupdate, dialect) and not count,
             is_counter=counting is not None and bool(count or not _counts_itself(column)),
-            zone=_zone(column, default),
+            zone=_zone(column, default, dialect),
             has_json_null=isinstance(base, _sql.JSON) and not base.none_as_null,
             targets=[(one.table.name, one.name) for one in _targets(column)],
         )
@@ -204,6 +214,12 @@ class SQLAlchemy:
         return next(
             (one.type for one in compiled.binds.values() if one.value is value), column.type
         )
+
+
+def _may_share(pool: Any) -> bool:
+    """Whether a pool for one connection gets that from the application, perhaps always the same."""
+    is_single = isinstance(pool, _sql.pool.StaticPool | _sql.pool.SingletonThreadPool)
+    return is_single and "sqlalchemy." not in str(getattr(pool._creator, "__module__", ""))
 
 
 def _table(model: Any) -> Any:
@@ -284,15 +300,29 @@ def _is_sql(default: Any, dialect: Any) -> bool:
     return bool(getattr(default, "is_clause_element", False))
 
 
-def _zone(column: Any, default: object) -> str | None:
+def _zone(column: Any, default: object, dialect: Any) -> str | None:
     """Only a default shows that a column's times are local. Otherwise they count as UTC."""
     rules = column.default, column.onupdate, column.server_default
-    for source in default, *(getattr(rule, "arg", None) for rule in rules):
-        if callable(source) and getattr(source, "__wrapped__", source) in _LOCAL_CLOCKS:
+    sources: list[Any] = [default, *(getattr(rule, "arg", None) for rule in rules)]
+    for source in sources:
+        if callable(source) and _is_local_clock(getattr(source, "__wrapped__", source)):
             return time.tzname[-1]
-        if isinstance(source, _sql.ClauseElement) and _SESSION_CLOCK.fullmatch(str(source)):
-            return SESSION_ZONE
+        with suppress(Exception):  # it is no SQL, or the application's code cannot compile it
+            compiled = source.compile(dialect=dialect)
+            text = f"{compiled} {[*(compiled.params or {}).values()]}".lower()
+            if "'localtime'" in text:  # in SQLite
+                return time.tzname[-1]
+            if _SESSION_CLOCK.search(text) and not _OTHER_ZONE.search(text):
+                return SESSION_ZONE
     return None
+
+
+def _is_local_clock(function: object) -> bool:
+    """Besides `datetime.now`, this finds a function that calls it, and names no zone."""
+    code = getattr(function, "__code__", None)
+    if code is None or code.co_freevars or code.co_argcount:
+        return function in _LOCAL_CLOCKS
+    return _LOCAL_CALL.fullmatch(".".join(code.co_names)) is not None
 
 
 def _targets(column: Any) -> list[Any]:
@@ -337,7 +367,12 @@ def _no_delete(mapper: Any) -> str | None:
     The public way to a relationship would configure all mappers, which fails for good if the
     application has not imported them all yet.
     """
-    for one in getattr(mapper, "_props", {}).values():
+    if mapper.inherits is not None and not (mapper.single or mapper.concrete):
+        return (
+            f"{mapper.class_.__name__} inherits from {mapper.inherits.class_.__name__}, whose row "
+            "an operation would leave behind; keep the row, or let the application delete it"
+        )
+    for one in mapper._props.values():
         if not isinstance(one, _sql.orm.RelationshipProperty) or not one.cascade.delete:
             continue
         name = getattr(one.argument, "__name__", str(one.argument)).rpartition(".")[2]
