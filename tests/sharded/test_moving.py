@@ -5,13 +5,17 @@ import secrets
 import shutil
 import subprocess
 import sys
+import threading
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from types import SimpleNamespace
 
+import psycopg
 import pytest
 from accordant_runtime.sharded import Damaged, Store, Unavailable, UsageError, reserves
 from accordant_runtime.sharded.command.main import main
 from accordant_runtime.sharded.errors import OutcomeUnknown
+from accordant_runtime.sharded.standbys import Standbys
 
 from tests.atomic.bank import sql
 from tests.servers import postgresql
@@ -19,6 +23,8 @@ from tests.servers.copying import dumped, make_read_only
 from tests.servers.postgresql import PASSWORD, USER, PostgreSQL, wait_until
 from tests.sharded.stores import FULL, URL, everything
 from tests.sharded.test_copies import fill, held_by
+
+STREAMING = "SELECT 1 FROM pg_stat_replication WHERE write_lsn IS NOT NULL"
 
 
 def create(directory, **groups):
@@ -131,6 +137,77 @@ def test_no_page_is_dropped_while_a_standby_of_its_target_lacks_it(store, calls,
             with Store(URL, passwords={"b": PASSWORD}) as later:
                 later.repair(accept_loss=True)
                 assert everything(later) == FULL
+
+
+@pytest.mark.ci
+def test_no_page_is_dropped_after_a_failover_during_the_wait(store, calls, monkeypatch):
+    """The new primary lacks the page, although its own standby has all that it has."""
+    dropped = []
+    require = Standbys.require
+
+    async def drop(run):
+        dropped.append(await run())
+
+    async def install_without_standby(run):
+        del calls.instead["install"]
+        standby.stop()
+        result = await run()
+        monkeypatch.setattr(Standbys, "require", after_failover)
+        return result
+
+    def after_failover(self, position):
+        with once:
+            if not successors:
+                primary.kill()
+                standby.start()
+                standby.sql("SELECT pg_promote(true, 120)")
+                successors.append(stack.enter_context(PostgreSQL(standby)))
+                wait_until(lambda: standby.sql(STREAMING))
+        wait_until(lambda: has_arrived(self, position))
+
+    def has_arrived(self, position):
+        with suppress(Unavailable):
+            return require(self, position) is None
+
+    once, successors = threading.Lock(), []
+    with PostgreSQL() as primary, ExitStack() as stack:
+        primary.database()
+        standby = stack.enter_context(PostgreSQL(primary))
+        wait_until(lambda: primary.sql(STREAMING))
+        calls.instead = {"drop": drop, "install": install_without_standby}
+        with Store(URL, timeout=1) as hasty, pytest.raises(Unavailable):
+            hasty.add("b", primary.url("test_0", port=f"{primary.port},127.0.0.1:{standby.port}"))
+        assert dropped == []
+        calls.instead = {}
+        with Store(URL, passwords={"b": PASSWORD}) as later:
+            later.repair(accept_loss=True)
+            assert everything(later) == FULL
+
+
+@pytest.mark.parametrize(
+    "user",
+    [pytest.param(USER, marks=pytest.mark.ci), pytest.param("plain", marks=pytest.mark.slow)],
+)
+def test_a_move_waits_for_no_archiver_or_idle_replication_client(store, user):
+    """An archiver confirms only full segments, and the idle client nothing."""
+    with PostgreSQL() as server:
+        server.sql(f"CREATE ROLE plain LOGIN PASSWORD '{PASSWORD}'")
+        server.sql("CREATE DATABASE b OWNER plain")
+        server.sql("SELECT pg_create_physical_replication_slot('archive', true)")
+        name = "?application_name=other" if user == USER else ""
+        archive = ["pg_receivewal", "-n", "-D", ".", "-S", "archive", "-d", server.url() + name]
+        with (
+            subprocess.Popen(archive) as archiver,
+            psycopg.connect(server.url(), replication="database"),
+            psycopg.connect(server.url(), replication="true"),
+        ):
+            try:
+                wait_until(lambda: server.sql(STREAMING))
+                with Store(URL, timeout=3) as hasty:
+                    hasty.add("b", server.url("b", user=user))
+                    assert everything(hasty) == FULL
+            finally:
+                archiver.kill()
 
 
 def test_a_file_that_was_renamed_is_given_to_set_url():

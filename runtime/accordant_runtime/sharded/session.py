@@ -334,6 +334,8 @@ class Session:
         standbys = self._standbys[url]
         if (position := await in_thread(standbys.position)) is not None:
             await answered(partial(in_thread, partial(standbys.require, position)), self.timeout)
+            # After a failover these may be the standbys of a primary that lacks the page.
+            await self._call("set_pause", (group, *links.READ_PAUSE))
 
     async def _call(self, operation: str, arguments: Values) -> Any:
         group = str(arguments[0])

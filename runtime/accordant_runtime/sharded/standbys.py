@@ -28,9 +28,15 @@ _SENDERS: Final = """SELECT
     coalesce(flush_lsn, restart_lsn, CASE WHEN state <> '' THEN '0/0'::pg_lsn END) - '0/0'
     FROM pg_catalog.pg_stat_replication
     LEFT JOIN pg_catalog.pg_replication_slots ON active_pid = pid
-    WHERE slot_type IS DISTINCT FROM 'logical' AND state IS DISTINCT FROM 'backup'
-        AND application_name <> 'pg_basebackup'"""
-"""How much each standby has. Without `pg_read_all_stats`, only a replication slot shows that."""
+    WHERE pid IN (SELECT pid FROM pg_catalog.pg_stat_activity WHERE datid IS NULL)
+        AND coalesce(state, '') NOT IN ('startup', 'backup')
+        AND (write_lsn IS NULL OR replay_lsn IS NOT NULL)
+        AND application_name !~ '^(pg_basebackup|pg_receivewal|barman_.*)$'"""
+"""How much each standby has. Without `pg_read_all_stats`, only a replication slot shows that.
+
+Other clients of replication may never confirm a position, and no failover leads to them. A logical
+one has a database, and an archiver replays nothing. Without that role, only its name shows this.
+"""
 
 _RECEIVED: Final = """SELECT
     greatest(pg_catalog.pg_last_wal_receive_lsn(), pg_catalog.pg_last_wal_replay_lsn()) - '0/0'
