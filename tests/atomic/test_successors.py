@@ -9,14 +9,17 @@ from tests.atomic.bank import abandon, sql
 from tests.atomic.test_copies import (
     HALF_COMMITTED,
     PREPARING,
+    all_on,
     confirm,
     leave_half_committed,
+    own,  # noqa: F401
     sweep,
     transfer,
     unlock,  # noqa: F401
 )
 from tests.servers.copying import become_standby, dumped, make_read_only, on, promoted
 from tests.servers.postgresql import PostgreSQL
+from tests.servers.proxy import Proxy
 
 
 @pytest.fixture
@@ -61,6 +64,37 @@ def test_a_dump_stays_a_copy_after_a_switchover(apart, servers, unlock):  # noqa
         with pytest.raises(UsageError, match="is a copy"):
             transfer(copy)
         assert (sweep(bank), bank.moved(), outcome(bank, id)) == (0, (2, 2), Outcome.COMMITTED)
+
+
+@pytest.mark.ci
+def test_a_dump_on_the_same_server_sweeps_no_original_after_a_switchover(own):  # noqa: F811
+    """Both have come to another server, but the dump was no partner of the others before."""
+    first, bank = own
+    dump = dumped(bank.decisions, first)
+    with promoted(first, **PREPARING) as second:
+        become_standby(first)
+        bank = all_on(second, bank)
+        assert confirm(bank) == 0
+        id = half_commit(bank)
+        copy = replace(bank, decisions=on(second, dump))
+        assert (sweep(copy), len(bank.prepared())) == (2, 1)
+        with pytest.raises(UsageError, match="is a copy"):
+            transfer(copy)
+        assert (sweep(bank), bank.moved(), outcome(bank, id)) == (0, (2, 2), Outcome.COMMITTED)
+
+
+@pytest.mark.ci
+def test_a_dump_at_a_former_address_does_not_displace_a_restarted_original(own, unlock):  # noqa: F811
+    """Production was once reached through a port that now leads to staging."""
+    server, bank = own
+    with Proxy(server.port) as proxy, PostgreSQL() as staging:
+        transfer(replace(bank, decisions=server.url("test_2", port=proxy.port)))
+        staging.database(), staging.database()
+        dumped(bank.decisions, staging)
+        proxy._target = staging.port
+        unlock(proxy)
+        server.restart()
+        transfer(bank)
 
 
 @pytest.mark.ci

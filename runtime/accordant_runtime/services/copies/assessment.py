@@ -99,7 +99,7 @@ class Assessment:
                         standing is Standing.MOVED and not other.keeps_record
                     )
                     is_open = standing is Standing.UNRECORDED or (is_open and not is_asking)
-                    if is_open and other is not copy and _may_be_original(other, copy, finding):
+                    if is_open and other is not copy and _may_be_original(other, copy, findings):
                         return f"{_described(copy, finding)}, and {other.title} may be an original"
         return None
 
@@ -139,12 +139,22 @@ def _described(member: Member, finding: Finding) -> str:
     return f"{head} is a copy (it was seen while its original took writes)"
 
 
-def _may_be_original(member: Member, copy: Member, finding: Finding) -> bool:
-    """A doubtful member is a copy too if it came with one to another server."""
-    has_left = finding.recorded is not None and finding.recorded.server != copy.sighting.server
-    return not member.is_created and not (
-        has_left and member.sighting.server == copy.sighting.server
-    )
+def _may_be_original(member: Member, copy: Member, findings: Mapping[str, Finding]) -> bool:
+    """A doubtful member is a copy too if it came with one to another server.
+
+    But a failover also takes along any dump that was kept beside the original.
+    """
+    recorded = findings[copy.label].recorded
+    has_left = recorded is not None and recorded.server != copy.sighting.server
+    is_along = has_left and member.sighting.server == copy.sighting.server
+    is_beside_dump = _has_lineage(member, findings) and not _has_lineage(copy, findings)
+    return not member.is_created and (is_beside_dump or not is_along)
+
+
+def _has_lineage(member: Member, findings: Mapping[str, Finding]) -> bool:
+    """Whether it is the recorded original, or a physical clone or standby of that."""
+    recorded = findings[member.label].recorded
+    return recorded is not None and recorded.lineage == member.sighting.lineage != ""
 
 
 def _without_refuted_moves(

@@ -94,7 +94,9 @@ class Survey:
         is_in_place = own.incarnation == recorded.incarnation and (ours or own.is_remote)
         answers = self._look(member, [] if is_in_place or own.kind != recorded.kind else elsewhere)
         ours += [a for a, answer in answers.items() if _shows(answer, own)]
-        twin = self._twin(member, recorded.instance, answers)
+        twin = self._twin(
+            member, recorded.instance, _without_dumps(answers, member, recorded, ours)
+        )
         found = Found.WRITABLE if twin else _found(member, recorded, answers)
         # On another machine, `localhost` is another server.
         servers = [a for a in recorded.addresses if not (a.is_foreign and recorded.is_on_machine)]
@@ -184,6 +186,25 @@ def _leads_to(address: Address, view: View) -> bool:
 
 def _shows(answer: View | Found, sighting: Sighting) -> bool:
     return isinstance(answer, View) and answer.sighting.incarnation == sighting.incarnation
+
+
+def _without_dumps(
+    answers: Answers, member: Member, recorded: Sighting, ours: Sequence[Address]
+) -> Answers:
+    """A dump that has got one of its addresses is no twin of a database at another.
+
+    It is one if an operator has confirmed it, and so replaced that database.
+    """
+    lineage = member.sighting.lineage
+    if not ours or not lineage or lineage != recorded.lineage:
+        return answers
+    return {
+        address: answer
+        for address, answer in answers.items()
+        if not isinstance(answer, View)
+        or answer.sighting.lineage in ("", lineage)
+        or lineage in member.entry_in(answer.record).former
+    }
 
 
 def _found(member: Member, recorded: Sighting, answers: Answers) -> Found:
