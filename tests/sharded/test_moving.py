@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import sys
 import threading
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -137,6 +137,21 @@ def test_no_page_is_dropped_while_a_standby_of_its_target_lacks_it(store, calls,
             with Store(URL, passwords={"b": PASSWORD}) as later:
                 later.repair(accept_loss=True)
                 assert everything(later) == FULL
+
+
+@pytest.mark.slow
+def test_a_plain_user_waits_for_a_listed_standby_that_hangs():
+    with PostgreSQL() as primary, PostgreSQL(primary) as standby:
+        primary.sql(f"CREATE ROLE plain LOGIN PASSWORD '{PASSWORD}'")
+        primary.sql("CREATE DATABASE b OWNER plain")
+        wait_until(lambda: primary.sql(STREAMING))
+        standby.pause()
+        url = primary.url("b", user="plain", port=f"{primary.port},127.0.0.1:{standby.port}")
+        with closing(Standbys("b", url)) as standbys:
+            position = standbys.position()
+            assert position is not None
+            with pytest.raises(Unavailable, match="a standby of"):
+                standbys.require(position)
 
 
 @pytest.mark.ci

@@ -7,7 +7,7 @@ keys that were written long ago.
 from __future__ import annotations
 
 import threading
-from contextlib import closing, suppress
+from contextlib import closing
 from time import monotonic
 from typing import Final
 
@@ -79,7 +79,7 @@ class Standbys:
         senders = self._query(_SENDERS)
         positions = [int(position) for position in senders if position]
         if len(positions) < len(senders):
-            positions += self._of_listed_hosts()
+            positions += self._of_listed_hosts(len(senders) - len(positions))
         if len(positions) < len(senders) and not self._has_warned:
             self._has_warned = True
             log.warning(
@@ -92,17 +92,20 @@ class Standbys:
         most = max(count for count, seen in self._seen.items() if now < seen + _AWAITED)
         return positions + [0] * (most - len(senders))
 
-    def _of_listed_hosts(self) -> list[int]:
+    def _of_listed_hosts(self, unknown: int) -> list[int]:
+        """A silent host may be one of the `unknown` standbys, and then has nothing."""
         options = parse_url(self._url) | {"connect_timeout": 2}
         del options["schema"]
-        positions = []
+        positions, silent = [], 0
         for single in each_host(options).values():
-            with (
-                suppress(psycopg.Error, Failure),
-                closing(Link(psycopg.connect(autocommit=True, **single))) as link,
-            ):
-                positions += [int(position) for (position,) in link.run([(_RECEIVED, ())])[0]]
-        return positions
+            try:
+                with closing(Link(psycopg.connect(autocommit=True, **single))) as link:
+                    positions += [int(position) for (position,) in link.run([(_RECEIVED, ())])[0]]
+            except psycopg.errors.ConnectionTimeout:
+                silent += 1
+            except (psycopg.Error, Failure):
+                continue
+        return positions + [0] * min(silent, unknown - len(positions))
 
     def _query(self, text: str) -> list[str]:
         try:
