@@ -7,7 +7,7 @@ keys that were written long ago.
 from __future__ import annotations
 
 import threading
-from contextlib import closing, suppress
+from contextlib import closing
 from time import monotonic
 from typing import Final
 
@@ -28,9 +28,15 @@ _SENDERS: Final = """SELECT
     coalesce(flush_lsn, restart_lsn, CASE WHEN state <> '' THEN '0/0'::pg_lsn END) - '0/0'
     FROM pg_catalog.pg_stat_replication
     LEFT JOIN pg_catalog.pg_replication_slots ON active_pid = pid
-    WHERE slot_type IS DISTINCT FROM 'logical' AND state IS DISTINCT FROM 'backup'
-        AND application_name <> 'pg_basebackup'"""
-"""How much each standby has. Without `pg_read_all_stats`, only a replication slot shows that."""
+    WHERE pid IN (SELECT pid FROM pg_catalog.pg_stat_activity WHERE datid IS NULL)
+        AND coalesce(state, '') NOT IN ('startup', 'backup')
+        AND (write_lsn IS NULL OR replay_lsn IS NOT NULL)
+        AND application_name !~ '^(pg_basebackup|pg_receivewal|barman_.*)$'"""
+"""How much each standby has. Without `pg_read_all_stats`, only a replication slot shows that.
+
+Other clients of replication may never confirm a position, and no failover leads to them. A logical
+one has a database, and an archiver replays nothing. Without that role, only its name shows this.
+"""
 
 _RECEIVED: Final = """SELECT
     greatest(pg_catalog.pg_last_wal_receive_lsn(), pg_catalog.pg_last_wal_replay_lsn()) - '0/0'
@@ -73,7 +79,7 @@ class Standbys:
         senders = self._query(_SENDERS)
         positions = [int(position) for position in senders if position]
         if len(positions) < len(senders):
-            positions += self._of_listed_hosts()
+            positions += self._of_listed_hosts(len(senders) - len(positions))
         if len(positions) < len(senders) and not self._has_warned:
             self._has_warned = True
             log.warning(
@@ -86,17 +92,20 @@ class Standbys:
         most = max(count for count, seen in self._seen.items() if now < seen + _AWAITED)
         return positions + [0] * (most - len(senders))
 
-    def _of_listed_hosts(self) -> list[int]:
+    def _of_listed_hosts(self, unknown: int) -> list[int]:
+        """A silent host may be one of the `unknown` standbys, and then has nothing."""
         options = parse_url(self._url) | {"connect_timeout": 2}
         del options["schema"]
-        positions = []
+        positions, silent = [], 0
         for single in each_host(options).values():
-            with (
-                suppress(psycopg.Error, Failure),
-                closing(Link(psycopg.connect(autocommit=True, **single))) as link,
-            ):
-                positions += [int(position) for (position,) in link.run([(_RECEIVED, ())])[0]]
-        return positions
+            try:
+                with closing(Link(psycopg.connect(autocommit=True, **single))) as link:
+                    positions += [int(position) for (position,) in link.run([(_RECEIVED, ())])[0]]
+            except psycopg.errors.ConnectionTimeout:
+                silent += 1
+            except (psycopg.Error, Failure):
+                continue
+        return positions + [0] * min(silent, unknown - len(positions))
 
     def _query(self, text: str) -> list[str]:
         try:
