@@ -12,6 +12,7 @@ import sqlalchemy as sa
 from accordant_runtime import Rows, Tables
 from accordant_runtime.payloads import pack
 from accordant_runtime.services.connection import CallRefused, ServiceError
+from sqlalchemy.ext.compiler import compiles
 from sqlalchemy.orm import (
     DeclarativeBase,
     Mapped,
@@ -76,6 +77,19 @@ def test_a_generator_of_versions_gets_the_present_one(url):
     assert sql(url, "SELECT version FROM items") == [(20,)]
 
 
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_second_model_of_a_table_hides_no_rule_of_the_first(sqlite, order):
+    item = versioned(engine_for(sqlite))
+    sql(sqlite, "ALTER TABLE items ADD price int")
+    columns = sa.Column("id", sa.Text, primary_key=True), sa.Column("price", sa.Integer)
+    rows = [("stock", Rows(item)), ("price", Rows(sa.Table("items", sa.MetaData(), *columns)))]
+    assert answers(Tables(sqlite, **dict(rows[::order])), ("add", "a", 1), ("add", "b", 1)) == [
+        2,
+        1,
+    ]
+    assert sql(sqlite, "SELECT id, version FROM items ORDER BY id") == [("a", 2), ("b", 1)]
+
+
 def test_a_version_that_only_the_application_sets_must_be_raised_by_the_operation(sqlite):
     item = versioned(engine_for(sqlite), version_id_generator=False)
     assert "`add` assigns to `stock`, but the application itself sets" in refusal(
@@ -138,6 +152,20 @@ def test_a_deletion_that_only_the_orm_would_cascade_is_refused(sqlite):
     assert "Order.address cascades deletions" in refusal(Tables(sqlite, open=Rows(Order)))
 
 
+def test_a_deletion_from_the_table_of_a_child_class_is_refused(sqlite):
+    class Place(declarative_base()):
+        __tablename__ = "places"
+        id = sa.Column(sa.Text, primary_key=True)
+
+    class Cafe(Place):
+        __tablename__ = "cafes"
+        id = sa.Column(sa.ForeignKey(Place.id), primary_key=True)
+
+    Place.metadata.create_all(engine_for(sqlite))
+    assert "Cafe inherits from Place" in refusal(Tables(sqlite, open=Rows(Cafe.__table__)))
+    assert call(Tables(sqlite, open=Rows(Place)), "leave", "a") is None
+
+
 def test_a_model_whose_relatives_are_not_imported_yet_works(sqlite):
     base = declarative_base()
 
@@ -170,6 +198,60 @@ def test_local_times_are_refused(url, monkeypatch):
     table = created(engine, sa.Column("stock", sa.DateTime, default=default))
     assert "stores local times there (J" in refusal(Tables(engine, stock=Rows(table)))
     engine.dispose()
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("default", "is_local"),
+    [
+        ("CURRENT_TIMESTAMP(3)", True),
+        ("date_trunc('milliseconds', clock_timestamp())", True),
+        ("now() AT TIME ZONE 'utc'", False),
+        ("timezone('utc', now())", False),
+    ],
+)
+def test_any_expression_on_the_sessions_clock_shows_local_times(postgresql, default, is_local):
+    url = f"{postgresql}?options=-ctimezone%3DJapan"
+    tables = items(
+        url, f"CREATE TABLE items (id text PRIMARY KEY, stock timestamp DEFAULT ({default}))"
+    )
+    if is_local:
+        assert "stores local times there (Japan)" in refusal(tables)
+    else:
+        assert call(tables, "add", "a", 1) == 1
+
+
+@pytest.mark.parametrize(
+    ("default", "is_local"),
+    [(lambda: datetime.datetime.now(), True), (lambda: datetime.datetime.now(datetime.UTC), False)],
+    ids=["local", "UTC"],
+)
+def test_a_function_around_the_clock_may_show_local_times(sqlite, monkeypatch, default, is_local):
+    monkeypatch.setattr(time, "tzname", ("JST", "JST"))
+    column = sa.Column("stock", sa.DateTime, default=default)
+    tables = Tables(sqlite, stock=Rows(created(engine_for(sqlite), column)))
+    if is_local:
+        assert "stores local times there (JST)" in refusal(tables)
+    else:
+        assert call(tables, "add", "a", 1) == 1
+
+
+def test_sqlites_local_clock_shows_local_times(sqlite, monkeypatch):
+    monkeypatch.setattr(time, "tzname", ("JST", "JST"))
+    column = sa.Column("stock", sa.DateTime, default=sa.func.datetime("now", "localtime"))
+    tables = Tables(sqlite, stock=Rows(created(engine_for(sqlite), column)))
+    assert "stores local times there (JST)" in refusal(tables)
+
+
+def test_a_default_may_have_sql_for_only_one_database(sqlite):
+    class UtcNow(sa.sql.expression.FunctionElement):
+        type = sa.DateTime()
+        inherit_cache = True
+
+    compiles(UtcNow, "sqlite")(lambda *_, **__: "CURRENT_TIMESTAMP")
+    columns = sa.Column("stock", sa.Integer), sa.Column("at", sa.DateTime, default=UtcNow())
+    tables = Tables(sqlite, stock=Rows(created(engine_for(sqlite), *columns)))
+    assert call(tables, "add", "a", 1) == 1
 
 
 def test_jsons_null_is_none(url):
@@ -243,3 +325,9 @@ def test_djangos_functions_times_children_and_choices(sqlite):
 @pytest.mark.ci
 def test_djangos_own_backend_and_adapters(postgresql):
     in_own_process("tests.services.mapped.django_rules.in_postgresql", built(VALUES), postgresql)
+
+
+@pytest.mark.ci
+def test_djangos_db_default_applies_in_any_database(sqlite):
+    check = "tests.services.mapped.django_rules.without_default_database"
+    in_own_process(check, built(SHOP), sqlite)

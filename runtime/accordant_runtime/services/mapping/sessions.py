@@ -31,6 +31,13 @@ _PATIENCE: Final = 10.0
 _ADDRESS: Final = ("host", "hostaddr", "port")
 _VERIFYING: Final = ("verify-ca", "verify-full")
 
+FUNCTION_CODE: Final = """CASE WHEN prosrc = '' AND prokind <> 'a'
+    THEN pg_get_functiondef(p.oid) ELSE prosrc END"""
+"""Of the row `p` of `pg_proc`. A body in standard SQL, as after BEGIN ATOMIC, has no source."""
+
+_READS_SETTING: Final = "':funcid (2077|3294) '"
+"""In a parsed body, these are `current_setting`. Printing any other would lock tables in vain."""
+
 _SETTING_NAME: Final = "concat('current_setting[(] *', chr(39), '([a-z0-9_]+[.][a-z0-9_.]+)')"
 _FACTS: Final = f"""SELECT json_build_object(
     'place', concat_ws(' ', extract(epoch FROM pg_postmaster_start_time()), current_database(),
@@ -44,13 +51,17 @@ _FACTS: Final = f"""SELECT json_build_object(
         SELECT json_object_agg(name, current_setting(name, true)) FROM (
             SELECT unnest(ARRAY['role', 'search_path', 'timezone'])
             UNION SELECT lower((regexp_matches(code, {_SETTING_NAME}, 'gi'))[1]) FROM (
-                SELECT prosrc FROM pg_catalog.pg_proc WHERE oid >= 16384
+                SELECT {FUNCTION_CODE} FROM pg_catalog.pg_proc AS p WHERE oid >= 16384
+                    AND (prosrc <> '' OR to_jsonb(p) ->> 'prosqlbody' ~ {_READS_SETTING})
                 UNION ALL SELECT pg_get_expr(adbin, 0) FROM pg_catalog.pg_attrdef
                 WHERE strpos(adbin::text, 'VAR ') = 0
                 ) AS sources (code)
+            EXCEPT SELECT name FROM pg_catalog.pg_settings
+            WHERE strpos(name, '.') > 0 AND source NOT IN ('client', 'session')
             ) AS names (name) WHERE current_setting(name, true) <> ''))::text"""
 """No catalog lists settings such as `app.tenant`, so their names come from the code that reads
-them, in functions and defaults."""
+them, in functions and defaults. The user may not be allowed to set those of an extension, which
+every session has anyway unless the application has set them."""
 
 
 class _Opened(NamedTuple):
@@ -159,10 +170,23 @@ _ADVICE: Final = (
 )
 
 
+class _Borrowed(psycopg.Connection[Any]):
+    """A connection on the socket of its `lender`, which would warn if it were collected."""
+
+    lender: Any
+
+    def close(self) -> None:
+        """Disconnect. If the lender is from one of psycopg's pools, that then replaces it."""
+        super().close()
+        pool = getattr(self.lender, "_pool", None)
+        if pool is not None and isinstance(self.lender, psycopg.Connection):
+            pool.putconn(self.lender)
+
+
 def _taken_over(driver: Any) -> psycopg.Connection[Any]:
     """Return a synchronous connection on the same socket, without the application's handlers."""
-    connection = psycopg.Connection[Any](driver.pgconn)
-    vars(connection)["lender"] = driver  # which would warn if it were collected while open
+    connection = _Borrowed(driver.pgconn)
+    connection.lender = driver
     connection.autocommit = True
     # A pooler keeps these two apart for each client.
     if connection.info.parameter_status("client_encoding") != "UTF8":
