@@ -227,5 +227,5 @@ def test_a_directory_that_moved_from_a_server_with_a_password_can_be_confirmed(m
         old.sql("DROP DATABASE test_0 WITH (FORCE)")
         with pytest.raises(Damaged, match="store confirm"):
             held_by(moved)
-        assert main(["--directory", moved, "confirm"]) == 0
+        assert main(["--directory", moved, "confirm", "--accept-unclear"]) == 0
         assert held_by(moved) == LATER

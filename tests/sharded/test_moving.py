@@ -85,6 +85,25 @@ def test_a_directory_moves_by_a_dump_with_confirm():
 
 
 @pytest.mark.ci
+def test_confirm_asks_about_a_dump_whose_original_cannot_be_checked(capsys):
+    live = postgresql.shared().database()
+    with Store(live) as store:
+        store.create("a", "sqlite:///group.db", slots=4)
+        fill(store, FULL)
+    with PostgreSQL() as server:
+        copy = dumped(live, server)
+        assert main(["--directory", copy, "confirm"]) == 2
+        refusal = capsys.readouterr().err
+        assert "--accept-unclear" in refusal
+        assert held_by(live) == FULL
+        make_read_only(live)
+        assert main(["--directory", copy, "confirm", "--accept-unclear"]) == 0
+        assert held_by(copy) == FULL
+        with Store(copy) as store:
+            store.confirm()
+
+
+@pytest.mark.ci
 def test_a_renamed_database_does_not_displace_the_restored_one():
     server = postgresql.shared()
     url = server.database()

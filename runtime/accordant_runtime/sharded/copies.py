@@ -14,7 +14,6 @@ from accordant_runtime.services.copies.operating import Service, carry_out, deci
 from accordant_runtime.services.identity import described
 from accordant_runtime.sharded.errors import Unavailable, UsageError
 from accordant_runtime.sharded.layout import Layout
-from accordant_runtime.sharded.links import log
 from accordant_runtime.sharded.membership import instance_at
 from accordant_runtime.sharded.session import Session
 from accordant_runtime.sharded.urls import absolute
@@ -52,14 +51,13 @@ async def detach(
     return bool(changed or decision.records)
 
 
-async def confirm(session: Session) -> None:
-    """Record that the directory and the groups that it lists are the originals."""
+async def confirm(session: Session, accept: Callable[[Sequence[str]], None]) -> None:
+    """Record that the directory and its groups are the originals. `accept` may refuse doubts."""
     groups = (await session.read()).groups
     services = await _services(session, {name: member.url for name, member in groups.items()})
     with _translating():
-        decision = await decide(services, decisions.confirmation)
-        for doubt in decision.doubts:
-            log.warning("%s", doubt)
+        decision = await decide(services, partial(decisions.confirmation, doubts_copies=True))
+        accept(decision.doubts)
         await carry_out(services, decision)
         await session.partners.reconsider()
 

@@ -25,6 +25,7 @@ from accordant_runtime.sharded import (
     values,
 )
 from accordant_runtime.sharded.errors import UsageError
+from accordant_runtime.sharded.links import log
 from accordant_runtime.sharded.locking import Lock
 from accordant_runtime.sharded.plans import Approval
 from accordant_runtime.sharded.protocol import spec
@@ -317,7 +318,12 @@ class AsyncStore:
 
     async def confirm(self) -> None:
         """Record that the directory and its groups are the originals, which ends the warnings."""
-        await copies.confirm(self._session)
+
+        def warn(doubts: Sequence[str]) -> None:
+            for doubt in doubts:
+                log.warning("%s", doubt)
+
+        await copies.confirm(self._session, warn)
 
     async def backup(
         self, file: str | os.PathLike[str], *, progress: Callable[[int, int], object] | None = None

@@ -59,11 +59,12 @@ def detachment(members: Sequence[Member]) -> Decision:
     return Decision(members, {one.label: record for one in rest if one.keeps_record}, doubts)
 
 
-def confirmation(members: Sequence[Member]) -> Decision:
+def confirmation(members: Sequence[Member], *, doubts_copies: bool = False) -> Decision:
     """Return the records that make members the originals. Raises `Refused`.
 
     There is a doubt about a member that has been replaced. Unless the original is seen to take no
-    writes, there is also one if it `is_created`, or may have succeeded a former original.
+    writes, there is also one if it `is_created`, or may have succeeded a former original. With
+    `doubts_copies`, any other copy counts too.
     """
     assessment = assess(members, Survey(members, (), {}))
     if mixture := assessment.other_system():
@@ -92,6 +93,8 @@ def confirmation(members: Sequence[Member]) -> Decision:
                 f"{member.title} at {member.sighting.address} may belong to the system from which "
                 "this one was detached"
             )
+        elif doubts_copies and finding.standing.is_copy:
+            doubts.append(assessment.doubt(member))
     return replace(_with_originals(members, members), doubts=doubts)
 
 

@@ -144,7 +144,7 @@ def _for_groups(command: Callable[[str, str], ArgumentParser]) -> None:
     )
     detach = command("detach", DETACH)
     detach.add_argument("groups", nargs="*", metavar="GROUP=URL", help="where each group's copy is")
-    command("confirm", CONFIRM)
+    add_flag(command("confirm", CONFIRM))
     for destructive in (add, remove, rebalance, set_url, repair, abandon, restore, detach):
         add_flag(destructive)
     for lossy in (set_url, repair, abandon, restore):

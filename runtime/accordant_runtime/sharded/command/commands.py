@@ -57,6 +57,9 @@ async def _with_progress(store: FolderStore, order: Namespace) -> Reply:
     if order.command == "detach" and await store.exists():
         has_changed = await copies.detach(store, order)
         return Reply("detached" if has_changed else "already detached", {"detached": has_changed})
+    if order.command == "confirm" and await store.exists():
+        await copies.confirm(store, order)
+        return Reply("confirmed", {"confirmed": True})
     with progress(order.command) as report:
         try:
             return await _reply(store, order, report)
@@ -83,9 +86,6 @@ async def _reply(store: FolderStore, order: Namespace, report: Progress) -> Repl
         await store.session.connect_all()
         if doubts := store.session.doubts():
             raise _Unclear("\n".join(doubts.values()))
-    if order.command == "confirm":
-        await store.confirm()
-        return Reply("confirmed", {"confirmed": True})
     if order.command in _ON_GROUPS:
         try:
             return await (_lossy if order.command in _LOSSY else _moving)(store, order, report)

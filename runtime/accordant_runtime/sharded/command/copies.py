@@ -24,6 +24,11 @@ async def detach(store: FolderStore, order: Namespace) -> bool:
     return has_changed
 
 
+async def confirm(store: FolderStore, order: Namespace) -> None:
+    """Run `confirm`."""
+    await copies.confirm(store.session, lambda doubts: _ask(doubts, order))
+
+
 def accept_doubts(store: FolderStore, order: Namespace) -> None:
     """Have the operator accept what is unclear so far, for the rest of the command."""
     _ask(list(store.session.doubts().values()), order)
