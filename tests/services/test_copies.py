@@ -212,7 +212,7 @@ def test_a_copied_database_is_refused_beside_originals(copy):
 
 
 @pytest.mark.ci
-def test_a_read_only_login_makes_no_copy_the_original(copies):
+def test_a_read_only_login_makes_no_copy_the_original(copies, capsys):
     server = postgresql.shared()
     urls = {"directory": server.database(), "a": "a"}
     opens(WITH_DIRECTORY, **urls)
@@ -223,6 +223,7 @@ def test_a_read_only_login_makes_no_copy_the_original(copies):
     mixed = urls | {"directory": copy}
     refused(WITH_DIRECTORY, **mixed)
     assert copies("confirm", **mixed) == 2
+    assert "make it read-only. Copy it again if anything" in capsys.readouterr().err
     opens(WITH_DIRECTORY, **urls)
     make_read_only(urls["directory"])
     refused(WITH_DIRECTORY, "copies confirm", **mixed)

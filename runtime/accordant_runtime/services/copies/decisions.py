@@ -74,8 +74,9 @@ def confirmation(members: Sequence[Member], *, doubts_copies: bool = False) -> D
             named = f"{member.title} at {member.sighting.address}"
             head = assessment.stranger(member) or f"{named} is a copy of the one at {twin.address}"
             raise Refused(
-                f"{head}, which takes writes. If nothing uses {twin.address} any more, make it "
-                "read-only or remove it, and repeat the command"
+                f"{head}, which takes writes. To replace {twin.address}, stop its writers and make "
+                "it read-only. Copy it again if anything was written since this copy was made, and "
+                "then repeat the command"
             )
     origins = [one.view.record.origin for one in members]
     left = {instance for origin in origins if origin for instance in origin.instances}
