@@ -19,7 +19,7 @@ from accordant_runtime.sharded.standbys import Standbys
 
 from tests.atomic.bank import sql
 from tests.servers import postgresql
-from tests.servers.copying import dumped, make_read_only
+from tests.servers.copying import become_standby, dumped, make_read_only, on, promoted
 from tests.servers.postgresql import PASSWORD, USER, PostgreSQL, wait_until
 from tests.sharded.stores import FULL, URL, everything
 from tests.sharded.test_copies import fill, held_by
@@ -65,9 +65,28 @@ def test_a_store_in_one_database_moves_as_check_advises(capsys):
         advice = "".join(capsys.readouterr())
         assert f"`set-url a {moved.replace(f':{PASSWORD}', '')}`" in advice
         assert "abandon" not in advice
-        for command in ["set-url", "a", moved], ["confirm"], ["check"]:
+        for command in ["set-url", "a", moved], ["confirm", "--accept-unclear"], ["check"]:
             assert main(["--directory", moved, *command]) == 0
         assert held_by(moved) == FULL
+
+
+@pytest.mark.slow
+def test_a_store_follows_a_switchover_to_a_new_url_as_advised(capsys, caplog):
+    with PostgreSQL() as primary:
+        old = primary.database()
+        create(old, b="sqlite:///b.db")
+        with promoted(primary) as successor:
+            become_standby(primary)
+            new = on(successor, old)
+            shown = new.replace(f":{PASSWORD}", "")
+            assert main(["--directory", new, "confirm"]) == 2
+            assert f"`set-url a {shown}`, and then `confirm`" in capsys.readouterr().err
+            assert main(["--directory", new, "set-url", "a", shown]) == 2
+            advice = capsys.readouterr().err + caplog.text
+            assert "first run `set-url GROUP URL --accept-unclear`" in advice
+            for command in ["set-url", "a", shown, "--accept-unclear"], ["confirm"], ["check"]:
+                assert main(["--directory", new, *command]) == 0
+            assert held_by(new) == FULL
 
 
 @pytest.mark.slow
@@ -336,6 +355,6 @@ def test_a_store_moves_by_logical_replication():
             lambda: sql(old, f"SELECT 1 FROM pg_stat_replication WHERE replay_lsn >= '{end}'")
         )
         sql(new, "DROP SUBSCRIPTION move")
-        for command in ["set-url", "a", new], ["confirm"], ["check"]:
+        for command in ["set-url", "a", new], ["confirm", "--accept-unclear"], ["check"]:
             assert main(["--directory", new, *command]) == 0
         assert held_by(new) == later

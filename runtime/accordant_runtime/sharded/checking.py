@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from typing import Any, Final
 
+from accordant_runtime.services.copies.options import FLAG
 from accordant_runtime.services.copies.records import Entry
 from accordant_runtime.sharded import health, reserves
 from accordant_runtime.sharded.errors import Damaged, Unavailable
@@ -46,11 +47,8 @@ async def check(session: Session, progress: Progress | None = None) -> list[str]
     usable = [group.name for group in groups if group.state in ("ok", "paused")]
     problems = []
     for group in groups:
-        if group.name not in usable and _was_left_behind(session, group.name):
-            problems.append(
-                f"the group {group.name} was in the directory's database, which has moved. Run "
-                f"`set-url {group.name} {session.urls.shown}`, and then `confirm`"
-            )
+        if group.name not in usable and (advice := left_behind(session, group.name)):
+            problems.append(advice)
         elif group.state == "damaged":
             problems.append(group.reason)
         elif group.name not in usable and reserves.is_full(group.reason):
@@ -75,15 +73,21 @@ async def check(session: Session, progress: Progress | None = None) -> list[str]
     return [*problems, *contradictions(layout, states)]
 
 
-def _was_left_behind(session: Session, group: str) -> bool:
-    """Whether a group was in the directory's database, and its URL has not followed that."""
+def left_behind(session: Session, group: str) -> str | None:
+    """Return advice if a group was in the directory's database, and its URL has not followed."""
     directory = session.partners.partners.member("Directory")
     if directory is None or session.layout.groups[group].url == session.urls.shown:
-        return False
+        return None
     entries = directory.view.record.entries
     old, own = (entries.get(label, Entry()).original for label in ("Directory", f"Store.{group}"))
     now = directory.sighting.incarnation
-    return old is not None and own is not None and own.incarnation == old.incarnation != now
+    if old is None or own is None or not own.incarnation == old.incarnation != now:
+        return None
+    return (
+        f"the group {group} was in the directory's database, which has moved. Run `set-url {group} "
+        f"{session.urls.shown}`, and then `confirm`. Add {FLAG} if the old server cannot be "
+        "checked"
+    )
 
 
 async def require_agreement(session: Session) -> list[SlotState]:

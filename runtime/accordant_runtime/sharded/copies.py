@@ -12,6 +12,7 @@ from accordant_runtime.services.connection import ServiceError, Unknown, Unreach
 from accordant_runtime.services.copies import decisions
 from accordant_runtime.services.copies.operating import Service, carry_out, decide
 from accordant_runtime.services.identity import described
+from accordant_runtime.sharded.checking import left_behind
 from accordant_runtime.sharded.errors import Unavailable, UsageError
 from accordant_runtime.sharded.layout import Layout
 from accordant_runtime.sharded.membership import instance_at
@@ -54,7 +55,11 @@ async def detach(
 async def confirm(session: Session, accept: Callable[[Sequence[str]], None]) -> None:
     """Record that the directory and its groups are the originals. `accept` may refuse doubts."""
     groups = (await session.read()).groups
-    services = await _services(session, {name: member.url for name, member in groups.items()})
+    try:
+        services = await _services(session, {name: member.url for name, member in groups.items()})
+    except UsageError as error:
+        advice = filter(None, (left_behind(session, name) for name in groups))
+        raise UsageError("\n".join([str(error), *advice])) from None
     with _translating():
         decision = await decide(services, partial(decisions.confirmation, doubts_copies=True))
         accept(decision.doubts)

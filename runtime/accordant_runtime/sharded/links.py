@@ -63,7 +63,8 @@ def new_partners() -> PartnerConnections:
     def warn(doubt: str) -> None:
         log.warning(
             "%s. If it is a copy, this client may be changing the original store; stop it, and run "
-            "`%s`. If it is the original, run `%s`",
+            "`%s`. If it is the original, first run `set-url GROUP URL --accept-unclear` for each "
+            "group whose URL has changed, and then `%s`",
             doubt,
             spelled("store detach"),
             spelled("store confirm"),
