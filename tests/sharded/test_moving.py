@@ -90,6 +90,22 @@ def test_a_store_follows_a_switchover_to_a_new_url_as_advised(capsys, caplog):
 
 
 @pytest.mark.slow
+def test_a_password_file_lets_detach_check_the_original(capsys, monkeypatch):
+    with PostgreSQL() as primary:
+        live = primary.database()
+        create(live)
+        with promoted(primary) as clone:
+            copy = on(clone, live)
+            detach = ["--directory", copy, "detach", f"a={copy}"]
+            assert main(detach) == 2
+            assert "failed; an entry in ~/.pgpass" in capsys.readouterr().err
+            Path("pgpass").touch(0o600)
+            Path("pgpass").write_text(f"127.0.0.1:{primary.port}:*:{USER}:{PASSWORD}\n")
+            monkeypatch.setenv("PGPASSFILE", os.path.abspath("pgpass"))
+            assert main(detach) == 0
+
+
+@pytest.mark.slow
 def test_a_directory_moves_by_a_dump_with_confirm():
     old = postgresql.shared().database()
     with Store(old) as store:
@@ -114,6 +130,7 @@ def test_confirm_asks_about_a_dump_whose_original_cannot_be_checked(capsys):
         assert main(["--directory", copy, "confirm"]) == 2
         refusal = capsys.readouterr().err
         assert "--accept-unclear" in refusal
+        assert "failed; an entry in ~/.pgpass" in refusal
         assert held_by(live) == FULL
         make_read_only(live)
         assert main(["--directory", copy, "confirm", "--accept-unclear"]) == 0

@@ -105,6 +105,9 @@ class Assessment:
 
     def doubt(self, member: Member) -> str:
         """Say why a member cannot be shown to be the original."""
+        return self._reason(member) + self.findings[member.label].login_advice
+
+    def _reason(self, member: Member) -> str:
         finding = self.findings[member.label]
         if finding.standing.is_copy:
             return _described(member, finding)

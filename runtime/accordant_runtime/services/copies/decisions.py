@@ -52,6 +52,7 @@ def detachment(members: Sequence[Member]) -> Decision:
         )
     doubts = [
         f"{one.title} at {one.sighting.address} cannot be shown to be a copy"
+        + assessment.findings[one.label].login_advice
         for one in rest
         if not _has_original(assessment.findings[one.label]) and not one.is_created
     ]

@@ -49,6 +49,14 @@ class Finding:
         other = self.twin or self.recorded
         return other.address if other else None
 
+    @property
+    def login_advice(self) -> str:
+        """The end of a doubt's text, if a failed login has kept the original from being checked."""
+        is_server = self.recorded is not None and self.recorded.kind == "postgresql"
+        if self.found is not Found.LOCKED or not is_server:
+            return ""
+        return f". The login at {self.address} failed; an entry in ~/.pgpass lets it be checked"
+
 
 def at_once(looks: Mapping[K, Callable[[], View | Found]]) -> dict[K, View | Found]:
     """Make some looks in threads. One that takes too long is left to end by itself."""
