@@ -280,6 +280,19 @@ def test_a_move_waits_for_no_archiver_or_idle_replication_client(store, user):
                 archiver.kill()
 
 
+@pytest.mark.parametrize("password", ["", "wrong"])
+def test_check_advises_a_password_for_a_group_that_refuses_the_login(password, monkeypatch):
+    create(URL, b=postgresql.shared().database())
+    monkeypatch.setenv("PGPASSWORD", password)
+    with Store(URL) as store:
+        [problem] = store.check()
+    assert "PGPASSWORD" in problem
+    assert "abandon" not in problem
+    monkeypatch.setenv("PGPASSWORD", PASSWORD)
+    with Store(URL) as store:
+        assert store.check() == []
+
+
 def test_a_file_that_was_renamed_is_given_to_set_url():
     create(URL, b="sqlite:///b.db")
     os.rename("b.db", "moved.db")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from typing import Any, Final
@@ -18,6 +19,7 @@ from accordant_runtime.sharded.stuck_moves import stuck_moves
 from accordant_runtime.sharded.waiting import each
 
 _SHOWN: Final = 8
+_NO_LOGIN: Final = re.compile("no password supplied|password authentication failed")
 
 
 async def survey(
@@ -49,6 +51,11 @@ async def check(session: Session, progress: Progress | None = None) -> list[str]
     for group in groups:
         if group.name not in usable and (advice := left_behind(session, group.name)):
             problems.append(advice)
+        elif _NO_LOGIN.search(group.reason):
+            problems.append(
+                f"{group.reason}. The directory stores no passwords; give this group's in "
+                "~/.pgpass, in PGPASSWORD, or in its URL in the folder's layout.json"
+            )
         elif group.state == "damaged":
             problems.append(group.reason)
         elif group.name not in usable and reserves.is_full(group.reason):
