@@ -106,6 +106,24 @@ def test_a_password_file_lets_detach_check_the_original(capsys, monkeypatch):
 
 
 @pytest.mark.slow
+def test_an_old_primary_is_refused_with_the_advice_to_use_its_successor(capsys):
+    with PostgreSQL() as primary:
+        old = primary.database()
+        create(old, b="sqlite:///b.db")
+        with promoted(primary) as successor:
+            primary.stop()
+            new = on(successor, old)
+            for command in ["set-url", "a", new], ["check"]:
+                assert main(["--directory", new, *command]) == 0
+            primary.start()
+            with pytest.raises(Damaged, match="use its successor's URL"):
+                held_by(old)
+            assert main(["--directory", new, "set-url", "a", old]) == 2
+            assert "use its successor's URL" in capsys.readouterr().err
+            assert held_by(new) == FULL
+
+
+@pytest.mark.slow
 def test_a_directory_moves_by_a_dump_with_confirm():
     old = postgresql.shared().database()
     with Store(old) as store:

@@ -71,6 +71,7 @@ def new_partners() -> PartnerConnections:
         )
 
     advice = (
+        "If a database has been replaced, as an old primary has, use its successor's URL. "
         f"If the whole store was copied, `{spelled('store detach')}` makes that copy independent. "
         "If a database has moved or failed over, see that the old one takes no writes. Then give "
         f"each group's new URL to `set-url`, and run `{spelled('store confirm')}`"
