@@ -63,13 +63,15 @@ def new_partners() -> PartnerConnections:
     def warn(doubt: str) -> None:
         log.warning(
             "%s. If it is a copy, this client may be changing the original store; stop it, and run "
-            "`%s`. If it is the original, run `%s`",
+            "`%s`. If it is the original, first run `set-url GROUP URL --accept-unclear` for each "
+            "group whose URL has changed, and then `%s`",
             doubt,
             spelled("store detach"),
             spelled("store confirm"),
         )
 
     advice = (
+        "If a database has been replaced, as an old primary has, use its successor's URL. "
         f"If the whole store was copied, `{spelled('store detach')}` makes that copy independent. "
         "If a database has moved or failed over, see that the old one takes no writes. Then give "
         f"each group's new URL to `set-url`, and run `{spelled('store confirm')}`"
