@@ -11,7 +11,7 @@ from accordant.cache.store import Store
 from accordant.native import build
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from msgspec.structs import replace
+from msgspec.structs import force_setattr, replace
 
 from tests.command.running import ONCE, ROOT, run
 from tests.compiling import model_of
@@ -86,7 +86,9 @@ def test_a_key_has_every_field_but_no_location():
     assert key_of(model) == key_of(model_of(f"# A comment.\n{RETRY}"))
     for part in (model, model.actions[0], model.timers[0], model.eventualities[0]):
         for field in part.__struct_fields__:
-            assert key_of(replace(part, **{field: "other"})) != key_of(part)
+            other = replace(part)
+            force_setattr(other, field, "other")  # which a constructor may refuse
+            assert key_of(other) != key_of(part)
     with pytest.raises(TypeError):
         key_of(object())
 
