@@ -19,7 +19,7 @@ from accordant_runtime.sharded.standbys import Standbys
 
 from tests.atomic.bank import sql
 from tests.servers import postgresql
-from tests.servers.copying import dumped, make_read_only
+from tests.servers.copying import become_standby, dumped, make_read_only, on, promoted
 from tests.servers.postgresql import PASSWORD, USER, PostgreSQL, wait_until
 from tests.sharded.stores import FULL, URL, everything
 from tests.sharded.test_copies import fill, held_by
@@ -65,9 +65,62 @@ def test_a_store_in_one_database_moves_as_check_advises(capsys):
         advice = "".join(capsys.readouterr())
         assert f"`set-url a {moved.replace(f':{PASSWORD}', '')}`" in advice
         assert "abandon" not in advice
-        for command in ["set-url", "a", moved], ["confirm"], ["check"]:
+        for command in ["set-url", "a", moved], ["confirm", "--accept-unclear"], ["check"]:
             assert main(["--directory", moved, *command]) == 0
         assert held_by(moved) == FULL
+
+
+@pytest.mark.slow
+def test_a_store_follows_a_switchover_to_a_new_url_as_advised(capsys, caplog):
+    with PostgreSQL() as primary:
+        old = primary.database()
+        create(old, b="sqlite:///b.db")
+        with promoted(primary) as successor:
+            become_standby(primary)
+            new = on(successor, old)
+            shown = new.replace(f":{PASSWORD}", "")
+            assert main(["--directory", new, "confirm"]) == 2
+            assert f"`set-url a {shown}`, and then `confirm`" in capsys.readouterr().err
+            assert main(["--directory", new, "set-url", "a", shown]) == 2
+            advice = capsys.readouterr().err + caplog.text
+            assert "first run `set-url GROUP URL --accept-unclear`" in advice
+            for command in ["set-url", "a", shown, "--accept-unclear"], ["confirm"], ["check"]:
+                assert main(["--directory", new, *command]) == 0
+            assert held_by(new) == FULL
+
+
+@pytest.mark.slow
+def test_a_password_file_lets_detach_check_the_original(capsys, monkeypatch):
+    with PostgreSQL() as primary:
+        live = primary.database()
+        create(live)
+        with promoted(primary) as clone:
+            copy = on(clone, live)
+            detach = ["--directory", copy, "detach", f"a={copy}"]
+            assert main(detach) == 2
+            assert "failed; an entry in ~/.pgpass" in capsys.readouterr().err
+            Path("pgpass").touch(0o600)
+            Path("pgpass").write_text(f"127.0.0.1:{primary.port}:*:{USER}:{PASSWORD}\n")
+            monkeypatch.setenv("PGPASSFILE", os.path.abspath("pgpass"))
+            assert main(detach) == 0
+
+
+@pytest.mark.slow
+def test_an_old_primary_is_refused_with_the_advice_to_use_its_successor(capsys):
+    with PostgreSQL() as primary:
+        old = primary.database()
+        create(old, b="sqlite:///b.db")
+        with promoted(primary) as successor:
+            primary.stop()
+            new = on(successor, old)
+            for command in ["set-url", "a", new], ["check"]:
+                assert main(["--directory", new, *command]) == 0
+            primary.start()
+            with pytest.raises(Damaged, match="use its successor's URL"):
+                held_by(old)
+            assert main(["--directory", new, "set-url", "a", old]) == 2
+            assert "use its successor's URL" in capsys.readouterr().err
+            assert held_by(new) == FULL
 
 
 @pytest.mark.slow
@@ -82,6 +135,26 @@ def test_a_directory_moves_by_a_dump_with_confirm():
         held_by(moved)
     assert main(["--directory", moved, "confirm"]) == 0
     assert held_by(moved) == FULL
+
+
+@pytest.mark.ci
+def test_confirm_asks_about_a_dump_whose_original_cannot_be_checked(capsys):
+    live = postgresql.shared().database()
+    with Store(live) as store:
+        store.create("a", "sqlite:///group.db", slots=4)
+        fill(store, FULL)
+    with PostgreSQL() as server:
+        copy = dumped(live, server)
+        assert main(["--directory", copy, "confirm"]) == 2
+        refusal = capsys.readouterr().err
+        assert "--accept-unclear" in refusal
+        assert "failed; an entry in ~/.pgpass" in refusal
+        assert held_by(live) == FULL
+        make_read_only(live)
+        assert main(["--directory", copy, "confirm", "--accept-unclear"]) == 0
+        assert held_by(copy) == FULL
+        with Store(copy) as store:
+            store.confirm()
 
 
 @pytest.mark.ci
@@ -225,6 +298,19 @@ def test_a_move_waits_for_no_archiver_or_idle_replication_client(store, user):
                 archiver.kill()
 
 
+@pytest.mark.parametrize("password", ["", "wrong"])
+def test_check_advises_a_password_for_a_group_that_refuses_the_login(password, monkeypatch):
+    create(URL, b=postgresql.shared().database())
+    monkeypatch.setenv("PGPASSWORD", password)
+    with Store(URL) as store:
+        [problem] = store.check()
+    assert "PGPASSWORD" in problem
+    assert "abandon" not in problem
+    monkeypatch.setenv("PGPASSWORD", PASSWORD)
+    with Store(URL) as store:
+        assert store.check() == []
+
+
 def test_a_file_that_was_renamed_is_given_to_set_url():
     create(URL, b="sqlite:///b.db")
     os.rename("b.db", "moved.db")
@@ -317,6 +403,6 @@ def test_a_store_moves_by_logical_replication():
             lambda: sql(old, f"SELECT 1 FROM pg_stat_replication WHERE replay_lsn >= '{end}'")
         )
         sql(new, "DROP SUBSCRIPTION move")
-        for command in ["set-url", "a", new], ["confirm"], ["check"]:
+        for command in ["set-url", "a", new], ["confirm", "--accept-unclear"], ["check"]:
             assert main(["--directory", new, *command]) == 0
         assert held_by(new) == later

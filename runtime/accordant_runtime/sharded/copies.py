@@ -12,9 +12,9 @@ from accordant_runtime.services.connection import ServiceError, Unknown, Unreach
 from accordant_runtime.services.copies import decisions
 from accordant_runtime.services.copies.operating import Service, carry_out, decide
 from accordant_runtime.services.identity import described
+from accordant_runtime.sharded.checking import left_behind
 from accordant_runtime.sharded.errors import Unavailable, UsageError
 from accordant_runtime.sharded.layout import Layout
-from accordant_runtime.sharded.links import log
 from accordant_runtime.sharded.membership import instance_at
 from accordant_runtime.sharded.session import Session
 from accordant_runtime.sharded.urls import absolute
@@ -52,14 +52,17 @@ async def detach(
     return bool(changed or decision.records)
 
 
-async def confirm(session: Session) -> None:
-    """Record that the directory and the groups that it lists are the originals."""
+async def confirm(session: Session, accept: Callable[[Sequence[str]], None]) -> None:
+    """Record that the directory and its groups are the originals. `accept` may refuse doubts."""
     groups = (await session.read()).groups
-    services = await _services(session, {name: member.url for name, member in groups.items()})
+    try:
+        services = await _services(session, {name: member.url for name, member in groups.items()})
+    except UsageError as error:
+        advice = filter(None, (left_behind(session, name) for name in groups))
+        raise UsageError("\n".join([str(error), *advice])) from None
     with _translating():
-        decision = await decide(services, decisions.confirmation)
-        for doubt in decision.doubts:
-            log.warning("%s", doubt)
+        decision = await decide(services, partial(decisions.confirmation, doubts_copies=True))
+        accept(decision.doubts)
         await carry_out(services, decision)
         await session.partners.reconsider()
 

@@ -52,6 +52,7 @@ def detachment(members: Sequence[Member]) -> Decision:
         )
     doubts = [
         f"{one.title} at {one.sighting.address} cannot be shown to be a copy"
+        + assessment.findings[one.label].login_advice
         for one in rest
         if not _has_original(assessment.findings[one.label]) and not one.is_created
     ]
@@ -59,11 +60,12 @@ def detachment(members: Sequence[Member]) -> Decision:
     return Decision(members, {one.label: record for one in rest if one.keeps_record}, doubts)
 
 
-def confirmation(members: Sequence[Member]) -> Decision:
+def confirmation(members: Sequence[Member], *, doubts_copies: bool = False) -> Decision:
     """Return the records that make members the originals. Raises `Refused`.
 
     There is a doubt about a member that has been replaced. Unless the original is seen to take no
-    writes, there is also one if it `is_created`, or may have succeeded a former original.
+    writes, there is also one if it `is_created`, or may have succeeded a former original. With
+    `doubts_copies`, any other copy counts too.
     """
     assessment = assess(members, Survey(members, (), {}))
     if mixture := assessment.other_system():
@@ -73,8 +75,9 @@ def confirmation(members: Sequence[Member]) -> Decision:
             named = f"{member.title} at {member.sighting.address}"
             head = assessment.stranger(member) or f"{named} is a copy of the one at {twin.address}"
             raise Refused(
-                f"{head}, which takes writes. If nothing uses {twin.address} any more, make it "
-                "read-only or remove it, and repeat the command"
+                f"{head}, which takes writes. To replace {twin.address}, stop its writers and make "
+                "it read-only. Copy it again if anything was written since this copy was made, and "
+                "then repeat the command"
             )
     origins = [one.view.record.origin for one in members]
     left = {instance for origin in origins if origin for instance in origin.instances}
@@ -92,6 +95,8 @@ def confirmation(members: Sequence[Member]) -> Decision:
                 f"{member.title} at {member.sighting.address} may belong to the system from which "
                 "this one was detached"
             )
+        elif doubts_copies and finding.standing.is_copy:
+            doubts.append(assessment.doubt(member))
     return replace(_with_originals(members, members), doubts=doubts)
 
 
