@@ -163,3 +163,19 @@ def test_a_report_says_what_was_never_reached() -> None:
     some.violation("fee_only", work=0.02)
     _, *unseen = deep_lines(deep(some.bound))
     assert unseen == ["never ran Bank.on_request_close", "never output Closed"]
+
+
+def test_a_drawn_constant_leaves_the_fields_of_other_cases_blank() -> None:
+    model = model_of("""protocol Modes
+union Mode: Off, Limit(most: int)
+request Go
+output Ran(mode: Mode)
+role Node single never crashes:
+    const mode: Mode
+    runs: int
+    on request Go:
+        runs += 1
+        output Ran(mode)
+safety told: Node.runs > 2 and Node.mode is Off implies output Ran(Off)
+""")
+    assert not any(NoveltySearch(model, seed=seed).violation("told", 0.1) for seed in range(4))

@@ -15,7 +15,7 @@ from accordant.finite.steps.successors import initial_structure
 from accordant.finite.structure import Structure
 from accordant.model.sorts import SetSort
 from accordant.model.system import Model
-from accordant.model.term import INT
+from accordant.model.term import INT, symbols_of
 from accordant.modelcheck.instances.initial_states import starts
 from accordant.modelcheck.instances.scenario_carriers import small_sets
 from accordant.modelcheck.instances.scope import Scope, carriers
@@ -69,10 +69,13 @@ def initial_states(model: Model, scope: Scope, deadline: Deadline) -> list[Struc
 
 
 def with_drawn_constants(model: Model, start: Structure, inputs: Inputs, rng: Random) -> Structure:
-    """Return an initial state with other integer constants, as far as the assumptions allow."""
-    assumed = [axiom.formula for axiom in model.axioms if axiom.origin == "assumption"]
+    """Return an initial state with other integer constants, as far as the axioms allow.
+
+    Besides the spec's assumptions, these say that the fields of a union's other cases are blank.
+    """
     drawn = start
     for symbol in (s for s in constants(model) if s.result == INT and s.kind != "start"):
+        assumed = [one.formula for one in model.axioms if symbol in symbols_of(one.formula)]
         for row in (row for row in sorted(start.functions[symbol], key=repr) if rng.random() < 0.7):
             known, near = cast(int, start.functions[symbol][row]), inputs.constant()
             table = {**drawn.functions[symbol], row: rng.choice((near, known + near, 2 * known))}
