@@ -13,7 +13,7 @@ from accordant.model.term import conjunction, conjuncts
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.novelty import sparse
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.replay import ReplayError
+from accordant.modelcheck.replay import ReplayError, respects_priority
 from accordant.modelcheck.scenarios.check import decide
 from accordant.report.text.instances import deep_lines
 from accordant.verdict import Reachable
@@ -179,3 +179,32 @@ role Node single never crashes:
 safety told: Node.runs > 2 and Node.mode is Off implies output Ran(Off)
 """)
     assert not any(NoveltySearch(model, seed=seed).violation("told", 0.1) for seed in range(4))
+
+
+@pytest.mark.parametrize(
+    ("declarations", "first", "condition", "sizes"),
+    [
+        ("assume two: exists a, b: Node: a != b", "", "true", "2 Node, 1 Other"),
+        ("", "nodes: int = size(Node)", "true", "2 Node, 1 Other"),
+        ("", "on request Add(_) when forall n in Node: n = self: pass", "true", "2 Node, 1 Other"),
+        ("quorum Q of Node: size >= total Other", "", "not {self} includes Q", "2 Node, 2 Other"),
+    ],
+    ids=["assumption", "initial", "priority", "threshold"],
+)
+def test_a_node_without_a_step_stays_if_the_execution_needs_it(
+    declarations: str, first: str, condition: str, sizes: str
+) -> None:
+    model = model_of(f"""protocol Sums
+{declarations}
+request Add(amount: int)
+role Node never crashes:
+    stock: int
+    {first}
+    on request Add(amount) when {condition}: stock += amount
+role Other never crashes:
+    idle: bool
+safety small: forall n: Node: n.stock < 5000
+""")
+    found = confirmed(model, NoveltySearch(model, sizes={"Node": 2}).violation("small", 5))
+    assert found.bound.startswith(f"with {sizes},")
+    assert respects_priority(model, found.trace)

@@ -10,11 +10,21 @@ from accordant.deadline import spend
 from accordant.finite.domains.collections import values_inside
 from accordant.finite.domains.rigid import constants
 from accordant.finite.domains.substructures import without_elements
+from accordant.finite.evaluate import evaluate
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.model.system import Model
 from accordant.model.term import Sort
+from accordant.model.thresholds import quantities
 from accordant.modelcheck.instances.scope import Scope, voters_of
-from accordant.modelcheck.replay import ReplayError, replay, take, violations
+from accordant.modelcheck.replay import (
+    ReplayError,
+    is_broken,
+    is_initial,
+    replay,
+    respects_priority,
+    take,
+    violations,
+)
 from accordant.modelcheck.shrinking import shrunk
 from accordant.modelcheck.watch import Watch
 from accordant.verdict import Reachable, Step, Trace
@@ -73,16 +83,31 @@ def _with_fewer_values(
                 v for v in gone if all((sort, w) not in used for w in values[values.index(v) :])
             ]
         smaller = replay(model, without_elements(start, sort, gone), trace.steps) if gone else None
-        if smaller is not None and broken in violations(model, smaller):
+        if smaller is not None and _is_counterexample(model, smaller, broken):
             start, trace = smaller.states[0], smaller
             scope = scope.resized(sort.name, len(values) - len(gone))
     return scope, trace
 
 
+def _is_counterexample(model: Model, trace: Trace, broken: str) -> bool:
+    """Whether replayed steps refute a claim. Replay trusts their start, and ignores priority."""
+    start = trace.states[0]
+    assumed = (axiom.formula for axiom in model.axioms if axiom.origin == "assumption")
+    return (
+        broken in violations(model, trace)
+        and is_broken(model, broken, trace)
+        and all(evaluate(formula, start, {}) for formula in assumed)
+        and is_initial(model, start)
+        and respects_priority(model, trace)
+    )
+
+
 def _spare(model: Model) -> frozenset[Sort]:
-    """Return the sorts of nodes and values on whose size no threshold or assumption depends."""
+    """Return the sorts of nodes and values on whose size no threshold or parameter depends."""
     if model.assumptions:
         return frozenset()
-    voters = voters_of(model)
+    conditions = [*(q.threshold for q in model.quorums), *(b.limit for b in model.byzantine)]
+    totals = (q.name for one in conditions for q in quantities(one) if q.kind == "total")
+    counted = voters_of(model).union(totals)
     plain = (d.sort for d in model.sorts if d.symmetric)
-    return frozenset(sort for sort in plain if sort.name not in voters)
+    return frozenset(sort for sort in plain if sort.name not in counted)
