@@ -5,14 +5,19 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from random import Random
 
 import pytest
+from accordant.deadline import Deadline
 from accordant.describe.common import deep
 from accordant.model.system import Model
 from accordant.model.term import conjunction, conjuncts
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.instances.enumeration import novelty_scopes
 from accordant.modelcheck.novelty import sparse
+from accordant.modelcheck.novelty.instances import initial_states
 from accordant.modelcheck.novelty.search import NoveltySearch
+from accordant.modelcheck.random_walks import Walker
 from accordant.modelcheck.replay import ReplayError, respects_priority
 from accordant.modelcheck.scenarios.check import decide
 from accordant.report.text.instances import deep_lines
@@ -208,3 +213,25 @@ safety small: forall n: Node: n.stock < 5000
     found = confirmed(model, NoveltySearch(model, sizes={"Node": 2}).violation("small", 5))
     assert found.bound.startswith(f"with {sizes},")
     assert respects_priority(model, found.trace)
+
+
+@pytest.mark.parametrize(
+    ("variable", "grown", "claim"),
+    [
+        ("int = 2", "x * x", "Node.x > 0"),
+        ("list int = [1]", "x + x", "len(Node.x) < 999"),
+    ],
+    ids=["integer", "list"],
+)
+def test_a_value_that_explodes_is_not_followed(variable: str, grown: str, claim: str) -> None:
+    model = model_of(f"""protocol Growth
+request Grow
+role Node single never crashes:
+    x: {variable}
+    on request Grow: x := {grown}
+safety small: {claim}
+""")
+    assert NoveltySearch(model).violation("small", 0.05) is None
+    (start,) = initial_states(model, next(novelty_scopes(model)), Deadline(None))
+    walker = Walker(model, Random(0))
+    assert max(len([*walker.walk(start, [model.actions * 99] * 20)]) for _ in range(3)) in (7, 8)

@@ -11,7 +11,8 @@ from random import Random
 from typing import TypeAlias
 
 from accordant.deadline import spend
-from accordant.finite.domains.collections import size_of
+from accordant.finite.domains.collections import computed_sorts, size_of
+from accordant.finite.domains.magnitude import is_huge
 from accordant.finite.steps.successors import machine
 from accordant.finite.structure import Structure, Value
 from accordant.model.system import Action, Model
@@ -69,13 +70,16 @@ class Walker:
         self, state: Structure, schedule: Iterable[Iterable[Action]]
     ) -> Iterator[tuple[Structure, Step, Structure]]:
         """Take the first possible action of each group, or stop; yield each step and its states."""
-        self._taken = set()
+        self._taken, computed = set(), computed_sorts(self.model)
         for actions in schedule:
             step = next(filter(None, (self._step(action, state) for action in actions)), None)
             if step is None:
                 return
             before = self._before(step, state)
             state = self._machine.apply(step.action, before, step.arguments)
+            tables = (state.functions[s] for s in step.action.changed if s.result in computed)
+            if any(is_huge(value) for table in tables for value in table.values()):
+                return
             yield before, step, state
 
     def _step(self, action: Action, state: Structure) -> Step | None:

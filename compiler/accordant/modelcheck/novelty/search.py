@@ -1,6 +1,6 @@
 """The novelty search of a model: many short searches, each with its own instance, rates and views.
 
-Only the numbers of nodes and of opaque values are chosen. Integers, lists and links have no bounds,
+Only the numbers of nodes and of opaque values are chosen. Integers, lists and links can be large,
 and an ordered sort gets more values once a search has used its last one. Most depends on the random
 choices of a search, so many short ones beat a long one. Often a search begins with some points of
 the one before, so that a rare state of one view is varied in another.

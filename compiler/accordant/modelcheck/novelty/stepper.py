@@ -13,6 +13,8 @@ from operator import eq
 from random import Random
 from typing import NamedTuple, TypeAlias, cast
 
+from accordant.finite.domains.collections import computed_sorts
+from accordant.finite.domains.magnitude import is_huge
 from accordant.finite.steps.priority import HandlerPriority
 from accordant.finite.steps.stepping import Change, changed
 from accordant.finite.steps.successors import machine
@@ -137,6 +139,8 @@ class Stepper:
         histories = (history for message in model.messages for history in message.histories)
         self._broadcast = {h.symbol for h in histories if h.receiver is None}
         self._resent = self.channels.keys() - self._pending
+        computed = computed_sorts(model)
+        self._growing = {s for s in model.symbols if computed & {*s.arguments, s.result}}
         self._asked: Collection[str] = ()
         self._claims: list[tuple[str, frozenset[Symbol], float]] = []
         self._holds = machine(model).properties
@@ -317,7 +321,7 @@ class Stepper:
     def _after(
         self, point: Point, move: Move, values: Row, message: Message | None
     ) -> Point | None:
-        """Return the point after a step; None if it changes nothing and violates nothing."""
+        """Return the point after a step; None if it only changes nothing or stores a huge value."""
         self.taken.add(move.origin.name)
         self.work += move.step_work
         state, broken = point.state, None
@@ -331,6 +335,9 @@ class Stepper:
         changes = move.updates.changes(state, values, self._resent)
         if not changes and broken is None:
             return None
+        for symbol in self._growing.intersection(changes) if broken is None else ():
+            if any(map(is_huge, (*changes[symbol].gained, *changes[symbol].put.items()))):
+                return None
         state = changed(state, changes)
         after = Point(
             state,
