@@ -235,3 +235,14 @@ safety small: {claim}
     (start,) = initial_states(model, next(novelty_scopes(model)), Deadline(None))
     walker = Walker(model, Random(0))
     assert max(len([*walker.walk(start, [model.actions * 99] * 20)]) for _ in range(3)) in (7, 8)
+
+
+def test_a_list_may_be_the_key_of_a_map() -> None:
+    model = model_of("""protocol Visits
+request Visit(path: list int)
+role Node single never crashes:
+    visits: map list int to int
+    on request Visit(path): visits[path] += 1
+safety rare: Node.visits[[1, 1]] < 3
+""")
+    assert len(confirmed(model, violation(model, "rare")).trace.steps) == 3

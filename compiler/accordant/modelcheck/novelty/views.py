@@ -13,7 +13,7 @@ from random import Random
 from typing import Any, TypeAlias, cast
 
 from accordant.finite.domains.collections import collection_sorts, column_sorts
-from accordant.finite.structure import Row, Structure, Value
+from accordant.finite.structure import OTHER, Row, Structure, Value
 from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.term import BOOL, INT, Sort, Symbol, symbols_of
 from accordant.modelcheck.novelty.sparse import delayed_calls
@@ -143,7 +143,7 @@ class Abstraction:
             or (sort in self._opaque and not self._shows_names)
         ):
             return (sort, value) == owner
-        if (declared := self._collections.get(sort)) is None:
+        if value == OTHER or (declared := self._collections.get(sort)) is None:
             return cast(Hashable, value)
         if not self._shows_elements or len(value) > _LONGEST:
             return min(len(value), _LONGEST)
