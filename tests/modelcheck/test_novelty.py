@@ -246,3 +246,16 @@ role Node single never crashes:
 safety rare: Node.visits[[1, 1]] < 3
 """)
     assert len(confirmed(model, violation(model, "rare")).trace.steps) == 3
+
+
+def test_several_nodes_may_have_a_constant_union_with_an_integer() -> None:
+    model = model_of("""protocol Modes
+union Mode: Off, Limit(most: int)
+request Go
+role Node never crashes:
+    const mode: Mode
+    runs: int
+    on request Go: runs += 1
+safety alone: forall a, b: Node: a.runs > 7 and b.runs > 7 implies a = b
+""")
+    assert len(confirmed(model, NoveltySearch(model).violation("alone", 5)).trace.steps) == 16

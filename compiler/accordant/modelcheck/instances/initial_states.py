@@ -158,6 +158,8 @@ def _meanings_of_all(
     each = islice(product(*choices.values()), _CONSTANTS + 1)
     found = [dict(zip(choices, chosen, strict=True)) for chosen in each]
     searched = has_shared(model) or any(axiom.origin == "assumption" for axiom in model.axioms)
+    # The unused integer fields of a union are 0, which is not the first value of their range.
+    searched = searched or any(s.result == INT for f in _assumed(model) for s in symbols_of(f))
     if len(found) <= _CONSTANTS or not searched:
         return found
     given = {symbol: frozenset(rows) for symbol, rows in (faulty or {}).items()}
