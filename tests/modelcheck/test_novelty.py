@@ -5,15 +5,20 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from random import Random
 
 import pytest
+from accordant.deadline import Deadline
 from accordant.describe.common import deep
 from accordant.model.system import Model
 from accordant.model.term import conjunction, conjuncts
 from accordant.modelcheck.confirm import confirmed
+from accordant.modelcheck.instances.enumeration import novelty_scopes
 from accordant.modelcheck.novelty import sparse
+from accordant.modelcheck.novelty.instances import initial_states
 from accordant.modelcheck.novelty.search import NoveltySearch
-from accordant.modelcheck.replay import ReplayError
+from accordant.modelcheck.random_walks import Walker
+from accordant.modelcheck.replay import ReplayError, respects_priority
 from accordant.modelcheck.scenarios.check import decide
 from accordant.report.text.instances import deep_lines
 from accordant.verdict import Reachable
@@ -163,3 +168,94 @@ def test_a_report_says_what_was_never_reached() -> None:
     some.violation("fee_only", work=0.02)
     _, *unseen = deep_lines(deep(some.bound))
     assert unseen == ["never ran Bank.on_request_close", "never output Closed"]
+
+
+def test_a_drawn_constant_leaves_the_fields_of_other_cases_blank() -> None:
+    model = model_of("""protocol Modes
+union Mode: Off, Limit(most: int)
+request Go
+output Ran(mode: Mode)
+role Node single never crashes:
+    const mode: Mode
+    runs: int
+    on request Go:
+        runs += 1
+        output Ran(mode)
+safety told: Node.runs > 2 and Node.mode is Off implies output Ran(Off)
+""")
+    assert not any(NoveltySearch(model, seed=seed).violation("told", 0.1) for seed in range(4))
+
+
+@pytest.mark.parametrize(
+    ("declarations", "first", "condition", "sizes"),
+    [
+        ("assume two: exists a, b: Node: a != b", "", "true", "2 Node, 1 Other"),
+        ("", "nodes: int = size(Node)", "true", "2 Node, 1 Other"),
+        ("", "on request Add(_) when forall n in Node: n = self: pass", "true", "2 Node, 1 Other"),
+        ("quorum Q of Node: size >= total Other", "", "not {self} includes Q", "2 Node, 2 Other"),
+    ],
+    ids=["assumption", "initial", "priority", "threshold"],
+)
+def test_a_node_without_a_step_stays_if_the_execution_needs_it(
+    declarations: str, first: str, condition: str, sizes: str
+) -> None:
+    model = model_of(f"""protocol Sums
+{declarations}
+request Add(amount: int)
+role Node never crashes:
+    stock: int
+    {first}
+    on request Add(amount) when {condition}: stock += amount
+role Other never crashes:
+    idle: bool
+safety small: forall n: Node: n.stock < 5000
+""")
+    found = confirmed(model, NoveltySearch(model, sizes={"Node": 2}).violation("small", 5))
+    assert found.bound.startswith(f"with {sizes},")
+    assert respects_priority(model, found.trace)
+
+
+@pytest.mark.parametrize(
+    ("variable", "grown", "claim"),
+    [
+        ("int = 2", "x * x", "Node.x > 0"),
+        ("list int = [1]", "x + x", "len(Node.x) < 999"),
+    ],
+    ids=["integer", "list"],
+)
+def test_a_value_that_explodes_is_not_followed(variable: str, grown: str, claim: str) -> None:
+    model = model_of(f"""protocol Growth
+request Grow
+role Node single never crashes:
+    x: {variable}
+    on request Grow: x := {grown}
+safety small: {claim}
+""")
+    assert NoveltySearch(model).violation("small", 0.05) is None
+    (start,) = initial_states(model, next(novelty_scopes(model)), Deadline(None))
+    walker = Walker(model, Random(0))
+    assert max(len([*walker.walk(start, [model.actions * 99] * 20)]) for _ in range(3)) in (7, 8)
+
+
+def test_a_list_may_be_the_key_of_a_map() -> None:
+    model = model_of("""protocol Visits
+request Visit(path: list int)
+role Node single never crashes:
+    visits: map list int to int
+    on request Visit(path): visits[path] += 1
+safety rare: Node.visits[[1, 1]] < 3
+""")
+    assert len(confirmed(model, violation(model, "rare")).trace.steps) == 3
+
+
+def test_several_nodes_may_have_a_constant_union_with_an_integer() -> None:
+    model = model_of("""protocol Modes
+union Mode: Off, Limit(most: int)
+request Go
+role Node never crashes:
+    const mode: Mode
+    runs: int
+    on request Go: runs += 1
+safety alone: forall a, b: Node: a.runs > 7 and b.runs > 7 implies a = b
+""")
+    assert len(confirmed(model, NoveltySearch(model).violation("alone", 5)).trace.steps) == 16
