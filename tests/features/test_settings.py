@@ -291,15 +291,16 @@ eventually finishes: requested Go leads to output Done
         (("t > 0 and 2 * t", "2 * n"),),
         (("!= 74", "!= 108642"), ("100 default 37", "1000000 default 54321")),
         (("!= 74", "!= 200"),),
+        (("!= 74", "!= 120"),),
     ],
-    ids=["stored", "read", "large", "end"],
+    ids=["stored", "read", "large", "end", "computed"],
 )
 def test_liveness_is_checked_at_the_default_and_the_ends(tmp_path, edits):
     assert verified(tmp_path, edited(STUCK, *edits)).claim("finishes").status == "refuted"
 
 
 def test_a_pass_names_a_setting_unless_all_its_values_were_tried(tmp_path):
-    untried = verified(tmp_path, edited(STUCK, ("!= 74", "!= 120")))
+    untried = verified(tmp_path, edited(STUCK, ("!= 74", "!= 121")))
     assert "with the setting n within 2 of its default, its ends or a literal" in str(untried)
     narrow = verified(tmp_path, edited(STUCK, ("100 default 37", "3 default 2")))
     assert "holds in these instances; not a proof" in str(narrow)
