@@ -15,13 +15,16 @@ from accordant.model.system import Model
 from accordant.modelcheck.armed import with_armed_timers
 from accordant.modelcheck.explicit.deep import DeepSearch
 from accordant.modelcheck.handlers import handler_name, handlers, marked
-from accordant.modelcheck.instances.enumeration import search_scopes
+from accordant.modelcheck.instances.enumeration import search_scopes, with_fewer_voters
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.novelty.instances import Instance
 from accordant.modelcheck.novelty.search import NoveltySearch
 
 _WALKS = 0.1
 """The work of the search in each small instance."""
+
+_FEWER = 0.3
+"""The work of the search for a handler that has been found, in each instance with fewer voters."""
 
 _DEEP = 2.5
 """The work of the deep search for the handlers that those do not reach."""
@@ -73,13 +76,22 @@ class HandlerSizes:
             search = NoveltySearch(model, seed=self._seed, instances=[Instance(scope)])
             for found in [*search.violations(names, _WALKS)]:
                 names.remove(found.name)
-                yield found.name, search.instances[found.name]
+                yield found.name, self._least(model, found.name, search.instances[found.name])
         deep = DeepSearch(model, seed=self._seed)
         budget = allowance(_DEEP)
         while names and (result := deep.violation(names, budget.work_left)) is not None:
             scope, found = result
             names.remove(found.name)
-            yield found.name, scope
+            yield found.name, self._least(model, found.name, scope)
+
+    def _least(self, model: Model, name: str, scope: Scope) -> Scope:
+        """Look for an action with fewer voters. Each one makes a check many times larger."""
+        *smaller, _ = with_fewer_voters(model, scope)
+        for fewer in smaller:
+            search = NoveltySearch(model, seed=self._seed, instances=[Instance(fewer)])
+            if search.violation(name, _FEWER) is not None:
+                return search.instances[name]
+        return scope
 
     def _counted(self, scope: Scope) -> Scope:
         """Return the numbers of nodes and values of an instance, and its parameters."""
