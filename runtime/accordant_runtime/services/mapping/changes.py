@@ -64,6 +64,10 @@ class RowChanges:
         """Yield the rows of a table that may differ from the stored ones."""
         return (row_id for own, row_id in self._changed if own is table)
 
+    def latest(self, table: MappedTable, row_id: RowId) -> Row | None:
+        """Return a row as the calls have left it. Raises `Violation`."""
+        return self._changed.get((table, row_id), self._rows.row(table, row_id))
+
     def apply(self, writes: Iterable[Write]) -> None:
         """Follow the writes of one call. Raises `Violation`."""
         by_row: dict[tuple[MappedTable, RowId], dict[Variable, Write]] = defaultdict(dict)
@@ -73,7 +77,7 @@ class RowChanges:
                 self.written.append((write.variable, write.keys))
         differences: list[_Difference] = []
         for (table, row_id), own in by_row.items():
-            before = self._changed.get((table, row_id), self._rows.row(table, row_id))
+            before = self.latest(table, row_id)
             after = _row_after(table, row_id, before, own)
             if before != after:
                 differences.append(_Difference(table, row_id, before, after))

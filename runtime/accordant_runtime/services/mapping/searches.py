@@ -90,6 +90,7 @@ class MappedSearcher:
 
     def _answer(self, kind: str, wanted: Sequence[Query]) -> object:
         for number, *_ in wanted:
+            self._rows.selecting(self._translators[number].table, {})
             for read in self._translators[number].index.reads:
                 self._rows.note_search(self._tables[read.variable])
         if kind == "size":

@@ -13,6 +13,7 @@ from typing import Any
 
 from accordant_runtime.services.lazy_variables import ABSENT
 from accordant_runtime.services.mapping import queries
+from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.dialect import Row
 from accordant_runtime.services.mapping.layout import MappedTable, RowId, Variable
 from accordant_runtime.services.sql.tables import Keys, Table
@@ -52,6 +53,9 @@ class MappedTransaction(Transaction):
         """Note that a call depends on any row of a variable, for the order of a trace."""
         self._sliced.add(Read(table, ()))
 
+    def selecting(self, table: MappedTable, equal: Mapping[Column, Any]) -> None:
+        """Announce a query, all of whose rows are `equal` to some values in some columns."""
+
     def entry(self, table: Table, keys: Keys) -> Any:
         """Return the value of a row, or `ABSENT`."""
         variable = self._variables.get(table.variable)
@@ -68,6 +72,7 @@ class MappedTransaction(Transaction):
             return super().scan(table, prefix)
         self._used.add(Read(table, prefix))
         if (variable.name, prefix) not in self._scans:
+            self.selecting(variable.table, variable.shares(prefix))
             queries.refuse_other_forms(variable.table, variable.shares(prefix))
             self._scans[variable.name, prefix] = {
                 variable.keys_of(self.keep(variable.table, row)): variable.read(row)

@@ -55,7 +55,7 @@ from accordant_runtime.services.connection import (
     Unknown,
     Unreachable,
 )
-from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.declaration import Declaration, Ran
 from accordant_runtime.services.engines import overlaps
 from accordant_runtime.services.engines.overlaps import Footprint, SlowOperations, Turns, Way
 from accordant_runtime.services.identity import (
@@ -912,8 +912,7 @@ class DatabaseConnection:
             searches = entries.searches
             began = time.monotonic()
             try:
-                ran = declaration.run(code, name, arguments, now=now)
-                searcher.finish(ran.writes)
+                ran = self._operate(code, searcher, rows, calls[number], now)
                 for write in ran.writes:
                     if table := self._stored.get(write.variable):
                         row = None if write.initial else table.encode(write.keys, write.value)
@@ -946,6 +945,13 @@ class DatabaseConnection:
             self._slow.ran(name, taken + begun.seconds)
         entries.learn()
         return effects if searcher.failed else effects._replace(entries=entries)
+
+    def _operate(
+        self, code: Role, searcher: Searcher, rows: Transaction, call: QueuedCall, now: int
+    ) -> Ran:
+        ran = self._declaration.run(code, call.operation, call.arguments, now=now, fresh=rows.fresh)
+        searcher.finish(ran.writes)
+        return ran
 
     def _state(self, again: bool) -> SeenDraft[State]:
         module, tables = self._declaration.module, self._tables

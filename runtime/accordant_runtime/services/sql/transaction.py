@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import product
 from typing import Any, Final, NamedTuple, Protocol, TypeAlias
+from uuid import uuid4
 
 from accordant_runtime.calls import Values
 from accordant_runtime.codec import CodecError
@@ -196,6 +197,10 @@ class Transaction:
                 return [cache.values.get(row, ABSENT) for row in rows]
         self.fetch(table, rows)
         return [self.entry(table, row) for row in rows]
+
+    def fresh(self, *question: object) -> object:
+        """Return a value for `fresh`."""
+        return str(uuid4())
 
     def known(self, table: Table) -> list[tuple[Keys, Any]]:
         """Return the rows of a table that have been read."""
