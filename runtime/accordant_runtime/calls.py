@@ -84,6 +84,23 @@ class Site:
         return before, 0 if kind == "lands" else self.keys, ("result",) * len(after)
 
 
+@dataclass(frozen=True, slots=True)
+class Public:
+    """An operation that other code may call: an entry of the table `PUBLIC_CALLS`.
+
+    The request `runs` has just the arguments. It `changes` something if it has an effect. The
+    other fields are those of a `Site`.
+    """
+
+    service: str
+    operation: str
+    changes: bool
+    picks: bool
+    clock: bool
+    runs: Any
+    returns: Any
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class Call:
     """One call. It equals no other, so the object serves as the call's number."""
@@ -128,13 +145,16 @@ class Calls:
     """The tables of a module on its calls; all are empty if it makes none.
 
     `requests` has the site and the kind, such as `runs`, of each hidden request, by its class.
-    `returns` are the classes of the services' hidden outputs.
+    `returns` are the classes of the services' hidden outputs. `public` has the public operations,
+    by the classes of their requests. In a simulation, these arrive like those of clients.
     """
 
     def __init__(self, module: Module) -> None:
         sites = [Site(**one) for one in (optional_table(module, "CALLS") or {}).values()]
         self.sites: Mapping[type, Site] = {site.call: site for site in sites}
-        self.returns: frozenset[type] = frozenset(site.returns for site in sites)
+        public = [Public(**one) for one in (optional_table(module, "PUBLIC_CALLS") or {}).values()]
+        self.public: Mapping[type, Public] = {one.runs: one for one in public}
+        self.returns: frozenset[type] = frozenset(one.returns for one in (*sites, *public))
         self.requests: Mapping[type, tuple[Site, str]] = {
             class_: (site, kind)
             for site in sites
@@ -151,6 +171,8 @@ class Calls:
 
     def picks(self, class_: type) -> bool:
         """Whether the requests of a class run an operation that has a `pick`."""
+        if class_ in self.public:
+            return self.public[class_].picks
         site, kind = self.requests.get(class_, (None, ""))
         return site is not None and site.picks and kind in ("runs", "lands")
 

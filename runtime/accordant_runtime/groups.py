@@ -14,7 +14,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from accordant_runtime.calls import Call, Calls, misnamed_service
+from accordant_runtime.calls import Call, Calls, Site, misnamed_service
 from accordant_runtime.contract import Module, optional_table
 from accordant_runtime.types import EnumShape, Types
 
@@ -64,9 +64,11 @@ def is_label(text: object) -> bool:
 
 def enum_groups(module: Module, service: str) -> list[str] | None:
     """Return the names of all groups of a service, if their type is an enum."""
-    for site in Calls(module).sites.values():
+    calls = Calls(module)
+    for site in (*calls.sites.values(), *calls.public.values()):
         if site.service == service:
-            shape = Types(module).of_class(site.call).parts[site.keys]
+            first = 1 + site.keys if isinstance(site, Site) else 0
+            shape = Types(module).of_class(site.runs).parts[first]
             return [one.value for one in shape.enum] if isinstance(shape, EnumShape) else None
     return None
 

@@ -22,6 +22,8 @@ from tests.fuzz.services import spec_of_seed
 from tests.fuzz.setting_specs import SettingSpec
 from tests.services.test_grouped_specs import CLEARING
 from tests.services.test_grouped_specs import SEEDS as GROUP_SEEDS
+from tests.services.test_public_operations import SEEDS as PUBLIC_SEEDS
+from tests.services.test_public_operations import public_spec
 from tests.services.test_random_specs import OUTLINE_SEEDS
 
 pytestmark = pytest.mark.ci
@@ -41,6 +43,7 @@ def test_every_construct_is_generated():
     texts += (spec_of_seed(seed, Counter(), SettingSpec).source.text for seed in SETTING_SEEDS)
     grouped = spec_of_seed(GROUP_SEEDS[0], Counter(), GroupSpec).source.text
     texts += (grouped, *as_import(grouped), with_scenario(compile_text(CLEARING)))
+    texts += (public_spec(seed) for seed in PUBLIC_SEEDS)
     missing = all_constructs() - constructs_in(texts)
     assert not missing, sorted(missing)
 

@@ -120,6 +120,7 @@ SHOWN = {
     "ask Model.questions": (ASKING, "asking `ready` has no effect"),
     "service operation Model.services": (CALLING, "of Db is a durable, serializable transaction"),
     "await Model.calls CallSite.lands CallSite.delayed": (CALLING, "runs at most once"),
+    "Model.public": (CALLING.replace("operation", "public operation"), "only through its public"),
     "fresh Model.draws": (CALLING, "`fresh Id` never gives a value that was used"),
     "linearizable by Model.linearizabilities Linearizability.by": (
         REGISTER,
@@ -129,7 +130,10 @@ SHOWN = {
     "timer Model.timers": (live(), "armed timers fire"),
     "stable when Eventuality.stable": (live("when stable"), "assumes a stable network"),
     "after every TimerLayout.delay": (live("when stable"), "their declared delays"),
-    "CallSite.grouped VariableLayout.grouped": (GROUPED, "reach the same instance"),
+    "CallSite.grouped PublicOperation.grouped VariableLayout.grouped": (
+        GROUPED,
+        "reach the same instance",
+    ),
     "CallSite.unknown": (live(spec=CALLING), "the same arguments gets answers"),
     "CallSite.answered": (live("when stable", CALLING), "calls take no time"),
     "fair with Eventuality.fair": (live("with fair Go"), "assumes a fair `Go`: a node that keeps"),
@@ -164,6 +168,8 @@ HARMLESS = {
         TimerLayout.role
         TimerLayout.fields CallSite.role CallSite.task CallSite.label CallSite.service
         CallSite.operation CallSite.keys CallSite.call CallSite.returns CallSite.runs
+        PublicOperation.service PublicOperation.operation PublicOperation.request
+        PublicOperation.returns PublicOperation.writes
     """,
     "it is code: the generated module does the same, which translation validation checks": """
         role state initial on start timeout request message output if elif else for while match case
@@ -276,7 +282,7 @@ def test_declarations_without_a_keyword_are_known():
     """Each is a migration, a claim, code, a history, or a default of a shared constant."""
     grammar = files("accordant.syntax").joinpath("grammar.lark").read_text("utf-8")
     assert re.search(r"(?m)^%declare _DEFAULT (.*)$", grammar)[1].split() == [
-        *("_END_OUTLINES", "_HISTORY", "_ON_UPGRADE", "_UPGRADE", "_UPGRADES", "PATH")
+        *("_END_OUTLINES", "_HISTORY", "_ON_UPGRADE", "_PUBLIC", "_UPGRADE", "_UPGRADES", "PATH")
     ]
 
 

@@ -51,7 +51,7 @@ _DECLARATION: Final = 1
 
 _PHRASE: Final = re.compile(
     r"^(?P<a>upgrades?)(?= +(?:invariant|from)\b)|^ *on +(?P<b>upgrade|rollback)(?=:)"
-    r"|^const [^=#\n]*:[^=#\n]*[\w)] +(?P<c>default)\b",
+    r"|^const [^=#\n]*:[^=#\n]*[\w)] +(?P<c>default)\b|^ +(?P<d>public)(?= +operation\b)",
     re.MULTILINE,
 )
 """The words that are keywords only in a phrase."""

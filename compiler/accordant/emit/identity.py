@@ -42,7 +42,7 @@ IGNORED: Final[dict[type, tuple[str, ...]]] = {
         "network",  # counts in each message
         "defaults",  # those of fields count where used; nodes compare their shared constants
         "previous",
-        *("tasks", "calls"),  # count as their handlers
+        *("tasks", "calls", "public"),  # count as their handlers
     ),
     checked.Role: ("on_crash", "bucket"),  # assigns only ghosts; counts as its operations
     checked.Setting: ("default",),  # like any value in the range

@@ -22,7 +22,7 @@ from accordant.emit.data.opaque import check_opaques
 from accordant.emit.data.type_table import type_table
 from accordant.emit.identity import spec_hash
 from accordant.emit.interface import driver, shared_constants, upgrades
-from accordant.emit.interface.adapters import adapters
+from accordant.emit.interface.adapters import adapters, operation_classes
 from accordant.emit.interface.assumptions import assumptions
 from accordant.emit.interface.constants import broken_assumptions
 from accordant.emit.interface.exports import exports
@@ -42,7 +42,7 @@ from accordant.emit.python.text import (
     literal,
 )
 from accordant.emit.python.wrap import wrap
-from accordant.emit.scopes import build_names, events
+from accordant.emit.scopes import build_names, events, hidden_events
 from accordant.typecheck.code.questions import answer_keys
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import (
@@ -178,6 +178,7 @@ class ModuleWriter:
             writer = RoleWriter(self.protocol, role, self.names, self.place)
             body += ["", "", *writer.write()]
         body += broken_assumptions(self.protocol, self.names, self.place)
+        body += operation_classes(self.protocol, self.names, self.free)
         body += adapters(self.protocol, self.names, self.free) + self.calls()
         tables = ["", "", *self.tables(), *self.versions()]
         body += self.helpers(set(_WORD.findall("\n".join(body + tables)))) + tables
@@ -439,7 +440,7 @@ class ModuleWriter:
     def signatures(self) -> list[str]:
         """Return the classes of messages, requests, outputs, timers and questions."""
         messages = [self.names.signature(message) for message in self.protocol.messages]
-        hidden = {name for call in self.protocol.calls for name in events(call).values()}
+        hidden = hidden_events(self.protocol)
         questions = [self.names.question(question) for question in self.protocol.questions]
         timers = [timer for role in self.protocol.roles for timer in role.timers]
         lines = ["", "", "# --- messages ---"]
@@ -472,6 +473,8 @@ class ModuleWriter:
             for kind, name in events(call).items():
                 title = _LATE if kind in ("delayed", "lands") else _CALLS
                 sections.setdefault(title, {})[name] = None
+        for public in self.protocol.public:
+            sections.setdefault(_CALLS, {}).update({public.request: None, public.returns: None})
         lines: list[str] = []
         for title, names in sections.items():
             lines += ["", "", title]

@@ -152,6 +152,12 @@ def events(call: checked.CallSite) -> dict[str, str]:
     return {kind: name for kind in kinds if (name := getattr(call, kind)) is not None}
 
 
+def hidden_events(protocol: checked.Protocol) -> set[str]:
+    """Return the names of the requests and outputs that only a driver makes and sees."""
+    of_calls = {name for call in protocol.calls for name in events(call).values()}
+    return of_calls | {name for one in protocol.public for name in (one.request, one.returns)}
+
+
 def hidden(protocol: checked.Protocol) -> dict[tuple[str, ...], str]:
     """Return Python's names for what the rewrite of tasks has declared, by their keys in scopes."""
 
@@ -162,6 +168,9 @@ def hidden(protocol: checked.Protocol) -> dict[tuple[str, ...], str]:
     for call in protocol.calls:
         for kind, name in events(call).items():
             found["signature", name] = camel(name) + "Call" * (kind == "call")
+    for one in protocol.public:
+        found["signature", one.request] = f"{camel(one.request)}Call"
+        found["signature", one.returns] = camel(one.returns)
     found |= {("signature", q.name): camel(q.name) for q in protocol.questions if q.fresh}
     for task in protocol.tasks:
         found["type", f"{task.role}.{task.name}"] = camel(f"{task.role}.{task.name}.awaits")
@@ -238,7 +247,11 @@ def build_names(protocol: checked.Protocol, builtins: frozenset[str] = frozenset
             fields[module["timer", role.type.name, timer.name]] = _fields(
                 types, tuple(field.name for field in timer.fields)
             )
-    nodes = {role.type.name: _name_node(role, module, made) for role in protocol.roles}
+    public = {one.service for one in protocol.public}
+    nodes = {
+        role.type.name: _name_node(role, module, made, role.type.name in public)
+        for role in protocol.roles
+    }
     for owner, (functions, procedures) in routines.items():
         for name in (*(f.name for f in functions if f.role), *(p.name for p in procedures)):
             hides = names.identifier(name) in globals_  # in the class's annotations
@@ -399,12 +412,14 @@ def _is_type(key: object) -> bool:
     return isinstance(key, tuple) and key[0] in ("type", "identity")
 
 
-def _name_node(role: checked.Role, module: Scope, made: dict[tuple[str, ...], str]) -> Scope:
+def _name_node(
+    role: checked.Role, module: Scope, made: dict[tuple[str, ...], str], has_public: bool
+) -> Scope:
     """Name the attributes and methods of a role; constants are parameters as well."""
     # Drivers take the attribute `state` for the declared state, so no variable may have it.
     is_taken = bool(role.states) or any(variable.name == "state" for variable in role.variables)
     state = {"state"} if is_taken else set[str]()
-    scope = Scope(names.NODE, state)
+    scope = Scope(names.NODE, state, ["PUBLIC"] * has_public)
     parameters = Scope(names.NODE, names.FRAME, state, _globals(module))
     for variable in role.variables:
         if variable.kind == "const":

@@ -36,6 +36,7 @@ class SpecStep(NamedTuple):
 
     `kind` is that of a handler's event, `crash`, `forge`, or `tick`; an upgrade has further ones.
     So has a call: those in `OF_CALLS` count as steps of the caller, and `lands` of the service.
+    The call of a `public` operation by other code is a step of the service too.
     `peer` sent the message, or receives the forged one. `handler` is None if the event is ignored.
     The `arguments` of a tick are what the clock of each node gains in the real `time`.
     """
@@ -244,6 +245,11 @@ class Machine:
         elif step.kind == "lands":
             service = self.role_of(state.instance, step.node).name.text
             self.tasks.land(after, service, step.name, step.arguments, choose)
+        elif step.kind == "public":
+            service = self.role_of(state.instance, step.node).name.text
+            fields = self.spec.event(service, step.kind, step.name)
+            self.tasks.note_used(after, step.arguments, fields)
+            self.tasks.operate(after, service, step.name, step.arguments, choose)
         elif step.kind in OF_CALLS:
             if step.kind in ("answered", "unknown"):
                 _require_phase(after, step.node, "up")

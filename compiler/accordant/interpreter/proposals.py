@@ -173,6 +173,7 @@ class Proposer:
         nodes = [node for role in spec.roles for node in instance.elements[role]]
         waiting = [node for node in nodes if state.variables[node][PHASE] != "up"]
         inputs = [key for key in machine.handlers if key[1] in ("request", "timeout")]
+        inputs += [(service, "public", name) for service, name in spec.public]
         calls = list(machine.tasks.possible(state))
         kinds = {
             **({"call": 12} if calls else {}),

@@ -160,7 +160,7 @@ class _Searcher:
         """Whether step properties are about a step."""
         if step.kind == "lands":
             return any(name == step.name for _, name in self.machine.tasks.writing)
-        return step.handler is not None or step.kind in ("crash", "upgrade", "rollback")
+        return step.handler is not None or step.kind in ("public", "crash", "upgrade", "rollback")
 
     def _step(self, proposer: Proposer, state: State, taken: list[_Taken]) -> State | None:
         """Take a random step, and add it to `taken`; or return None."""

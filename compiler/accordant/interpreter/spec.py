@@ -25,6 +25,8 @@ _NOT_IMPORTED = (
     tree.QuorumDeclaration,
 )
 OF_CALLS = ("runs", "answered", "unknown", "delayed")
+OF_SERVICES = ("lands", "public")
+"""The calls that no task waits for: a late one, and one that other code makes."""
 """The kinds of steps that concern the call for which a task waits."""
 _UNNAMED = (tree.PropertyDeclaration, tree.ScenarioDeclaration, tree.ByzantineDeclaration)
 
@@ -165,6 +167,7 @@ class Spec:
         ] = {}  # sending role, message, receiving role
         self._types: dict[str, Type] = {}
         self.drawn = sorted({one.type.text for one in walk(protocol, tree.FreshExpression)})
+        self.public = protocol.public_operations()
         self.call = "Call"  # the type that tells equal calls apart
         while self.call in self.declared or self.unions_with(self.call):
             self.call += "_"
@@ -328,9 +331,10 @@ class Spec:
         Those of a call are its task's keys, its arguments, and any result that is answered. One
         that `lands` has its identity and its arguments. Any group precedes the arguments.
         """
-        if kind == "lands":
+        if kind in OF_SERVICES:
             own = self.record(name, named(self.declared[role].operations, name).parameters)
-            return Type("tuple", name, (self.named(self.call), *self.group(role), *own.parts))
+            identity = [self.named(self.call)] * (kind == "lands")
+            return Type("tuple", name, (*identity, *self.group(role), *own.parts))
         if kind in OF_CALLS:
             task, _, service, operation = self.sites[role][name]
             assert operation is not None

@@ -25,7 +25,7 @@ from accordant.interpreter.conversion import Unconvertible, convert, converts, i
 from accordant.interpreter.machine import Claim, Machine, SpecStep
 from accordant.interpreter.proposals import Proposer, constant_type
 from accordant.interpreter.scope import Run, Scope
-from accordant.interpreter.spec import Spec, named, walk
+from accordant.interpreter.spec import OF_SERVICES, Spec, named, walk
 from accordant.interpreter.state import (
     CLOCK,
     PHASE,
@@ -130,7 +130,7 @@ class Upgrade(Machine):
         return [node for role in roles for node in instance.elements[role]]
 
     def _taker(self, state: State, step: SpecStep) -> tuple[Machine, State]:
-        if step.kind == "lands":
+        if step.kind in OF_SERVICES:
             return (self.old, state.mixed.older) if step.old else (self.new, state)
         return self._version(state, step.node)
 
@@ -150,15 +150,20 @@ class Upgrade(Machine):
     def propose(self, proposer: Proposer, state: State) -> SpecStep | None:
         """Return a step that may be possible."""
         random, mixed = proposer.random, state.mixed
-        node = random.choice(self._nodes(state.instance))
+        node = random.choice(self._nodes(state.instance) or [-1])
         if self.mode == "stop" and mixed.stop is None:
             if random.random() < 0.15 * proposer.weight("upgrade"):
                 return SpecStep("stop")
-        elif (node not in mixed.upgraded or self.mode == "rollback") and random.random() < (
-            0.8 if mixed.stop else 0.1 * proposer.weight("upgrade")
+        elif (
+            node >= 0
+            and (node not in mixed.upgraded or self.mode == "rollback")
+            and random.random() < (0.8 if mixed.stop else 0.1 * proposer.weight("upgrade"))
         ):
             return SpecStep("rollback" if node in mixed.upgraded else "upgrade", node)
         machine, view = self._version(state, node)
+        if self.old.spec.public + self.spec.public and random.random() < 0.5:
+            # The code that calls a public operation has a version of its own.
+            machine, view = random.choice([(self.old, mixed.older), (self.new, state)])
         other, hidden = (self.old, mixed.older) if machine is self.new else (self.new, state)
         late = [one for one in other.tasks.possible(hidden) if one[0] == "lands"]
         if late and random.random() < 0.2:  # perhaps no node runs that version any more
@@ -166,7 +171,7 @@ class Upgrade(Machine):
         step = proposer.step(machine, view)
         if step is None or step.node < 0:
             return step if machine is self.new or machine.spec.drift == self.spec.drift else None
-        is_its_own = step.kind == "lands" or self._version(state, step.node)[0] is machine
+        is_its_own = step.kind in OF_SERVICES or self._version(state, step.node)[0] is machine
         return step._replace(old=machine is self.old) if is_its_own else None
 
     # --- steps -------------------------------------------------------------------------
@@ -203,7 +208,7 @@ class Upgrade(Machine):
             durable = self.spec.order(step.name) or self.old.spec.is_reliable(step.name)
             if not durable and all(e.step < stop for e in sent if e.row == row):
                 raise Impossible("the message was lost in the stop")
-        if step.kind in ("runs", "lands"):
+        if step.kind in ("runs", *OF_SERVICES):
             self._require_service_version(state, step, machine.spec)
         source = machine.take(view, step, choose)
         other, target = (self.old, older) if machine is self.new else (self.new, state)
@@ -215,9 +220,9 @@ class Upgrade(Machine):
         self._share_ghosts(machine, source, other, target)
         _share_events(machine.spec, source, other.spec, target)
         _share_services(self._shared, machine, source, other, target)
-        if step.kind in ("runs", "lands"):
+        if step.kind in ("runs", *OF_SERVICES):
             self._forget_differences(step, machine.spec, older, after)
-        if step.kind != "lands":
+        if step.kind not in OF_SERVICES:
             self._show(after, step.node)
         return after
 

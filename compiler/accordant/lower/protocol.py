@@ -176,6 +176,7 @@ def lower(protocol: checked.Protocol) -> Model:
         services=tuple(role.type.name for role in protocol.roles if role.service),
         tasks=tuple(system.Task(*astuple(task)) for task in protocol.tasks),
         calls=tuple(_call_site(protocol, call) for call in protocol.calls),
+        public=tuple(system.PublicOperation(*astuple(one)) for one in protocol.public),
         outlines=tuple(map(_outline, protocol.outlines)),
         draws=tuple(question.name for question in protocol.questions if question.fresh),
         settings=tuple(

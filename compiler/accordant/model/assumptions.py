@@ -234,9 +234,13 @@ def _services(model: Model) -> Iterator[Assumed]:
             span,
             f"service {name}",
             f"each operation of {name} is a durable, serializable transaction, "
-            "and nobody else writes there",
+            + (
+                "and other code writes there only through its public operations"
+                if any(one.service == name for one in model.public)
+                else "and nobody else writes there"
+            ),
         )
-        if any(site.grouped for site in model.calls if site.service == name):
+        if any(one.grouped for one in (*model.calls, *model.public) if one.service == name):
             same = f"all nodes reach the same instance of {name} under the name of a group"
             yield Assumed(span, f"service {name}", same)
         if any(site.lands for site in model.calls if site.service == name):

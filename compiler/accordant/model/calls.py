@@ -75,3 +75,21 @@ class CallSite(Placed, frozen=True):
     def requests(self) -> tuple[str | None, ...]:
         """The names of `runs`, `answered`, `unknown`, `delayed` and `lands`."""
         return self.runs, self.answered, self.unknown, self.delayed, self.lands
+
+
+class PublicOperation(Placed, frozen=True):
+    """An operation that code outside the spec may call, at any time and with any arguments.
+
+    Such a call is one step: the `request` to the service, whose fields are the arguments, and
+    whose output `returns` has the result. Like a client's request, it is never assumed to happen
+    or to stop. A call that is rolled back is no step. Only one that `writes` has an effect.
+    If the service is `grouped`, the first argument is the group.
+    """
+
+    service: str
+    operation: str
+    request: str
+    returns: str
+    writes: bool
+    grouped: bool
+    span: Span

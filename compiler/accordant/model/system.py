@@ -28,6 +28,7 @@ from msgspec.structs import replace
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
 from accordant.model.calls import CallSite as CallSite
+from accordant.model.calls import PublicOperation as PublicOperation
 from accordant.model.calls import Task as Task
 from accordant.model.clocks import ClockLayout as ClockLayout
 from accordant.model.clocks import Ticked as Ticked
@@ -616,6 +617,7 @@ class Model(Struct, frozen=True):
     # The questions that stand for settings, with their ranges. A step uses the nearest value.
     settings: tuple[tuple[str, tuple[int, int]], ...] = ()
     setting_defaults: tuple[tuple[str, int], ...] = ()  # no proof uses them; instances try them
+    public: tuple[PublicOperation, ...] = ()
 
     @property
     def assumed(self) -> tuple[Span, ...]:
@@ -631,6 +633,12 @@ class Model(Struct, frozen=True):
         """`Call`, whose values tell equal delayed calls apart; None if no call can be delayed."""
         late = {site.lands for site in self.calls}
         return next((leaves(r.fields[0].shape)[0] for r in self.requests if r.name in late), None)
+
+    @property
+    def hidden_outputs(self) -> set[str]:
+        """The outputs that only stand for a call or its result."""
+        of_calls = {name for site in self.calls for name in (site.call, site.returns)}
+        return of_calls | {one.returns for one in self.public}
 
     def resumes(self, action: Action) -> Task | None:
         """Return the task that an action continues after an `await`, if it does."""

@@ -15,6 +15,7 @@ def unclaimed_outputs(protocol: checked.Protocol) -> list[checked.Output]:
     mentioned.update(one.name for claim in protocol.linearizables for one in claim.outputs)
     for site in protocol.calls:  # the checker makes these for each `await`
         mentioned.update((site.call, site.returns))
+    mentioned.update(one.returns for one in protocol.public)
     return [one for one in protocol.outputs if one.roles and one.name not in mentioned]
 
 

@@ -431,6 +431,9 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     def operation(self, meta: Meta, *parts: Any) -> _Operation:
         return _Operation(self.procedure(meta, None, *parts))
 
+    def public_operation(self, meta: Meta, operation: _Operation) -> _Operation:
+        return _Operation(replace(operation.declaration, public=True, span=self._span(meta)))
+
     def short_operation(self, meta: Meta, *parts: Any) -> _Operation:
         *head, value, doc = parts
         return self.operation(meta, *head, (doc, (tree.Return(value, value.span),)))

@@ -45,6 +45,7 @@ MISTAKEN = {
     "ON": "MISTAKEN_HANDLER",
     "PROCEDURE": "MISTAKEN_HANDLER",
     "OPERATION": "MISTAKEN_HANDLER",
+    "_PUBLIC": "MISTAKEN_HANDLER",
     "ASYNC": "MISTAKEN_HANDLER",
     "EVERY": "MISTAKEN_HANDLER",
     "WHILE": "MISTAKEN_HANDLER",
@@ -290,9 +291,10 @@ class _Mender:
         opens = end + 1 < len(self.tokens) and self.tokens[end + 1].type == INDENT
         first = self.tokens[self.line_start]
         kinds = [MISTAKE]
-        if opens and first.type in MISTAKEN:
+        word = phrase_at(self.tokens, self.line_start) or first.type
+        if opens and (mistaken := MISTAKEN.get(word) or MISTAKEN.get(first.type)):
             # An `elif` that follows no `if` still opens a block of statements.
-            kinds = [MISTAKEN[first.type], "MISTAKEN_HANDLER", MISTAKE]
+            kinds = [mistaken, "MISTAKEN_HANDLER", MISTAKE]
         for kind in kinds:
             stack = self.automaton.after(self.stack, kind)
             if stack is not None:

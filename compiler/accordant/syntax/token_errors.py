@@ -172,7 +172,7 @@ def _report(
                 help = Fix.of(help, word_of(kind) or str(token))
             if token == "->" and lines.line and str(lines.line[0]) in ("def", "function"):
                 kind, help = "COLON", FUNCTIONS
-            if token == "->" and lines.line and lines.line[0].type in {"OPERATION", "ASYNC"}:
+            if token == "->" and any(t.type in {"OPERATION", "ASYNC"} for t in lines.line[:2]):
                 kind, help = "COLON", "a colon precedes the result: `f(x: T): R`"
             if token == "|" and lines.line and lines.line[0].type in {"UNION", "ENUM"}:
                 kind, help = "COMMA", "separate the alternatives with commas"

@@ -877,6 +877,7 @@ class ProcedureDeclaration(Struct, frozen=True):
     span: Span
     result: TypeExpression | None = None
     asynchronous: bool = False
+    public: bool = False
 
 
 StepKind: TypeAlias = Literal[
@@ -1173,3 +1174,18 @@ class Protocol(Struct, frozen=True):
     upgrade_invariants: tuple[PropertyDeclaration, ...] = ()
     previous: tuple[Previous, ...] = ()
     call_type: str | None = None  # the checker declares it for a spec with services
+
+    def public_operations(self) -> list[tuple[str, str]]:
+        """Return the service and the name of each operation that other code may call.
+
+        In a spec without roles, nothing else could call an operation, so all of them are public.
+        """
+        declared = (one for one in self.declarations if isinstance(one, RoleDeclaration))
+        roles = [role for role in declared if not role.sequential]
+        is_alone = all(role.service for role in roles)
+        return [
+            (role.name.text, one.name.text)
+            for role in roles
+            for one in role.operations
+            if role.service and (one.public or is_alone)
+        ]

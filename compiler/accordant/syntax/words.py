@@ -230,6 +230,7 @@ PHRASES = {
     ("end", "invariant"): "_END_OUTLINES",
     ("history",): "_HISTORY",
     ("on", "upgrade", ":"): "_ON_UPGRADE",
+    ("public", "operation"): "_PUBLIC",
     ("upgrade", "invariant"): "_UPGRADE",
     ("upgrades", "from"): "_UPGRADES",
 }

@@ -51,6 +51,9 @@ def gated(model: Model, steps: Sequence[Step], events: Sequence[Collection[str]]
             (node,) = trigger.fields[callers[request]].variables
         elif any(request == site.lands for site in model.calls):
             return TRUE if any(request in own for own in events[: index + 1]) else stopped
+        elif any(request == one.request for one in model.public):
+            is_old = any(request in own for own in events[: index + 1])
+            return negation(stopped) if is_old else stopped
         return equivalence(
             Apply(symbol_of(roles[node.sort.name], steps[index].flag), (node,)), stopped
         )

@@ -304,6 +304,7 @@ class Joining:
             linearizables=pairing.from_new.of(new.linearizables),
             tasks=services.tasks(pairing),
             calls=services.calls(pairing),
+            public=services.public(pairing),
         )
         steps = (*self._old.steps, step)
         continuity = Continuity(pairing, self.programs)

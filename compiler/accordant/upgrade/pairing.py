@@ -136,6 +136,11 @@ class Pairing:
                 self.from_old.of(olds[name]) != news[name] for name in filter(None, requests)
             ):
                 yield from (site.call, *requests)
+        for public in self.old.public:
+            if (public.service, public.operation) in self.changed_operations:
+                yield from (public.request, public.returns)
+            elif self.stop:  # the request tells on which side of the stop it is made
+                yield public.request
 
     def _dropped_events(self) -> Iterator[str]:
         """Yield the messages and the events of calls that only versions before the last have."""
@@ -143,6 +148,7 @@ class Pairing:
         for site in self.old.calls:
             names += site.call, site.runs, site.answered, site.unknown, site.delayed
             names += site.returns, site.lands
+        names += (name for one in self.old.public for name in (one.request, one.returns))
         return (name for name in names if name is not None and name not in self._last_events)
 
     def _returning_fields(self, old: _Event, new: _Event) -> dict[str, str]:

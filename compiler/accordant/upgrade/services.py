@@ -10,6 +10,9 @@ node that pauses. Its place refuses old calls from then on. One that lands betwe
 step commutes with the steps of the new nodes, which have not used this service yet. So the model
 lets it land only before the stop.
 
+Other code may call the public operations of both versions at any time. With a stop, it calls the
+old ones only before, and the new ones only after.
+
 A call runs or is delayed as its caller's version says, and lands at any time, also after a stop.
 A change of version ends the node's tasks and empties its mailboxes. As for a crash, a call that
 takes effect afterwards is one that was delayed just before. Since no task survives, the versions
@@ -122,8 +125,17 @@ def calls(pairing: Pairing) -> tuple[checked.CallSite, ...]:
     return (*found.values(), *(site for site in olds if site.call not in found))
 
 
+def public(pairing: Pairing) -> tuple[checked.PublicOperation, ...]:
+    """Return the composition's public operations."""
+    names = {key[2]: one.name for key, one in pairing.from_old.signatures.items() if not key[1]}
+    olds = (
+        replace(p, request=names[p.request], returns=names[p.returns]) for p in pairing.old.public
+    )
+    return tuple({one.request: one for one in (*olds, *pairing.new.public)}.values())
+
+
 def caller(sites: Sequence[checked.CallSite], handler: checked.Handler) -> checked.Local | None:
-    """Return the node whose call a service's handler runs or delays; None if the call lands."""
+    """Return the node whose call a service's handler runs or delays; None if no task waits."""
     event = handler.event
     assert isinstance(event, checked.RequestEvent)
     for site in sites:

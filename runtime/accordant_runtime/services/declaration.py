@@ -9,7 +9,7 @@ from random import Random
 from typing import Any, NamedTuple, cast
 from uuid import uuid4
 
-from accordant_runtime.calls import Calls, Site, Values, buckets, fields
+from accordant_runtime.calls import Calls, Public, Site, Values, buckets, fields
 from accordant_runtime.codec import Codec, Json
 from accordant_runtime.contract import Message, Module, NodeId, Role, Write, clock_drift
 from accordant_runtime.effects import ContractError, Questions
@@ -25,7 +25,7 @@ from accordant_runtime.types import Shape
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """An operation that some role calls. `result` is None if it returns nothing.
+    """An operation that some role calls, or a public one. `result` is None if it returns nothing.
 
     It `changes` something if it writes, outputs or asserts; `clock` is whether it reads `now`.
     """
@@ -91,6 +91,8 @@ class Declaration:
         self.variables: Mapping[str, Shape] = {n: shapes[a] for n, a in role.VARIABLES.items()}
         sites = (site for site in self._calls.sites.values() if site.service == name)
         self.operations: Mapping[str, Operation] = {s.operation: self._operation(s) for s in sites}
+        public = (one for one in self._calls.public.values() if one.service == name)
+        self.operations = {**self.operations, **{p.operation: self._public(p) for p in public}}
         self._class: Any = type(role.__name__, (_Choosing, role), {})
 
     def _operation(self, site: Site) -> Operation:
@@ -106,6 +108,16 @@ class Declaration:
             site.lands is not None,
             site.clock,
             lambda *arguments: site.runs(*first, *arguments),
+        )
+
+    def _public(self, public: Public) -> Operation:
+        runs, returns = map(self.codec.types.of_class, (public.runs, public.returns))
+        parameters, result = (
+            dict(zip(runs.names, runs.parts, strict=True)),
+            next(iter(returns.parts), None),
+        )
+        return Operation(
+            public.operation, parameters, result, public.changes, public.clock, public.runs
         )
 
     @property

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from accordant.document.common import Call, Place
 from accordant.model.layout import FieldLayout
-from accordant.model.system import Action, CallSite, Model, Requested, TimedOut
+from accordant.model.system import Action, CallSite, Model, PublicOperation, Requested, TimedOut
 from accordant.report.text.calls import line_text
 
 Kind: TypeAlias = Literal["runs", "answered", "unknown", "delayed", "lands"]
@@ -190,6 +190,14 @@ def sleep_text(action: Action, task: str, keys: Sequence[str]) -> str:
     return f"{line_text(action.span.line, _keyed(task, keys))}: {action.span.text} ends"
 
 
+def public_text(public: PublicOperation, arguments: Sequence[str], result: str | None) -> str:
+    """Return a call of a public operation in words."""
+    group = f"[{arguments[0]}]" if public.grouped else ""
+    listed = ", ".join(arguments[1:] if public.grouped else arguments)
+    text = f"other code calls {public.service}{group}.{public.operation}({listed})"
+    return text if result is None else f"{text} → {result}"
+
+
 def _keyed(task: str, keys: Sequence[str]) -> str:
     return f"{task}[{', '.join(keys)}]" if keys else task
 
@@ -205,6 +213,9 @@ def title(model: Model, action: Action | None) -> str | None:
         return None
     if isinstance(action.trigger, TimedOut) and model.resumes(action):
         return f"the code after `sleep` in line {action.span.line}"
+    for public in model.public:
+        if isinstance(action.trigger, Requested) and action.trigger.request == public.request:
+            return f"a call of {public.service}.{public.operation} by other code"
     if (found := part_of(model, action)) is None:
         return None
     site, kind = found

@@ -65,7 +65,7 @@ class StepText:
     message came from; `choices` were made by the node or its application (`fresh = b1`).
     `duplicate_of` is the number, from 1, of the step that first delivered the same message.
     `now` is the node's clock, if it has one. `event` is what the step does to a call.
-    `timeout` is the end of an `await sleep` as a scenario has it.
+    `timeout` is the end of an `await sleep`, or a call by other code, as a scenario has it.
     """
 
     node: str
@@ -156,7 +156,7 @@ def shown_steps(model: Model, trace: Trace, found: Reachable | None = None) -> l
 
 def _is_heard(model: Model, step: Step, before: Structure) -> bool:
     """Whether a step sends or outputs something, even if the model keeps no record of it."""
-    hidden = {name for site in model.calls for name in (site.call, site.returns)}
+    hidden = model.hidden_outputs
     given = tuple(step.arguments[parameter] for parameter in step.action.parameters)
     return any(
         any(compiled(before, given))
@@ -247,6 +247,10 @@ def describe_step(painter: Painter, step: Step, before: Structure | None = None)
             if found := calls.site_of(painter.model, name):
                 event = _call_event(painter, step, before, *found, values)
                 node, what = call_node(calls.call_of(event)), call_text(calls.call_of(event))
+            elif public := next((p for p in painter.model.public if p.request == name), None):
+                result = _returned(painter, step, before, public.returns)
+                timeout = "on request " + call(public.operation, values)
+                what = calls.public_text(public, values, result)
         case TimedOut(timer=name, fields=parameters):
             timers = (
                 t for t in painter.model.timers if (t.name, t.role.name) == (name, action.role)
@@ -331,16 +335,21 @@ def _call_event(
     kind: calls.Kind,
     fields: Sequence[str],
 ) -> calls.CallEvent:
+    is_answer = kind == "answered" and calls.result_of(painter.model, site)
+    result = fields[-1] if is_answer else _returned(painter, step, before, site.returns)
+    return calls.call_event(site, kind, painter.node(step), fields, result)
+
+
+def _returned(painter: Painter, step: Step, before: Structure | None, output: str) -> str | None:
+    """Return the result that the operation in a step puts into its `output`, if it has one."""
     model, result = painter.model, None
-    answer = calls.result_of(model, site)
-    if answer and kind == "answered":
-        result = fields[-1]
-    elif answer and before is not None:
+    fields = next(one.fields for one in model.outputs if one.name == output)
+    if fields and before is not None:
         given = tuple(step.arguments[parameter] for parameter in step.action.parameters)
         for compiled in machine(model).effects(step.action):
-            for row, _ in compiled(before, given) if compiled.effect.name == site.returns else ():
-                result = value_text(model, answer, row[0], painter.flat)
-    return calls.call_event(site, kind, painter.node(step), fields, result)
+            for row, _ in compiled(before, given) if compiled.effect.name == output else ():
+                result = value_text(model, fields[0], row[0], painter.flat)
+    return result
 
 
 def _field(

@@ -114,6 +114,15 @@ class _Translation:
     def _index(self, node: str) -> int:
         return sum(self._now.get(f"{node}.{s.flag}") == "true" for s in self._composed.steps)
 
+    def _offering(self, request: str) -> list[int]:
+        """Return the versions in which a request is the call of a public operation."""
+        return [
+            index
+            for index, version in enumerate(self._composed.versions)
+            for public in version.compiled.model.public
+            if version.name("request", public.request) == request
+        ]
+
     def _words(self, text: str) -> str:
         return re.sub(r"\w+", lambda word: self._own.get(word[0], word[0]), text)
 
@@ -125,13 +134,13 @@ class _Translation:
 
     def _step(self, step: dict[str, Any], action: Action) -> None:
         node, changed = step["node"], step["changed"]
-        index = self._index(node)
+        request = action.trigger.request if isinstance(action.trigger, Requested) else ""
+        index = max(self._offering(request), default=self._index(node))
         before = self._variables({**changed["previous"], **self._now})
         self._now |= changed["variables"]
         step["version"], step["event"] = self._labels[index], self._words(step["event"])
         step["place"] = _place(_own_span(self._composed.versions[index], action))
         self._own_line(step, action, self._composed.versions[index])
-        request = action.trigger.request if isinstance(action.trigger, Requested) else ""
         for one in self._composed.steps:
             if request in (one.upgrade, one.rollback):
                 verb = "upgrade" if request == one.upgrade else "roll back"

@@ -93,9 +93,14 @@ class RoleWriter:
         ]
 
     def table(self) -> list[str]:
-        """Return the table of variables."""
+        """Return the table of variables, and the names of any public operations."""
         entries = ", ".join(f"{literal(name)}: {literal(a)}" for name, a in self.attributes())
-        return wrap(f"VARIABLES: ClassVar[Mapping[str, str]] = {{{entries}}}", 4)
+        lines = wrap(f"VARIABLES: ClassVar[Mapping[str, str]] = {{{entries}}}", 4)
+        own = (one for one in self.protocol.public if one.service == self.role.type.name)
+        if public := [literal(one.operation) for one in own]:
+            listed = ", ".join(public) + "," * (len(public) == 1)
+            lines += wrap(f"PUBLIC: ClassVar[tuple[str, ...]] = ({listed})", 4)
+        return lines
 
     def slots(self) -> list[str]:
         """Return the slots."""

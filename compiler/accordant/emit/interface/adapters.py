@@ -1,41 +1,103 @@
-"""The interface of each service's adapter. It is for type checkers; nothing uses it at run time."""
+"""The typed classes of each service: what its adapter implements, and what other code calls."""
 
 from __future__ import annotations
 
 import keyword
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
 
 from accordant.emit.code.simplify import called
 from accordant.emit.data import types
 from accordant.emit.python.names import Scope
-from accordant.emit.python.text import cleaned, docstring
+from accordant.emit.python.text import cleaned, docstring, literal
 from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import Names
 from accordant.typecheck.tree import checked
 
 
-def adapters(protocol: checked.Protocol, names: Names, free: Callable[[str], str]) -> list[str]:
-    """Return a `typing.Protocol` for each service, with the operations that are called."""
+class _Method(NamedTuple):
+    """An operation in Python. `parameters` has their annotations, by their names."""
+
+    operation: str
+    name: str
+    parameters: dict[str, str]
+    result: str
+    doc: str
+
+    def head(self, *more: str) -> str:
+        listed = (f"{name}: {type_}" for name, type_ in self.parameters.items())
+        return f"def {self.name}({', '.join(['self', *listed, *more])})"
+
+
+def _methods(protocol: checked.Protocol, role: checked.Role, names: Names) -> Iterator[_Method]:
+    """Yield the operations of a service that tasks call, and its public ones."""
     requests = {one.name: one.fields for one in protocol.requests}
     outputs = {one.name: one.fields for one in protocol.outputs}
+    service, docs = role.type.name, {one.name: one.doc for one in called(role)[1]}
+    signatures = {
+        site.operation: (requests[site.runs][1 + site.keys :], outputs[site.returns])
+        for site in protocol.calls
+        if site.service == service
+    }
+    for public in (one for one in protocol.public if one.service == service):
+        signatures[public.operation] = requests[public.request], outputs[public.returns]
+    for name, (fields, results) in signatures.items():
+        scope = Scope(["self"])
+        yield _Method(
+            name,
+            name + "_" * keyword.iskeyword(name),
+            {scope.give(one.name, one.name): types.fixed(one.type, names) for one in fields},
+            next((types.fixed(one.type, names) for one in results), "None"),
+            docs.get(name) or f"The operation {name}.",
+        )
+
+
+def adapters(protocol: checked.Protocol, names: Names, free: Callable[[str], str]) -> list[str]:
+    """Return a `typing.Protocol` for each service. Nothing uses it at run time."""
     lines: list[str] = []
     for role in (role for role in protocol.roles if role.service):
-        service, docs = role.type.name, {one.name: one.doc for one in called(role)[1]}
         lines += ["", "", *wrap(f"class {free(f'{names.role(role.type)}Adapter')}(_Protocol):", 0)]
-        doc = f"Your own implementation of {service}.\n\n"
+        doc = f"Your own implementation of {role.type.name}.\n\n"
         if role.doc:
             doc += f"{cleaned(role.doc)}\n\n"
         doc += "A method is async, or blocks in a thread. One that raises has an unknown outcome."
         lines += docstring(doc, " " * 4)
-        for name, site in {c.operation: c for c in protocol.calls if c.service == service}.items():
-            scope = Scope(["self"])
-            parameters = [
-                f"{scope.give(field.name, field.name)}: {types.fixed(field.type, names)}"
-                for field in requests[site.runs][1 + site.keys :]
-            ]
-            listed = ", ".join(["self", *parameters, *["/"] * bool(parameters)])
-            result = next((types.fixed(one.type, names) for one in outputs[site.returns]), "None")
-            method = name + "_" * keyword.iskeyword(name)
-            lines += ["", *wrap(f"def {method}({listed}) -> _Awaitable[{result}] | {result}:", 4)]
-            lines += docstring(docs.get(name) or f"The operation {name}.", " " * 8)
+        for method in _methods(protocol, role, names):
+            head, result = method.head(*["/"] * bool(method.parameters)), method.result
+            lines += ["", *wrap(f"{head} -> _Awaitable[{result}] | {result}:", 4)]
+            lines += docstring(method.doc, " " * 8)
     return ["", "", "# --- what an adapter of a service implements ---", *lines] if lines else []
+
+
+def operation_classes(
+    protocol: checked.Protocol, names: Names, free: Callable[[str], str]
+) -> list[str]:
+    """Return `SOperations` and `AsyncSOperations` for each service with public operations."""
+    lines: list[str] = []
+    for role in protocol.roles:
+        public = {one.operation for one in protocol.public if one.service == role.type.name}
+        methods = [one for one in _methods(protocol, role, names) if one.operation in public]
+        for prefix in ("", "Async") if methods else ():
+            name = free(f"{prefix}{names.role(role.type)}Operations")
+            lines += ["", "", *_operation_class(name, role.type.name, methods, bool(prefix))]
+    return ["", "", "# --- the operations that other code may call ---", *lines] if lines else []
+
+
+def _operation_class(name: str, service: str, methods: list[_Method], awaits: bool) -> list[str]:
+    doc = f"The public operations of {service}. `accordant_runtime.operations` makes an instance."
+    call = f"_Callable[[str, tuple[_Any, ...]], {'_Awaitable[_Any]' if awaits else '_Any'}]"
+    lines = [*wrap(f"class {name}:", 0), *docstring(doc, " " * 4), ""]
+    lines += wrap(f"_SERVICE: ClassVar[str] = {literal(service)}", 4)
+    lines += ['    __slots__ = ("__call",)']
+    lines += ["", *wrap(f"def __init__(self, call: {call}) -> None:", 4)]
+    lines += wrap("self.__call = call", 8)
+    for method in methods:
+        arguments = ", ".join(method.parameters) + "," * (len(method.parameters) == 1)
+        made = f"{'await ' * awaits}self.__call({literal(method.operation)}, ({arguments}))"
+        lines += ["", *wrap(f"{'async ' * awaits}{method.head()} -> {method.result}:", 4)]
+        lines += docstring(method.doc, " " * 8)
+        if method.result == "None":
+            lines += wrap(made, 8)
+        else:  # a parameter may hide any name in a `cast`, but an annotation is not evaluated
+            lines += [*wrap(f"_result: {method.result} = {made}", 8), "        return _result"]
+    return lines

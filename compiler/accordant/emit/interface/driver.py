@@ -99,7 +99,8 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
         pairs = (f"{literal(c.name)}: {literal(names.shared(c))}" for c in protocol.constants)
         lines += table("SHARED_CONSTANTS", "Mapping[str, str]", f"{{{', '.join(pairs)}}}")
     if services := [role.type.name for role in protocol.roles if role.service]:
-        called = {s: {c.operation: 0 for c in protocol.calls if c.service == s} for s in services}
+        uses = (*protocol.calls, *protocol.public)
+        called = {s: {c.operation: 0 for c in uses if c.service == s} for s in services}
         pairs = (f"{literal(s)}: [{', '.join(map(literal, called[s]))}]" for s in services)
         lines += table("SERVICES", "Mapping[str, list[str]]", f"{{{', '.join(pairs)}}}")
         reasons = needing_cluster(protocol, names).items()
@@ -115,6 +116,10 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
     if protocol.calls:
         pairs = (f"{literal(call.call)}: {_site(protocol, call, names)}" for call in protocol.calls)
         lines += table("CALLS", "Mapping[str, Mapping[str, object]]", f"{{{', '.join(pairs)}}}")
+    if public := [f"{literal(p.request)}: {_public(protocol, p, names)}" for p in protocol.public]:
+        lines += table(
+            "PUBLIC_CALLS", "Mapping[str, Mapping[str, object]]", f"{{{', '.join(public)}}}"
+        )
     if caught := [literal(call.call) for call in protocol.calls if call.caught]:
         lines += table("CAUGHT_CALLS", "frozenset[str]", f"frozenset({{{', '.join(caught)}}})")
     if awaits := [f"{literal(name)}: {literal(line)}" for name, line in _await_lines(protocol)]:
@@ -156,17 +161,30 @@ def _site(protocol: checked.Protocol, call: checked.CallSite, names: Names) -> s
     """Return an entry of the table `CALLS`."""
     texts = "role", "task", "label", "service", "operation"
     entry = {key: literal(getattr(call, key)) for key in texts}
+    entry |= {"keys": str(call.keys), **_traits(protocol, call.runs)}
+    entry |= {kind: names.module["signature", name] for kind, name in events(call).items()}
+    return dict_text(entry)
+
+
+def _public(protocol: checked.Protocol, public: checked.PublicOperation, names: Names) -> str:
+    """Return an entry of the table `PUBLIC_CALLS`."""
+    entry = {"service": literal(public.service), "operation": literal(public.operation)}
+    entry |= {"changes": str(public.writes), **_traits(protocol, public.request)}
+    entry["runs"] = names.module["signature", public.request]
+    entry["returns"] = names.module["signature", public.returns]
+    return dict_text(entry)
+
+
+def _traits(protocol: checked.Protocol, request: str) -> dict[str, str]:
+    """Return whether the operation that a request runs has a `pick`, and whether it reads `now`."""
     handlers = (handler for role in protocol.roles for handler in role.handlers)
     runs = next(
         h
         for h in handlers
-        if isinstance(e := h.event, checked.RequestEvent) and e.request.name == call.runs
+        if isinstance(e := h.event, checked.RequestEvent) and e.request.name == request
     )
     picks = any(isinstance(one, checked.PickFrom) for one in all_statements(runs.body))
-    clock = needs_now(executable(runs.body))
-    entry |= {"keys": str(call.keys), "picks": str(picks), "clock": str(clock)}
-    entry |= {kind: names.module["signature", name] for kind, name in events(call).items()}
-    return dict_text(entry)
+    return {"picks": str(picks), "clock": str(needs_now(executable(runs.body)))}
 
 
 def _task(protocol: checked.Protocol, task: checked.Task, names: Names) -> Iterator[str]:

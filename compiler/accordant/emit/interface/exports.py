@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
 from accordant.emit.python.text import WIDTH, literal
-from accordant.emit.scopes import Names, events
+from accordant.emit.scopes import Names, hidden_events
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import Type
 
@@ -17,7 +17,7 @@ _DEFINITION: Final = re.compile(r"(?:class|def) (?!_)(\w+)|(?!_)(\w+): ")
 
 def exports(protocol: checked.Protocol, names: Names, body: Iterable[str]) -> list[str]:
     """Return `__all__` for the lines of a module: every public name, as `import *` had it."""
-    hidden = {name for call in protocol.calls for name in events(call).values()}
+    hidden = hidden_events(protocol)
     signatures: list[checked.Request | checked.Output] = [*protocol.requests, *protocol.outputs]
     internal = {names.signature(one) for one in signatures if one.name in hidden}
     internal.update(names.type(enum) for enum in protocol.enums if "." in enum.name)
@@ -29,6 +29,9 @@ def exports(protocol: checked.Protocol, names: Names, body: Iterable[str]) -> li
     types += [*protocol.records, *protocol.unions, *names.cases]
     own.update(map(names.type, types))
     own.update(name for name in defined if name.rstrip("_").endswith("Adapter"))
+    own.update(
+        name for name in defined if protocol.public and name.rstrip("_").endswith("Operations")
+    )
     late = {call.lands for call in protocol.calls}
     own -= {names.type(one.fields[0].type) for one in protocol.requests if one.name in late}
     return [

@@ -109,7 +109,7 @@ class Stepper:
         self.consumed = {*drawn_sorts(model), model.call_sort}
         self.moves = [move for move in moves if move.kind is not Kind.DELIVERY]
         self._named = {move.origin.name: move for move in moves if move.kind is not Kind.UNARMED}
-        hidden = {name for site in model.calls for name in (site.call, site.returns)}
+        hidden = model.hidden_outputs
         self.outputs = dict.fromkeys(o.name for o in model.outputs if o.name not in hidden)
         self.inputs = Inputs(model, rng)
         self.tick = next((move for move in moves if move.kind is Kind.TICK), None)

@@ -37,6 +37,7 @@ class Reader:
             for call in model.calls
             for kind in (*OF_CALLS, "lands")
         }
+        self._public = {one.request: one for one in model.public}
         nodes = count()
         for one in model.sorts:
             if isinstance(one, sorts.RoleSort | sorts.OpaqueSort | sorts.OrderedSort):
@@ -216,6 +217,8 @@ class Reader:
                 peers = peers if receiver is None else [self._node(step, receiver)]
             case system.Requested(name, fields) if name in self._calls:
                 return [self._call(index, *self._calls[name], fields)]
+            case system.Requested(name, fields) if name in self._public:
+                return [self._public_call(index, self._public[name], fields)]
             case system.Requested(name):
                 kind = "request"
             case system.TimedOut(name):
@@ -243,6 +246,16 @@ class Reader:
             handler=None if kind == "lands" else spec.sites[role][name].task.handler,
             old=spec is not self.machine.spec,
         )
+
+    def _public_call(
+        self, index: int, public: system.PublicOperation, fields: Sequence[system.FieldParameters]
+    ) -> SpecStep:
+        step = self.trace.steps[index]
+        event = SpecStep("public", self._node(step, step.action.node), public.operation)
+        spec = self._spec_of(index, public.service, event)
+        pairs = zip(fields, spec.event(public.service, event.kind, event.name).parts, strict=True)
+        arguments = tuple(self._argument(spec, step, *pair) for pair in pairs)
+        return event._replace(arguments=arguments, old=spec is not self.machine.spec)
 
     def _spec_of(self, index: int, role: str, event: SpecStep) -> Spec:
         """Return the version in which a step of a call happens."""

@@ -58,6 +58,11 @@ class UpgradeReader(Reader):
     def _spec_of(self, index: int, role: str, event: SpecStep) -> Spec:
         if event.kind == "lands":
             return self._machines[self._is_new_call(index)].spec
+        if event.kind == "public":
+            trigger = self.trace.steps[index].action.trigger
+            assert isinstance(trigger, system.Requested)
+            news = self._composed.versions[-1].compiled.protocol.public
+            return self._machines[any(one.request == trigger.request for one in news)].spec
         return self._machines[event.node in self._upgraded(index)].spec
 
     def _is_new_call(self, index: int) -> bool:

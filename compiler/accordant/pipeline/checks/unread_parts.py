@@ -37,7 +37,7 @@ _UNREAD_FUNCTIONS: Final = ("broken_assumptions", "most_faulty")
 OPTIONAL: Final = (
     *("CLOCK_DRIFT", "DEFAULTS", "FORGEABLE", "LINKS", "PAUSES", "SHARED_CONSTANTS", "STOPS"),
     *("BUCKETS", "CALLS", "FRESH", "GROUPS", "NEEDS_CLUSTER", "SERVICES", "TASKS"),
-    *("AWAIT_LINES", "CAUGHT_CALLS", "COMPARED", "SETTINGS", "TUNED_TIMERS"),
+    *("AWAIT_LINES", "CAUGHT_CALLS", "COMPARED", "PUBLIC_CALLS", "SETTINGS", "TUNED_TIMERS"),
     *("TIME_BOUNDS", "UPGRADES", "VOLATILE_OUTPUTS", *_UNREAD_FUNCTIONS),
 )
 """What the runtime looks for in a module, and only some modules have."""
@@ -189,7 +189,7 @@ def _normalized(text: str) -> ast.Module:
     for node in ast.walk(tree):
         if isinstance(node, ast.ClassDef) and list(map(ast.unparse, node.bases)) == ["_Protocol"]:
             node.body = []  # an adapter's interface, whose methods the validator finds empty
-        elif isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef):
+        elif isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
             node.body = [statement for statement in node.body if not _is_idle(statement)]
         elif isinstance(node, ast.Constant) and isinstance(node.value, str):
             node.kind, node.value = None, re.sub(r"^line \d+ of ", "line of ", node.value)

@@ -188,6 +188,7 @@ def _up(data: common.Step) -> bool | None:
 
 _EVENTS: Mapping[str, Kind] = {
     "on request ": "request",
+    "other code calls ": "request",
     "on timeout ": "timeout",
     "on ": "other",
     "forge ": "forge",

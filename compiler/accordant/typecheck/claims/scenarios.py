@@ -226,9 +226,17 @@ class _ScenarioCheck:
             word = cast("Literal['start', 'recover', 'crash']", item.kind)
             return None if node is None else checked.GivenStep(node, word, (), None, item.span)
         event: checked.Message | checked.Request | checked.Timer | None
+        public = self.symbols.call_requests.get(f"{role}.{item.event.name.text}")
         match item.kind:
             case "message" | "forge":
                 event = self.symbols.message(item.event.name)
+            case "request" if public is not None and node is not None:
+                self.symbols.declarations.note_call(
+                    tree.Name(str(role), item.node.span), item.event.name
+                )
+                return checked.GivenStep(
+                    node, public, self._values(item.event, public), None, item.span
+                )
             case "request":
                 event = self.symbols.request(item.event.name)
             case _:

@@ -156,6 +156,19 @@ class Services:
         name, event = numbered(name, own), checked.RequestEvent(request, build.patterns(locals_))
         own[name] = checked.Handler(name, event, None, None, tuple(body), request.doc, request.span)
 
+    def public(self, body: Body) -> checked.PublicOperation:
+        """Give an operation the request with which other code calls it."""
+        called, span = body.operation, body.operation.span
+        name, service = f"{called.service}.{called.name}", called.service.name
+        doc = f"Other code calls {name}."
+        locals_ = build.bound(self.symbols, called.fields, span)
+        request = checked.Request(name, called.fields, (called.service,), doc, span)
+        self.add(f"on_{called.name}", request, locals_, self.run(body, locals_))
+        returns, grouped = self.result(called).name, service in self.symbols.groups
+        return checked.PublicOperation(
+            service, called.name, name, returns, body.writes, grouped, span
+        )
+
     def delayed(self, body: Body) -> checked.Variable:
         """Return the ghost with the delayed calls of an operation, and let these land."""
         called, span = body.operation, body.operation.span

@@ -51,6 +51,8 @@ class Rewrite:
                 with self._limited(span):
                     self._services.bodies[service.name.text, name] = body_of(symbols, service, name)
         roles = [self._role(role) for role in roles]
+        bodies = map(self._services.bodies.get, declarations.protocol.public_operations())
+        self._public = tuple(self._services.public(body) for body in bodies if body)
         symbols.tasks = tuple(task.task() for task in self._tasks)
         symbols.calls = [call for task in self._tasks for call in task.calls]
         symbols.call_requests = self._services.requests
@@ -74,6 +76,7 @@ class Rewrite:
             ghosts=tuple(v for v in self._symbols.ghosts.values() if v.kind == "ghost"),
             tasks=self._symbols.tasks,
             calls=tuple(self._symbols.calls),
+            public=self._public,
         )
 
     def loop_guesses(self) -> Iterator[Expression]:
@@ -158,10 +161,8 @@ class Rewrite:
     def _noting_used(self, handler: checked.Handler) -> checked.Handler:
         """Count as used the values in a client's request that `fresh` could otherwise make."""
         event, symbols = handler.event, self._symbols
-        if (
-            not isinstance(event, checked.RequestEvent)
-            or event.request.name not in symbols.requests
-        ):
+        outside = {*symbols.requests, *(one.request for one in self._public)}
+        if not isinstance(event, checked.RequestEvent) or event.request.name not in outside:
             return handler
         event = replace(event, patterns=tuple(self._named(p, handler.span) for p in event.patterns))
         named = [b for pattern in event.patterns for b in walk.bindings(pattern)]

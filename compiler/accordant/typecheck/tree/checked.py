@@ -1611,6 +1611,18 @@ class CallSite(Placed, frozen=True):
     caught: bool = False
 
 
+class PublicOperation(Placed, frozen=True):
+    """An operation that other code calls; see `model.calls.PublicOperation`, with these fields."""
+
+    service: str
+    operation: str
+    request: str
+    returns: str
+    writes: bool
+    grouped: bool
+    span: Span
+
+
 class CoveredAwait(Struct, frozen=True):
     """An `await` in the scope of an outline. `label` is a value of its task's `awaits`.
 
@@ -1753,6 +1765,7 @@ class Protocol(Placed, frozen=True):
     tasks: tuple[Task, ...] = ()
     calls: tuple[CallSite, ...] = ()
     outlines: tuple[Outline, ...] = ()
+    public: tuple[PublicOperation, ...] = ()
 
 
 _SHARED: Final = frozenset((*get_args(Type), Variable))

@@ -36,8 +36,10 @@ def report_unused(
     for role in declarations.roles():
         _timers(role, diagnostics)
     mentioned = Counter(mentions(declarations.protocol))
+    public = declarations.protocol.public_operations()
     for role in (*declarations.roles(), *declarations.objects()):
-        for routine in () if role.library else (*routines_of(role), *role.operations):
+        private = (one for one in role.operations if (role.name.text, one.name.text) not in public)
+        for routine in () if role.library else (*routines_of(role), *private):
             if mentioned[routine.name.text] == 1:
                 message_ = f"`{routine.name.text}` is never used"
                 diagnostics.warning(Code.UNUSED_NAME, message_, routine.name.span)

@@ -40,7 +40,7 @@ import hashlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any, Final, Literal
+from typing import Any, Final, Literal, TypeVar
 
 LIBRARY: Final = {
     "_DurableLists": ("26130fff944413ea",),
@@ -277,7 +277,7 @@ class Source:
                 self.calls.append(node)
         return value
 
-    def _function(self, node: ast.FunctionDef) -> ast.FunctionDef:
+    def _function(self, node: _Function) -> _Function:
         for default in (*node.args.defaults, *filter(None, node.args.kw_defaults)):
             self._inert(default)
         return node
@@ -320,6 +320,8 @@ class Source:
         match node:
             case ast.FunctionDef(name=name, decorator_list=[]) if class_.kind != "enum":
                 class_.methods[name] = self._function(node)
+            case ast.AsyncFunctionDef(name=name, decorator_list=[]) if class_.kind == "object":
+                self._function(node)  # it is not among the methods, so no step can call it
             case ast.FunctionDef(name=name, decorator_list=[one]) if class_.kind == "object":
                 if self.qualified(one) == "property" and "property" not in class_.methods:
                     class_.getters[name] = self._function(node)
@@ -349,6 +351,8 @@ class Source:
                 raise outside(node)
         return name
 
+
+_Function = TypeVar("_Function", ast.FunctionDef, ast.AsyncFunctionDef)
 
 _SPECIAL: Final = {
     "record": ("__post_init__",),
