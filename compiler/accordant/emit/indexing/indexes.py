@@ -15,6 +15,9 @@ Its index has the key `leased[job]` for each job in `open`. Three things are gen
   write to its membership in `open`, or to `leased[job]`.
 - The search itself, in which `open` is replaced by the few jobs that the index finds for the keys
   up to `now`. So one piece of code serves with and without an index.
+
+The indexes of sums are only described, under `sums`. Their numbers are negative and they are no
+part of the digest, so they change nothing about those that a place keeps.
 """
 
 from __future__ import annotations
@@ -66,11 +69,13 @@ class Indexes:
         self._names = names
         self._expressions = expressions
         self._used: dict[Index, _Uses] = {}
+        self._summed: list[Index] = []
         # Numbers identify locals. Those made here must differ from the checker's, which are not
         # negative, and from the small negative ones of searches.py and effects.py.
         self._locals = count(-1000, -1)
         self.searches = sorted(searches_in(role, names), key=lambda one: one.kind != "first")
-        wanted = (query.index for search in self.searches for query in search.queries)
+        kept = (search for search in self.searches if search.kind != "sum")
+        wanted = (query.index for search in kept for query in search.queries)
         self._longest_first = sorted(wanted, key=lambda index: -len(index.key))
 
     def with_searches_first(self, statements: Statements) -> Statements:
@@ -121,7 +126,12 @@ class Indexes:
         scanned = search.scanned
         queries = ", ".join(self._query(writer, search.kind, one) for one in search.queries)
         scan = replace(writer, narrowed=None).text(scanned)
-        find = f"self._index.find({literal(search.kind)}, lambda: [{queries}])"
+        arguments = f"{literal(search.kind)}, lambda: [{queries}]"
+        if search.summand is not None:
+            element, summand = search.summand
+            writer.locals[element.binding.number] = "_element"
+            arguments += f", lambda _element: {writer.text(summand)}"
+        find = f"self._index.find({arguments})"
         binding = checked.Binding("found", scanned.type, next(self._locals), scanned.span)
         text = f"self._index.found if self._index and {find} else {scan}"
         writer.searches[binding.number] = Code(text, Strength.CONDITIONAL)
@@ -129,10 +139,10 @@ class Indexes:
 
     def _query(self, writer: Expressions, kind: Kind, query: Query) -> str:
         index = query.index
-        if kind != "first":  # which breaks ties by the element, so that it needs its exact key
+        if kind not in ("first", "sum"):  # `first` breaks ties, so it needs its exact key
             index = next((one for one in self._longest_first if _serves(one, index)), index)
-        number = self._number(index)
-        uses = self._used[index]
+        number = self._number(index, is_kept=kind != "sum")
+        uses = self._uses(number, index)
         uses.picks |= kind == "pick"
         uses.counts_groups |= kind == "size"
         uses.counts_ranges |= kind == "size" and bool(query.bounds)
@@ -144,9 +154,16 @@ class Indexes:
         guard = terms.all_of(query.guards, query.guards[0].span)
         return f"{text} if {writer.operand(guard)} else None"
 
-    def _number(self, index: Index) -> int:
-        self._used.setdefault(index, _Uses())
-        return list(self._used).index(index)
+    def _number(self, index: Index, *, is_kept: bool) -> int:
+        if is_kept:
+            self._used.setdefault(index, _Uses())
+            return list(self._used).index(index)
+        if index not in self._summed:
+            self._summed.append(index)
+        return -1 - self._summed.index(index)
+
+    def _uses(self, number: int, index: Index) -> _Uses:
+        return _Uses() if number < 0 else self._used[index]
 
     def members(self) -> list[str]:
         """Return the rest of the class, after its other methods have been written."""
@@ -158,10 +175,16 @@ class Indexes:
             described.append(self._description(number, index))
             methods += ["", *self._method(number, index)]
         definition = "".join("".join((*described, *methods)).split())
-        table = (
-            f'{{"digest": "{sha256(definition.encode()).hexdigest():.16}", '
-            f'"indexes": [{", ".join(described)}]}}'
-        )
+        sums: list[str] = []
+        for at, index in enumerate(self._summed):  # which may grow too
+            sums.append(self._description(-1 - at, index))
+            methods += ["", *self._method(-1 - at, index)]
+        parts = [
+            f'"digest": "{sha256(definition.encode()).hexdigest():.16}"',
+            f'"indexes": [{", ".join(described)}]',
+            *([f'"sums": [{", ".join(sums)}]'] if sums else ()),
+        ]
+        table = f"{{{', '.join(parts)}}}"
         lines = ["", *wrap(f"_INDEXES: ClassVar[Mapping[str, object]] = {table}", 4)]
         if self.searches:
             lines.append(
@@ -171,15 +194,15 @@ class Indexes:
         return lines + methods
 
     def _description(self, number: int, index: Index) -> str:
-        uses = self._used[index]
+        uses = self._uses(number, index)
         counts = "ranges" if uses.counts_ranges else "groups" if uses.counts_groups else "nothing"
         entries = Terms(index.row, ()).entries((*index.tests, *index.group, *index.key))
         assert entries is not None
         read = dict.fromkeys((Entry(index.source, index.row), *entries))
         fields = {
-            "entry": literal(f"_entry_{number}"),
+            "entry": literal(_method_name(number)),
             "source": literal(index.source.name),
-            "reads": f"[{', '.join(self._read(index, entry) for entry in read)}]",
+            "reads": f"[{', '.join(self._read(number, index, entry) for entry in read)}]",
             "order": literal(index.order),
             "ties": literal(order_of(index.row[-1].type)),
             "picks": str(uses.picks),
@@ -187,7 +210,7 @@ class Indexes:
         }
         return f"{{{', '.join(f'{literal(name)}: {text}' for name, text in fields.items())}}}"
 
-    def _read(self, index: Index, entry: Entry) -> str:
+    def _read(self, number: int, index: Index, entry: Entry) -> str:
         """Describe how the runtime finds the rows to index again after a write to a map's entry.
 
         If an index over jobs reads `due[job]`, the key of the write is the affected row. If it
@@ -198,7 +221,7 @@ class Indexes:
         places = [_place(part, entry.keys) for part in index.row]
         if None not in places:
             return f'{{{variable}, "row": [{", ".join(map(str, places))}]}}'
-        helper = self._number(Index(index.source, index.row, (), entry.keys))
+        helper = self._number(Index(index.source, index.row, (), entry.keys), is_kept=number >= 0)
         return f'{{{variable}, "index": {helper}, "keys": {len(entry.keys)}}}'
 
     def _method(self, number: int, index: Index) -> list[str]:
@@ -211,12 +234,16 @@ class Indexes:
         entry = f"[{writer.texts(index.group)}], [{writer.texts(index.key)}]"
         doc = "Return the group and key of a row in an index, or None if the index omits it."
         return [
-            *wrap(f"def _entry_{number}({', '.join(parameters)}) -> object:", 4),
+            *wrap(f"def {_method_name(number)}({', '.join(parameters)}) -> object:", 4),
             *docstring(doc, " " * 8),
             *wrap(f"if {writer.text(condition)}:", 8),
             *wrap(f"return [{entry}]", 12),
             "        return None",
         ]
+
+
+def _method_name(number: int) -> str:
+    return f"_entry_{number}" if number >= 0 else f"_summed_{-number}"
 
 
 def _serves(index: Index, wanted: Index) -> bool:

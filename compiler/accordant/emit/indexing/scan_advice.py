@@ -10,6 +10,7 @@ from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import ListType, MapType
 
 _TOTAL: Final = "keep the total in a variable, and update that with each change"
+SUMMED: Final = f"{_TOTAL}, or map it to your own table, where the sum becomes a query"
 _START_EMPTY: Final = "let it start empty, since only such a list is read by position"
 
 

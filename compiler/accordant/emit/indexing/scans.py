@@ -36,12 +36,16 @@ _COLLECTIONS = SetType | MapType | ListType
 
 
 class Scan(NamedTuple):
-    """A read of all that is below `depth` keys of a variable, with the form that avoids it."""
+    """A read of all that is below `depth` keys of a variable, with the form that avoids it.
+
+    If it `is_sum`, it does not happen on a table of the application.
+    """
 
     variable: checked.Variable
     depth: int
     span: Span
     advice: str
+    is_sum: bool = False
 
 
 class Note(NamedTuple):
@@ -91,7 +95,7 @@ def scans(protocol: checked.Protocol) -> Iterator[Note]:
                 if isinstance(read, Scan):
                     is_entry = read.depth > (1 if read.variable.grouped else 0)
                     found.setdefault((read.variable.name, is_entry), read)
-            for (name, entry), (_, _, span, advice) in found.items():
+            for (name, entry), (_, _, span, advice, _) in found.items():
                 place = span if span.source == role.span.source else role.span
                 part = f"an entry of `{name}`" if entry else f"`{name}`"
                 what = f"`{service}.{one.name}` scans {part}"
@@ -135,7 +139,7 @@ def _inlined(names: Buffers, let: object, rest: Statements) -> Statements | None
         return None
 
     def scanned(*nodes: Node) -> int:
-        return sum(isinstance(read, Scan) for read in _reads(names, *nodes))
+        return sum(isinstance(read, Scan) and not read.is_sum for read in _reads(names, *nodes))
 
     inlined = substituted(rest, {number: value})
     return inlined if scanned(*inlined) < scanned(let, *rest) else None
@@ -203,6 +207,11 @@ def _reads(
             yield from _unindexed(names, node, use, own)
             continue
         yield search
+        if search.summand is not None:
+            source = search.queries[0].index
+            advice = scan_advice.SUMMED
+            yield Scan(source.source, len(source.row) - 1, node.span, advice, is_sum=True)
+            yield from _reads(names, search.summand[1])
         for query in search.queries:
             yield from _reads(names, *query.guards, *query.group, *(b for _, b in query.bounds))
             if query.skipped:

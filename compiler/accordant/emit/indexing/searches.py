@@ -5,11 +5,15 @@ stored set or the keys of a stored map. Its condition is split into alternatives
 other. Each becomes one query: its stored tests select the entries of an index, its equations a
 group of them, and its inequalities a range of their key. The code then runs unchanged on the few
 elements that the queries return, which include one that decides its result.
+
+A `sum` is a search too, whose queries select at least the elements that contribute. No place keeps
+an index for it, but the database can answer it if the variable is in a table of the application.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Literal, NamedTuple, TypeAlias
 
@@ -32,7 +36,7 @@ from accordant.typecheck.tree.checked import Expression
 from accordant.typecheck.tree.types import IntType, MapType, SetType, Type
 
 Node: TypeAlias = checked.Expression | checked.Statement
-Kind: TypeAlias = Literal["any", "pick", "first", "size"]
+Kind: TypeAlias = Literal["any", "pick", "first", "size", "sum"]
 Order: TypeAlias = Literal["ascending", "descending", "equality"]
 """How an index sorts its keys. With `equality`, only equal keys are next to each other."""
 
@@ -70,13 +74,15 @@ class Query:
 class Search:
     """The `queries` that replace `scanned`, a part of some code or all of it.
 
-    `rebuilt` returns that code with another term in the place of `scanned`.
+    `rebuilt` returns that code with another term in the place of `scanned`. A sum has the local
+    for an element, and its `summand`.
     """
 
     kind: Kind
     queries: tuple[Query, ...]
     scanned: Expression
     rebuilt: Callable[[Expression], Node]
+    summand: tuple[checked.Local, Expression] | None = None
 
 
 class _Selection(NamedTuple):
@@ -148,13 +154,77 @@ def search_of(node: Node) -> Search | None:
         case checked.Size() if found := _selection(node.set):
             found.require_elements()
             return Search("size", _queries(found), node, lambda size: size)
-        case checked.Sum(ranges=[each], element=checked.IntValue(value=1)) if each.domain and (
-            found := _selection(each.domain)
-        ):
+        case checked.Sum(ranges=[each]) if each.domain and (found := _selection(each.domain)):
             found.require_elements()
-            return Search("size", _queries(found.where(each, node.condition)), node, lambda n: n)
+            found = found.where(each, node.condition)
+            if isinstance(node.element, checked.IntValue) and node.element.value == 1:
+                with suppress(NoIndex):
+                    return Search("size", _queries(found), node, lambda n: n)
+            return _sum(node, found, found.applied(each, node.element))
         case _:
             return None
+
+
+def _sum(node: checked.Sum, found: _Selection, summand: Expression) -> Search | None:
+    """Plan a sum. If its queries can select a group, the summand takes over the other conditions.
+
+    So one that SQL cannot test makes the code read only that group.
+    """
+    if any(_is_search(part) for inner in walk.parts(node) for part in walk.everything(inner)):
+        return None  # where it scans, it needs the indexes of those
+    own = Terms(found.row, found.outer)
+    summand = own.plain(summand)
+    condition = own.plain(terms.all_of(found.conditions, node.span))
+    wanted = walk.conjuncts(condition)
+    parts = (*wanted, _may_contribute(summand))
+    tested = _testable(found, [one for one in parts if _selects_group(found, one)])
+    if not (tested or found.outer):
+        tested = _testable(found, parts)
+    if any(part not in tested and not terms.is_true(part) for part in wanted):
+        summand = terms.choice(condition, summand, checked.IntValue(0, node.span))
+    queries = _queries(found._replace(conditions=tested))
+    if not queries:
+        return None
+    return Search("sum", queries, node, lambda total: total, (found.row[-1], summand))
+
+
+def _testable(found: _Selection, conditions: Sequence[Expression]) -> tuple[Expression, ...]:
+    tested: tuple[Expression, ...] = ()
+    for part in conditions:
+        with suppress(NoIndex):
+            _queries(found._replace(conditions=(*tested, part)))
+            tested += (part,)
+    return tested
+
+
+def _selects_group(found: _Selection, condition: Expression) -> bool:
+    with suppress(NoIndex):
+        queries = _queries(found._replace(conditions=(condition,)))
+        return all(len(query.group) > len(found.outer) for query in queries)
+    return False
+
+
+def _is_search(node: Expression) -> bool:
+    with suppress(NoIndex):
+        return search_of(node) is not None
+    return False
+
+
+def _may_contribute(summand: Expression) -> Expression:
+    """Return a condition without which a summand is 0, such as the `c` of `x if c else 0`."""
+    match summand:
+        case checked.IntValue():
+            return checked.BoolValue(summand.value != 0, summand.span)
+        case checked.Conditional():
+            branches = map(_may_contribute, (summand.then, summand.otherwise))
+            return terms.choice(summand.condition, *branches)
+        case checked.Arithmetic(operator="+" | "-"):
+            left, right = map(_may_contribute, (summand.left, summand.right))
+            if not (terms.is_true(left) or terms.is_true(right)):
+                return terms.any_of((left, right), summand.span)
+        case _:
+            pass
+    return checked.BoolValue(True, summand.span)
 
 
 def _same(one: _Selection, other: _Selection | None) -> bool:

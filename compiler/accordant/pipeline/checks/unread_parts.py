@@ -46,7 +46,7 @@ _MAY_BE_MISSING: Final = ("__all__", "AWAIT_LINES", "CAUGHT_CALLS", "COMPARED")
 """Earlier compilers did not write these, and no step depends on them."""
 
 _UPGRADE_CODE: Final = re.compile(r"UPGRADES_*|_(version|migration)_[0-9a-f]{8}")
-_INDEX_MEMBER: Final = re.compile(r"_INDEXES|_index|_entry_\d+")
+_INDEX_MEMBER: Final = re.compile(r"_INDEXES|_index|_(entry|summed)_\d+")
 _UNCOVERED: Final = "and not covered by validation"
 
 _Definitions = dict[str, ast.AST]

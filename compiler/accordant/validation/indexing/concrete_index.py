@@ -38,11 +38,14 @@ class ConcreteIndex:
         """Return the writes themselves, since no entry is stored."""
         return writes
 
-    def find(self, kind: str, queries: Callable[[], list[Any]]) -> bool:
+    def find(self, kind: str, queries: Callable[[], list[Any]], summand: Any = None) -> bool:
         """Return False if the code must scan. Otherwise `found` has the answer."""
         try:
             asked = [query for query in queries() if query is not None]
             matches = [self._matches(kind, *query) for query in asked]
+            if kind == "sum":
+                self.found = sum(summand(element) for own in matches for element in own)
+                return True
         except Exception:  # whatever it is, the runtime lets the code scan
             return False
         if kind == "size":

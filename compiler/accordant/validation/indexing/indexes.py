@@ -63,22 +63,24 @@ class Index(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class _Table(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     digest: str
     indexes: list[Index]
+    sums: list[Index] = []
 
 
 def declared(class_: Class) -> list[Index]:
-    """Return the indexes of a role's class. Raises `Unsupported`."""
+    """Return the indexes of a role's class; those of sums count from -1. Raises `Unsupported`."""
     table: ast.expr | None = class_.attributes.get(TABLE)
     if table is None:
         return []
     try:
-        return msgspec.convert(plain(table), _Table).indexes
+        found = msgspec.convert(plain(table), _Table)
     except msgspec.ValidationError as error:
         raise Unsupported(f"`{class_.name}.{TABLE}` is malformed: {error}", table) from None
+    return [*found.indexes, *reversed(found.sums)]
 
 
 def numbered(indexes: list[Index], number: object) -> Index:
     """Return the index that a query or a dependency names. Raises `Unsupported`."""
-    if not isinstance(number, int) or not 0 <= number < len(indexes):
+    if not isinstance(number, int) or not -len(indexes) <= number < len(indexes):
         raise Unsupported(f"`{TABLE}` has no index {number}")
     return indexes[number]
 

@@ -3,7 +3,8 @@
     self._index.found if self._index and self._index.find(KIND, lambda: [QUERY, …]) else SCAN
 
 `find` sets `found`, and in this form nothing can come between the two. A query is
-`(INDEX, [GROUP, …], SKIPPED, [(SIGN, BOUND), …])`, perhaps followed by `if GUARD else None`.
+`(INDEX, [GROUP, …], SKIPPED, [(SIGN, BOUND), …])`, perhaps followed by `if GUARD else None`. For a
+sum, `find` has a third argument: `lambda ELEMENT: SUMMAND`.
 """
 
 from __future__ import annotations
@@ -13,9 +14,9 @@ from dataclasses import dataclass
 from typing import Final
 
 from accordant.validation.indexing.indexes import ATTRIBUTE
-from accordant.validation.python.source import outside
+from accordant.validation.python.source import outside, plain
 
-_KINDS: Final = ("any", "pick", "first", "size")
+_KINDS: Final = ("any", "pick", "first", "size", "sum")
 _SIGNS: Final = ("<", "<=", ">", ">=", "!=")
 
 
@@ -41,6 +42,7 @@ class Search:
     kind: str
     queries: tuple[Query, ...]
     scan: ast.expr
+    summand: ast.Lambda | None
 
 
 def search_in(node: ast.expr) -> Search | None:
@@ -54,7 +56,7 @@ def search_in(node: ast.expr) -> Search | None:
                     tested,
                     ast.Call(
                         func=ast.Attribute(value=asked, attr="find"),
-                        args=[ast.Constant(value=str(kind)), ast.Lambda() as queries],
+                        args=[ast.Constant(value=str(kind)), ast.Lambda() as queries, *rest],
                         keywords=[],
                     ),
                 ],
@@ -65,7 +67,11 @@ def search_in(node: ast.expr) -> Search | None:
                 raise outside(node.test)
             if not isinstance(queries.body, ast.List):
                 raise outside(queries)
-            return Search(searcher, kind, tuple(map(_query, queries.body.elts)), node.orelse)
+            summand = rest[0] if rest and isinstance(rest[0], ast.Lambda) else None
+            if rest != ([summand] if kind == "sum" else []):
+                raise outside(node.test)
+            asked_for = tuple(map(_query, queries.body.elts))
+            return Search(searcher, kind, asked_for, node.orelse, summand)
         case _:
             return None
 
@@ -79,13 +85,13 @@ def _query(node: ast.expr) -> Query:
     match node:
         case ast.Tuple(
             elts=[
-                ast.Constant(value=int(index)),
+                index,
                 ast.List(elts=group),
                 ast.Constant(value=int(skipped)),
                 ast.List(elts=bounds),
             ]
-        ):
-            return Query(index, guard, tuple(group), skipped, tuple(map(_bound, bounds)))
+        ) if type(number := plain(index)) is int:
+            return Query(number, guard, tuple(group), skipped, tuple(map(_bound, bounds)))
     raise outside(node)
 
 

@@ -8,6 +8,8 @@ is trusted to keep this contract:
 - `find` may always return False, and the code then scans. It does so if the queries raise, or the
   entry method of a queried index raises for some row.
 - For `size`, `found` is the sum of the queries' numbers of matching rows.
+- For `sum`, each matching row counts with the summand of its last key. If that raises for one of
+  them, the code scans.
 - Otherwise `found` is a set of the last keys of matching rows, with at least one for each query
   that has any. For `first`, that includes one whose key is first in the index's order.
 
@@ -77,6 +79,8 @@ from accordant.validation.values import (
     without_none,
 )
 from accordant.validation.world import Variable
+
+_TOTALS: Final = ("size", "sum")
 
 _SEARCHER: Final = Product((), Class("the index", "record"))
 """The value of `_index` where the runtime keeps the indexes."""
@@ -214,10 +218,14 @@ class SearchingInterpreter(Interpreter):
             self._matches(query, search.kind, variables, row, valid) for query in search.queries
         ]
         answers = both(self._some(()), *(negate(one.declines) for one in found))
-        indexed = partial(self._found, search, found, variables, row)
+        summand = ONE
+        if search.summand is not None:
+            summand, raises = self._summand(search.summand, found, variables, row[-1])
+            answers = both(answers, negate(raises))
+        indexed = partial(self._found, search, found, variables, row, summand)
         result = self.branch(answers, indexed, partial(self.value, search.scan))
         try:
-            if search.kind != "size":
+            if search.kind not in _TOTALS:
                 self.items(result)
         except Unsupported:
             # All paths end here. This fault leads to an input on which the code goes wrong.
@@ -273,14 +281,38 @@ class SearchingInterpreter(Interpreter):
         key = Product(() if index.order == "equality" else tuple(_atoms(Product(entry.key))))
         return _Matches(index, logic.all_of(tests), key, declines)
 
+    def _summand(
+        self, function: ast.Lambda, queries: Sequence[_Matches], variables: Row, element: Value
+    ) -> tuple[Term, Term]:
+        """Return what a matching row adds to a sum, and when that raises for some row."""
+        matches = logic.any_of(query.condition for query in queries)
+
+        def run() -> Value:
+            found = self.call(self._key(function), Arguments.of(element))
+            return Atom(operations.integer(operations.operand(self, found)))
+
+        outer = self.enclosing
+        self.enclosing += variables
+        try:
+            value, raises = self._observed(matches, run)
+        finally:
+            self.enclosing = outer
+        summand = value.term if isinstance(value, Atom) else ZERO
+        return summand, logic.exists(variables, both(matches, raises))
+
     def _found(
-        self, search: Search, queries: Sequence[_Matches], variables: Row, row: tuple[Value, ...]
+        self,
+        search: Search,
+        queries: Sequence[_Matches],
+        variables: Row,
+        row: tuple[Value, ...],
+        summand: Term,
     ) -> Value:
         matches = logic.any_of(query.condition for query in queries)
-        if search.kind == "size":
+        if search.kind in _TOTALS:
             # One sum over all rows, which the solver can compare with the model's, row by row.
-            each = logic.plus(*(logic.ite(query.condition, ONE, ZERO) for query in queries))
-            return Atom(logic.total(variables, matches, ONE if len(queries) == 1 else each))
+            each = logic.plus(*(logic.ite(query.condition, summand, ZERO) for query in queries))
+            return Atom(logic.total(variables, matches, summand if len(queries) == 1 else each))
         items: list[Item | Loop] = []
         if matches is not FALSE:
             is_found = both(matches, self._some(variables))
@@ -350,6 +382,8 @@ class SearchingInterpreter(Interpreter):
 
 def _check_answerable(index: Index, query: Query, kind: str) -> None:
     """Refuse a query for which the runtime keeps too little."""
+    if (query.index < 0) != (kind == "sum"):
+        raise Unsupported(f"index {query.index} is not for this kind of search")
     if index.order == "equality":
         is_ordered = query.skipped or any(sign != "!=" for sign, _ in query.bounds)
         if is_ordered or kind == "first":

@@ -501,7 +501,7 @@ class Interpreter(Machine):
         return self.branch(holds, rest, lambda: truth_value(False))
 
     def _key(self, node: ast.expr) -> Value:
-        """Evaluate the key of `min` or `max`, the only place for a `lambda`."""
+        """Evaluate the key of `min` or `max`, or a summand: the only places for a `lambda`."""
         if not isinstance(node, ast.Lambda):
             return self.value(node)
         name = ast.unparse(node.args)

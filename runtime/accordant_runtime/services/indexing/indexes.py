@@ -105,7 +105,8 @@ class Indexes(Sequence[Index]):
     """The indexes of a module's service. Their positions begin with `name` (index_names.py).
 
     Those that read a `mapped` variable are left out, since other code writes to it unnoticed. They
-    can still be looked up by their numbers.
+    can still be looked up by their numbers. So can those of `sums`, which no place keeps, and whose
+    numbers are negative.
     """
 
     def __init__(
@@ -119,6 +120,10 @@ class Indexes(Sequence[Index]):
         self._all = [
             msgspec.convert({**one, "number": number}, Index)
             for number, one in enumerate(table["indexes"])
+        ]
+        self.sums = [
+            msgspec.convert({**one, "number": -1 - at}, Index)
+            for at, one in enumerate(table.get("sums", ()))
         ]
         self._codec = declaration.codec
         self._ties = {"repr": repr, "_order": getattr(module, "_order", repr)}
@@ -135,7 +140,7 @@ class Indexes(Sequence[Index]):
         return iter(self._kept)
 
     def __getitem__(self, number: Any) -> Any:
-        return self._all[number]
+        return self._all[number] if number >= 0 else self.sums[-1 - number]
 
     def stored(self, variable: str) -> str:
         """Return the variable whose rows stand for those of another; a bucket's keys have none."""
@@ -214,11 +219,14 @@ class Searcher:
         self.open_writes += writes
         return _Tracked(writes, self.open_writes)
 
-    def find(self, kind: str, queries: Callable[[], Any]) -> bool:
+    def find(self, kind: str, queries: Callable[[], Any], summand: object = None) -> bool:
         """Return False if the code must scan. Otherwise `found` has the answer.
 
-        That is the size of a set, or those of its elements that decide the search.
+        That is the size of a set, or those of its elements that decide the search. Only
+        the application's tables answer a sum, which has a `summand`.
         """
+        if summand is not None:
+            return False
         try:
             if not self.failed and (outdated := self._store.outdated()):
                 self.update(outdated)

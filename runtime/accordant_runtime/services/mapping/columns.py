@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import cached_property
 from typing import Any, Final
 
 from accordant_runtime.services.mapping.compiler import Slot
@@ -24,6 +25,7 @@ from accordant_runtime.services.sql.transaction import Violation
 from accordant_runtime.types import IntegerShape, IntShape, OptionShape, Shape
 
 _MILLISECOND_DIGITS: Final = 3
+_FLOAT_DIGITS: Final = 14
 _UTC: Final = ("UTC", "UCT", "GMT", "GMT0", "GREENWICH", "UNIVERSAL", "ZULU")
 
 
@@ -129,6 +131,16 @@ class Column:
         """Whether a form other than NULL stands for `none`."""
         may_be = self.is_optional and self.field.has_json_null
         return may_be and self._from_driver(self._load(wire)) is None
+
+    @cached_property
+    def float_digits(self) -> tuple[int, int]:
+        """How many digits the field reads before and after the point, if a decimal is a float."""
+        after = -int(self._from_driver(self._load(1.0)).as_tuple().exponent)
+        for before in range(_FLOAT_DIGITS - max(after, self.places), 0, -1):
+            with suppress(Unfit):
+                self.decode(10.0**before - 1)
+                return before, after
+        return 0, after
 
     def is_found_by(self, value: Any, wire: Wire) -> bool:
         """Whether the database finds a form equal to that of its value.

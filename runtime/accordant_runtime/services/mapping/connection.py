@@ -331,7 +331,8 @@ class _Transactions(DatabaseConnection):
         apply_usage(variables, self._usage, sets.initial if sets else {})
         check_writes(variables)
         self._translators = {}
-        for index in Indexes(declaration):
+        indexes = Indexes(declaration)
+        for index in (*indexes, *indexes.sums):
             if (found := translator(declaration, index, variables)) is not None:
                 self._translators[index.number] = found
         for table in dict.fromkeys(variable.table for variable in variables.values()):

@@ -239,7 +239,7 @@ class Dialect(Protocol):
     def rewritten(self, column: StoredColumn, values: Sequence[Wire]) -> Sequence[Wire]:
         """Return the forms in which a later read would return some that `store` has accepted."""
 
-    def selected(self, field: Field) -> Expression:
+    def selected(self, field: Expression) -> Expression:
         """Return what a query selects for a column."""
 
     def rows(self, result: Result) -> list[Row]:

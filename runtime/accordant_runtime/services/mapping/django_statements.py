@@ -98,6 +98,10 @@ class DjangoBuilder:
                 return self._selected(expression)
             case Term():
                 return _models.Value(expression, _models.Field())
+            case Call("CASE", arguments):
+                parts = map(self._expression, arguments)
+                template = "CASE WHEN %(expressions)s END"
+                return function(*parts, template=template, arg_joiner=" THEN ")
             case Call(name, arguments):
                 return function(*map(self._expression, arguments), function=name)
             case Infix(left, operator, right):

@@ -74,6 +74,8 @@ def _advice(scan: Scan, variable: Variable, translators: Mapping[int, Translator
             return (
                 "it counts all rows; keep the count in a variable"
                 if search.kind == "size"
+                else "it adds up all rows; keep the total in a variable"
+                if search.kind == "sum"
                 else None
             )
     names = [*dict.fromkeys(column.stored.name for column in columns)]

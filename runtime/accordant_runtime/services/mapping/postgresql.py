@@ -372,7 +372,7 @@ class PostgreSQL:
         [result] = self.run([(query, [_json([(value,) for value in values])])])
         return [text for (text,) in result]
 
-    def selected(self, field: Field) -> Expression:
+    def selected(self, field: Expression) -> Expression:
         """Return a column after a digit, which tells the empty text from NULL."""
         return call("concat", call("num_nulls", field), field)
 

@@ -56,6 +56,11 @@ class Where:
         """Return the query for their number."""
         return self._statement(Select((call("count", Term("*")),), (*self.conditions,)))
 
+    def totals(self, aggregates: Iterable[Expression]) -> Statement:
+        """Return the query for some aggregates of them."""
+        selected = map(self._dialect.selected, aggregates)
+        return self._statement(Select((*selected,), (*self.conditions,)))
+
     def _statement(self, select: Select) -> Statement:
         return self._table.compiler.query(select, len(self.values)).bound(self.values)
 

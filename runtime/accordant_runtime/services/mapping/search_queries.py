@@ -46,9 +46,13 @@ _OPPOSITES: Final = {"=": "<>", ">=": "<"}
 
 
 class Alternative(NamedTuple):
-    """Some matching rows: those `where` conditions hold. Their `order` depends on `sorted_by`."""
+    """Some matching rows: those `where` conditions hold. Their `order` depends on `sorted_by`.
+
+    All of them are `equal` to some values in some columns.
+    """
 
     where: Where
+    equal: Mapping[Column, Any]
     order: Sequence[Order]
     sorted_by: Sequence[Column]
 
@@ -80,7 +84,8 @@ def _flattened(values: Sequence[Any]) -> Iterator[Any]:
 class Translator:
     """Translates the searches of one `index`, all of whose variables are in the `table`.
 
-    `columns` are those that its searches test or sort by, in the best order for an index.
+    `columns` are those that its searches test or sort by, in the best order for an index. If they
+    select rows by the value of a column, that is `selected_by`.
     """
 
     def __init__(self, code: Role, index: Index, source: Variable) -> None:
@@ -89,9 +94,14 @@ class Translator:
         self.table = source.table
         self._code = code
         self.columns: list[Column] = []
+        given: list[Column] = []
+        constant: list[Column] = []
         for tests, entry in symbolic.paths(self.table, self._entry):
             if entry is not None:
                 self._note_columns(tests, entry)
+                given += filter(None, map(_only_column, _flattened(entry[0])))
+                constant += equations(tests)
+        self.selected_by = next(iter([*given, *constant]), None)
 
     def alternatives(self, query: Query) -> list[Alternative]:
         """Return the queries for a search. Raises `Violation`, and anything if there are none."""
@@ -102,6 +112,10 @@ class Translator:
 
         found = symbolic.paths(self.table, key_if_matching)
         return [self._alternative(tests, key) for tests, key in found if key is not None]
+
+    def selects(self, query: Query, row: UnknownRow) -> bool:
+        """Whether a row matches a query, on the path that it is on."""
+        return matches(self.index, self._entry(row), query)
 
     def _entry(self, row: UnknownRow) -> Any:
         for variable in self.table.variables:
@@ -115,21 +129,22 @@ class Translator:
                 value.require_comparable()
                 equal.append(value.column)
             elif isinstance(value, Number):
+                value.require_comparable()
                 equal += [column for column, _ in value.terms]
         bounded = [column for one in tests if isinstance(one, Bound) for column, _ in one.terms]
         self.columns = [*dict.fromkeys([*self.columns, *equal, *bounded])]
 
     def _alternative(self, tests: Sequence[Test], key: Sequence[Any]) -> Alternative:
         where = Where(self.table)
-        where.conditions += [_condition(self.table, where, test) for test in tests]
+        where.conditions += [condition(self.table, where, test) for test in tests]
         if self.index.order == "equality":
-            return Alternative(where, (), ())
+            return Alternative(where, equations(tests), (), ())
         if any(not isinstance(part, Number | int) for part in key):
             raise TypeError("only integers have the same order in SQL")
         sums = [part.terms for part in key if isinstance(part, Number) and part.terms]
         order = [self._order(where, terms, is_last=terms is sums[-1]) for terms in sums]
         columns = [column for terms in sums for column, _ in terms]
-        return Alternative(where, order, columns)
+        return Alternative(where, equations(tests), order, columns)
 
     def _order(self, where: Where, terms: Terms, *, is_last: bool) -> Order:
         is_descending = self.index.order == "descending"
@@ -158,7 +173,28 @@ def translator(
         return None
 
 
-def _condition(table: MappedTable, where: Where, test: Test) -> Expression:
+def _only_column(value: object) -> Column | None:
+    if isinstance(value, Number) and symbolic.is_plain(value.terms):
+        return value.terms[0][0]
+    return value.column if isinstance(value, Opaque) else None
+
+
+def equations(tests: Sequence[Test]) -> dict[Column, Any]:
+    """Return the spec's values in those columns that have only one where some tests hold."""
+    found: dict[Column, Any] = {}
+    for test in tests:
+        match test:
+            case Is(column, value) | Equals(column, value, True):
+                found[column] = value
+            case Bound(((column, 1),), "=", value, True):
+                found[column] = value
+            case _:
+                pass
+    return found
+
+
+def condition(table: MappedTable, where: Where, test: Test) -> Expression:
+    """Return a test as SQL, whose parameters are added to `where`."""
     match test:
         case IsNull(column, holds):
             return is_null(column, holds=holds)

@@ -3,23 +3,31 @@
 No index of ours could stay right, since other code writes these tables. So the database searches
 its stored rows. Those that the transaction has changed are left out of its answer, and are tested
 by the module's own method instead. So is every row that the database has found.
+
+For a sum, what the changed rows have added to the database's total is taken out again.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from itertools import islice, takewhile
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from accordant_runtime.contract import Role, Write
 from accordant_runtime.services.indexing.indexes import Change, Indexes, Query, Searcher
 from accordant_runtime.services.mapping.changes import RowChanges
 from accordant_runtime.services.mapping.dialect import Row
-from accordant_runtime.services.mapping.layout import RowId
+from accordant_runtime.services.mapping.layout import MappedTable, RowId, Variable
 from accordant_runtime.services.mapping.search_queries import Alternative, Translator, matches
+from accordant_runtime.services.mapping.sums import Selection
+from accordant_runtime.services.mapping.symbolic import Entries, StandIn, UnknownRow
 from accordant_runtime.services.mapping.transaction import MappedTransaction
 from accordant_runtime.services.sql.tables import Table
 from accordant_runtime.services.sql.transaction import Failure, Result, Statement
+
+Summand: TypeAlias = Callable[[Any], Any]
+"""What an element adds to a sum. It reads the variables of the code that asks."""
 
 _TIES: Final = 16
 """Up to so many rows with the least key are returned, so that the code chooses as in a scan. The
@@ -70,13 +78,13 @@ class MappedSearcher:
         self._changes.apply(writes)
         self._own.finish(writes)
 
-    def find(self, kind: str, queries: Callable[[], Any]) -> bool:
+    def find(self, kind: str, queries: Callable[[], Any], summand: Summand | None = None) -> bool:
         """Return False if the code must scan. Otherwise `found` has the answer."""
         try:
             wanted: list[Query] = [one for one in queries() if one is not None]
             numbers = {number for number, *_ in wanted}
             if numbers <= self._translators.keys():
-                self.found = self._answer(kind, wanted)
+                self.found = self._answer(kind, wanted, summand)
                 return True
         except (Failure, MemoryError, RecursionError):
             raise
@@ -88,11 +96,12 @@ class MappedSearcher:
         self.found = self._own.found
         return is_answered
 
-    def _answer(self, kind: str, wanted: Sequence[Query]) -> object:
+    def _answer(self, kind: str, wanted: Sequence[Query], summand: Summand | None) -> object:
         for number, *_ in wanted:
-            self._rows.selecting(self._translators[number].table, {})
             for read in self._translators[number].index.reads:
                 self._rows.note_search(self._tables[read.variable])
+        if summand is not None:
+            return sum(self._sum(query, summand) for query in wanted)
         if kind == "size":
             return sum(map(self._count, wanted))
         return {element for query in wanted for element in self._elements(kind, query)}
@@ -110,15 +119,61 @@ class MappedSearcher:
         entry = getattr(code, translator.index.entry)(*translator.source.keys_of(row_id))
         return matches(translator.index, entry, query)
 
+    def _alternatives(self, translator: Translator, query: Query) -> list[Alternative]:
+        alternatives = translator.alternatives(query)
+        for one in alternatives:
+            self._rows.selecting(translator.table, one.equal)
+        return alternatives
+
     def _count(self, query: Query) -> int:
         translator = self._translators[query[0]]
-        statements = [one.where.count() for one in translator.alternatives(query)]
+        statements = [one.where.count() for one in self._alternatives(translator, query)]
         count = sum(int(result[0][0]) for result in self._run(translator, statements))
         if changed := self._changed(translator):
             stored = self._stored()
             count -= sum(self._matches(stored, query, row_id) for row_id in changed)
             count += sum(self._matches(self._code, query, row_id) for row_id in changed)
         return count
+
+    def _sum(self, query: Query, summand: Summand) -> int:
+        translator = self._translators[query[0]]
+        table, source = translator.table, translator.source
+
+        def of_unknown(row: UnknownRow) -> Any:
+            with self._reading(table, lambda variable: Entries(row, variable)):
+                return summand(row.value(source.keys[-1]))
+
+        def of_rows(code: Role, row_ids: Iterable[RowId]) -> int:
+            matching = (one for one in row_ids if self._matches(code, query, one))
+            return sum(summand(source.keys_of(one)[-1]) for one in matching)
+
+        selection = Selection(translator, query, lambda one: self._run(translator, [one])[0])
+        self._rows.selecting(table, selection.equal)
+        changed = self._changed(translator)
+        total = selection.total(of_unknown)
+        if total is None:
+            found = {self._rows.keep(table, row) for row in selection.rows()}
+            return of_rows(self._code, found | changed)
+        if changed:
+            stored = self._stored()
+            with self._reading(table, lambda one: getattr(stored, stored.VARIABLES[one.name])):
+                total -= of_rows(stored, changed)
+        return total + of_rows(self._code, changed)
+
+    @contextmanager
+    def _reading(self, table: MappedTable, value: Callable[[Variable], object]) -> Iterator[None]:
+        """Give the code other values for the variables of a table. It cannot search meanwhile."""
+        code = self._code
+        values = {code.VARIABLES[one.name]: value(one) for one in table.variables}
+        values["_index"] = StandIn()
+        before = {name: getattr(code, name) for name in values}
+        try:
+            for name, one in values.items():
+                setattr(code, name, one)
+            yield
+        finally:
+            for name, one in before.items():
+                setattr(code, name, one)
 
     def _elements(self, kind: str, query: Query) -> Iterator[Any]:
         translator = self._translators[query[0]]
@@ -127,7 +182,7 @@ class MappedSearcher:
         most = _TIES if kind == "first" else 1
         # A power of two keeps the number of different statements small.
         limit = 1 << (most + len(changed) - 1).bit_length()
-        alternatives = translator.alternatives(query)
+        alternatives = self._alternatives(translator, query)
         for one in alternatives if kind == "first" else ():
             one.where.leave_out_null(one.sorted_by)  # which the databases sort differently
         statements = [

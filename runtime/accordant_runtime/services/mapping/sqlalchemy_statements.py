@@ -98,6 +98,8 @@ class SQLAlchemyBuilder:
                 return _sql.literal_column(sql)
             case Call("", arguments):
                 return _sql.tuple_(*map(self._expression, arguments))
+            case Call("CASE", arguments):
+                return _untyped(_sql.case((*map(self._expression, arguments),)))
             case Call(name, arguments):
                 return _untyped(getattr(_sql.func, name)(*map(self._expression, arguments)))
             case Infix(left, operator, right):

@@ -230,7 +230,7 @@ class SQLite:
         """Return some forms as they are, since `store` compares the rows with them."""
         return values
 
-    def selected(self, field: Field) -> Expression:
+    def selected(self, field: Expression) -> Expression:
         """Return a column as an expression, to which no converter of `detect_types` applies."""
         return self.compared(field)
 
@@ -238,7 +238,7 @@ class SQLite:
         """Return the rows of a query as they are."""
         return cast(list[Row], result)
 
-    def compared(self, field: Field) -> Expression:
+    def compared(self, field: Expression) -> Expression:
         """Return a column for a comparison or an order."""
         return Infix(field, "COLLATE", Term("BINARY"))
 

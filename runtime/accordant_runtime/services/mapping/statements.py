@@ -22,7 +22,10 @@ class Term(NamedTuple):
 
 
 class Call(NamedTuple):
-    """A `function` of some `arguments`. Without a name, it is their row."""
+    """A `function` of some `arguments`. Without a name, it is their row.
+
+    The function `CASE` is its second argument if the first holds, and otherwise NULL.
+    """
 
     function: str
     arguments: tuple[Expression, ...]

@@ -126,9 +126,9 @@ class UnknownRow:
         return Opaque(self, column)
 
     def has_key(self, part: Part, key: Any) -> bool:
-        """Whether a key is plainly this row's."""
+        """Whether a key is this row's on this path."""
         if isinstance(part, Column):
-            return key is self.value(part)
+            return bool(self.value(part) == key)
         if isinstance(part.shape, TupleShape):
             return all(self.has_key(*pair) for pair in zip(part.parts, key, strict=True))
         shares = (getattr(key, name) for name in part.shape.names)
@@ -143,14 +143,16 @@ def _require_comparable(table: MappedTable, column: Column) -> None:
         raise TypeError("the database compares its values differently")
 
 
-class _StandIn:
+class StandIn:
+    """A value with which the code can do nothing."""
+
     def _refuse(self, *_: object) -> NoReturn:
         raise TypeError("SQL has no exact form of this")
 
     __hash__ = __bool__ = __repr__ = _refuse
 
 
-class Entries(_StandIn):
+class Entries(StandIn):
     """Stands for a `variable` below some `keys`. It has only the entry of the unknown `row`."""
 
     def __init__(self, row: UnknownRow, variable: Variable, keys: int = 0) -> None:
@@ -173,7 +175,7 @@ class Entries(_StandIn):
         return True
 
 
-class _Record(_StandIn):
+class _Record(StandIn):
     """Its fields are decided only when they are used."""
 
     def __init__(self, row: UnknownRow, fields: Mapping[str, Part]) -> None:
@@ -189,7 +191,7 @@ class _Record(_StandIn):
         )
 
 
-class Opaque(_StandIn):
+class Opaque(StandIn):
     """The opaque value or the node in a `column`."""
 
     def __init__(self, row: UnknownRow, column: Column) -> None:
@@ -203,38 +205,41 @@ class Opaque(_StandIn):
     def __eq__(self, other: object) -> bool:
         if other is self or other is None:
             return other is self
-        if isinstance(other, _StandIn):
+        if isinstance(other, StandIn):
             self._refuse()
         self.require_comparable()
         return self._row.holds(Equals(self.column, other, holds=True))
 
 
-class Number(_StandIn):
-    """A sum of columns with `factors`, and of a constant."""
+class Number(StandIn):
+    """A sum of columns with `factors`, and of a `constant`."""
 
     def __init__(self, row: UnknownRow, factors: Mapping[Column, int], constant: int) -> None:
         self._row = row
         self._factors = {column: factor for column, factor in factors.items() if factor}
-        self._constant = constant
+        self.constant = constant
         self.terms: Terms = tuple(self._factors.items())
-        if self.terms and not (is_plain(self.terms) or row.table.dialect.has_exact_sums):
+
+    def require_comparable(self) -> None:
+        """Raise `TypeError` unless the database can compute it for a comparison or an order."""
+        if self.terms and not (is_plain(self.terms) or self._row.table.dialect.has_exact_sums):
             self._refuse()
 
     def __add__(self, other: object) -> Number:
         if isinstance(other, int):
-            return Number(self._row, self._factors, self._constant + other)
+            return Number(self._row, self._factors, self.constant + other)
         if not isinstance(other, Number):
             self._refuse()
         factors = dict(self._factors)
         for column, factor in other.terms:
             factors[column] = factors.get(column, 0) + factor
-        return Number(self._row, factors, self._constant + other._constant)
+        return Number(self._row, factors, self.constant + other.constant)
 
     def __mul__(self, other: object) -> Number:
         if not isinstance(other, int):
             self._refuse()
         factors = {column: factor * other for column, factor in self.terms}
-        return Number(self._row, factors, self._constant * other)
+        return Number(self._row, factors, self.constant * other)
 
     __radd__ = __add__
     __rmul__ = __mul__
@@ -252,10 +257,15 @@ class Number(_StandIn):
     def _is(self, sign: str) -> bool:
         """Compare with 0."""
         if not self.terms:
-            return self._constant == 0 if sign == "=" else self._constant >= 0
-        if self.terms[0][1] < 0:
+            return self.constant == 0 if sign == "=" else self.constant >= 0
+        (column, factor), *others = self.terms
+        if factor < 0:
             return (-self)._is(sign) if sign == "=" else not (-self - 1)._is(sign)
-        return self._row.holds(Bound(self.terms, sign, -self._constant, holds=True))
+        if factor > 1 and not others:  # as in `max(x, -x)`
+            whole, rest = divmod(self.constant, factor)
+            return (sign != "=" or not rest) and Number(self._row, {column: 1}, whole)._is(sign)
+        self.require_comparable()
+        return self._row.holds(Bound(self.terms, sign, -self.constant, holds=True))
 
     def __eq__(self, other: object) -> bool:
         return other is not None and (self - other)._is("=")

@@ -203,7 +203,9 @@ class _Reader:
             match parent:
                 case ast.IfExp(
                     body=ast.Attribute(attr="found"),
-                    test=ast.BoolOp(values=[_, ast.Call(args=[kind, ast.Lambda(body=queries)])]),
+                    test=ast.BoolOp(
+                        values=[_, ast.Call(args=[kind, ast.Lambda(body=queries), *_])]
+                    ),
                 ) if parent.orelse is node and isinstance(queries, ast.List):
                     plain = (
                         one.body if isinstance(one, ast.IfExp) else one for one in queries.elts
