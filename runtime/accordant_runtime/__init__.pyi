@@ -13,6 +13,7 @@ from accordant_runtime.embedding.blocking_node import BlockingNode
 from accordant_runtime.embedding.client import Client, connect, connect_blocking
 from accordant_runtime.embedding.migration_tools import alembic_filter
 from accordant_runtime.embedding.node import EmbeddedNode, start
+from accordant_runtime.embedding.operations import operations
 from accordant_runtime.history.check import Bounds, Illegal, Linearizable
 from accordant_runtime.history.check import check as check_history
 from accordant_runtime.history.model import KeyValue
@@ -34,7 +35,7 @@ from accordant_runtime.payloads import PayloadError
 from accordant_runtime.schedule import Schedule
 from accordant_runtime.schedule import dumps as dump_schedule
 from accordant_runtime.schedule import loads as load_schedule
-from accordant_runtime.services.connection import ServiceError, Unknown
+from accordant_runtime.services.connection import CallRefused, ServiceError, Unknown
 from accordant_runtime.services.mapping.declared import Converted, Rows, Tables
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, NO_FAULTS, Faults
 from accordant_runtime.simulation.observer import Observer
@@ -61,6 +62,7 @@ __all__ = [
     "BlockingClient",
     "BlockingNode",
     "Bounds",
+    "CallRefused",
     "Client",
     "ClientError",
     "Cluster",
@@ -115,6 +117,7 @@ __all__ = [
     "load_module",
     "load_schedule",
     "make_cluster",
+    "operations",
     "protocol_machine",
     "read_config",
     "read_history",

@@ -20,7 +20,7 @@ from accordant_runtime.codec import CodecError
 from accordant_runtime.services import stored_values
 from accordant_runtime.services.connection import ADAPTED, BrokenPlace, ServiceError
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.stored_identity import MAPPED_FORMAT, Fields
+from accordant_runtime.services.stored_identity import LOCKING_FORMAT, Fields
 from accordant_runtime.services.stored_identity import Identity as Identity
 from accordant_runtime.versions import Upgrade, upgrade_from
 
@@ -315,13 +315,13 @@ def _founding(declaration: Declaration, old: Identity) -> dict[str, str]:
 def parse_identity(name: str, stored: str | bytes) -> Identity:
     """Return the identity that the service `name` has stored. Raises `ServiceError`."""
     try:
-        if (found := json.loads(stored)["format"]) in range(FORMAT, MAPPED_FORMAT + 1):
+        if (found := json.loads(stored)["format"]) in range(FORMAT, LOCKING_FORMAT + 1):
             return msgspec.json.decode(stored, type=Identity)
     except (ValueError, TypeError, KeyError, msgspec.DecodeError):
         raise ServiceError(f"{name}: its stored identity is damaged; restore a backup") from None
     raise ServiceError(
         f"{name}: its state has the format {found}, and this version of Accordant supports only "
-        f"{FORMAT} to {MAPPED_FORMAT}; install a newer one"
+        f"{FORMAT} to {LOCKING_FORMAT}; install a newer one"
     )
 
 

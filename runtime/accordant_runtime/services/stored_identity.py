@@ -4,7 +4,7 @@ The identity is a JSON object with these fields:
 
 - `format`: 1, or 2 once a stored type has changed, or 3 with indexes or compared transactions. It
   is 4, with all that those have, once a name with a hash has the prefix. It is 5 if some variables
-  are in the application's tables. Any other is refused.
+  are in the application's tables, and 6 if its transactions also take locks. Any other is refused.
 - `protocol`, `service`: whose state it is.
 - `instance`: a random name, which nodes record.
 - `versions`: the `SPEC_SHA256` of each version that it has had, the newest last.
@@ -16,7 +16,7 @@ The identity is a JSON object with these fields:
 - `indexes`: from format 3 on: for each digest of a module's indexes, the newest `version` that has
   them and the `variables` that they read.
 - `timed`: from format 3 on: whether operations that read `now` overlap others.
-- `mapped`: in format 5: the variables of all versions that are in the application's tables.
+- `mapped`: from format 5 on: the variables of all versions that are in the application's tables.
 - `founding`: the nodes of each role that cannot grow, and the owners of `zero`, from the first
   cluster that used it. Its entries `service NAME` and `URL given for NAME` record the services that
   belong together. `unproved upgrade N` records the override by which the version at that position
@@ -25,6 +25,7 @@ The identity is a JSON object with these fields:
   (copies/records.py), and `probe` is a random value that a client has looked for elsewhere.
   `table of VARIABLE` says where a mapped one is (mapping/tenants.py). `may return VERSION` and
   `locked out` record a rollback between versions that cannot share mapped tables (identity.py).
+  `locked values` has the columns whose values are locked, by table (mapping/locking/locks.py).
 """
 
 from __future__ import annotations
@@ -40,6 +41,10 @@ PREFIXED_FORMAT: Final = 4
 MAPPED_FORMAT: Final = 5
 """The format of a service with mapped variables. It keeps out runtimes that would look for those in
 tables of their own."""
+
+LOCKING_FORMAT: Final = 6
+"""The format of such a service while it offers operations. It keeps out runtimes and modules that
+would write without its locks."""
 
 
 class Fields(msgspec.Struct, frozen=True):

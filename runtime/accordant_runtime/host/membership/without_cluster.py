@@ -9,6 +9,7 @@ is a run of the model that has all of them, provided that no two have the same n
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Any
 
 from accordant_runtime.calls import needing_cluster, node_roles
 from accordant_runtime.contract import Module, NodeId, shared_fields
@@ -50,13 +51,29 @@ def alone(
         raise ConfigError(
             f"{id!r} cannot name a node: use letters, digits, `_`, `-` and `.`, 63 at most"
         )
-    own, parameters = dict(constants), {}
+    own = dict(constants)
+    parameters, shared = _common(module, own)
+    encoded = constants_by_node(module, {id: role}, {id: own})[id]
+    node = NodeConfig(id, role, NOWHERE, metrics=metrics, constants=encoded)
+    return ClusterConfig(module.PROTOCOL, {id: node}, parameters, shared=shared, alone=True)
+
+
+def without_nodes(module: Module, constants: Mapping[str, object]) -> ClusterConfig:
+    """Return what stands for the cluster file of code that only calls public operations."""
+    others = dict(constants)
+    parameters, shared = _common(module, others)
+    for name in others:
+        raise ConfigError(f"{module.PROTOCOL} has no shared constant or parameter `{name}`")
+    return ClusterConfig(module.PROTOCOL, {}, parameters, shared=shared, alone=True)
+
+
+def _common(module: Module, own: dict[str, object]) -> tuple[dict[str, int], dict[str, Any]]:
+    """Take the parameters and the shared constants out of some constants."""
+    parameters = {}
     for name in module.CLUSTER_FIELDS.keys() - module.ROLES.keys():
         value = own.pop(name, None)
         if type(value) is not int or value < 0:
             raise ConfigError(f"the constants need the parameter `{name}`, a whole number from 0")
         parameters[name] = value
     shared = shared_data(module, {n: own.pop(n) for n in shared_fields(module) if n in own})
-    encoded = constants_by_node(module, {id: role}, {id: own})[id]
-    node = NodeConfig(id, role, NOWHERE, metrics=metrics, constants=encoded)
-    return ClusterConfig(module.PROTOCOL, {id: node}, parameters, shared=shared, alone=True)
+    return parameters, shared

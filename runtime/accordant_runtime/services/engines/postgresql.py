@@ -223,6 +223,8 @@ _SQL: Final = {kind: re.sub(r'"{\d}"', r"$schema.\g<0>", text) for kind, text in
 """Each table is named with its schema, so that no search path and no temporary table can put
 another in its place. `$schema` and `$literal` stand for the schema as a name and as a string."""
 
+TEMPLATES: Final[Mapping[str, str]] = _SQL
+
 _READABLE: Final = """
     SELECT format('%I.%I', nspname, relname)
     FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid

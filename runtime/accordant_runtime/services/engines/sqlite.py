@@ -102,6 +102,7 @@ _SQL: Final = {kind: re.sub(r"\$\d", "?", text) for kind, text in SQL.items()} |
     "delete_zero": 'DELETE FROM "{0}" WHERE id IN (SELECT value FROM json_each(?)) '
     "AND value = '0'",
 }
+TEMPLATES: Final[Mapping[str, str]] = _SQL
 _INTACT: Final = (
     "it must be an intact SQLite file, or a new one, and this user needs permission to read and "
     "write both it and its directory"

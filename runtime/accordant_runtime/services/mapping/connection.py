@@ -12,16 +12,18 @@ a database. These things differ:
 - Other code writes without leaving a mark, so an idle node cannot skip its calls (watching.py).
 - A migration may take a table or a column away, and bring it back. So when a statement cannot run,
   the mapping is checked again. Until it fits, the service is `OutOfOrder`, and the node runs on.
+
+A service that offers operations to other code takes locks in place of SERIALIZABLE (locking/).
 """
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext, suppress
 from functools import cached_property, partial
-from typing import Any, Final, cast
+from typing import Any, ClassVar, Final, cast
 
 import msgspec
 
@@ -106,7 +108,7 @@ class _RowLocked(Unknown):
     """A call has not run, and can be tried again."""
 
 
-class _Outdated(Failure):
+class Outdated(Failure):
     """A statement does not fit the database any more. Its transaction has had no effect."""
 
 
@@ -119,29 +121,12 @@ class MappedConnection:
 
     instance: str | None
 
-    def __init__(
-        self,
-        declaration: Declaration,
-        tables: Tables,
-        library: Library,
-        database: Database,
-        dialect: Dialect,
-        caller: Caller,
-        url: str,
-        neighbours: Sequence[Neighbour],
-    ) -> None:
-        self.instance = caller.instance
+    def __init__(self, inner: MappedTransactions, url: str) -> None:
+        self.instance = inner.instance
+        self._inner = inner
         self._url = url
         self._retrying = asyncio.Lock()
         self._rechecking: asyncio.Task[None] | None = None
-        self._compared = compared = Compared(declaration.module, [declaration.name])
-        self._spellings = compared.spellings(compared.held_by(declaration.code()))
-        operations = declaration.operations.items()
-        self._shapes = {name: TupleShape((*one.parameters.values(),)) for name, one in operations}
-        self._may_vary = {name: compared.detector(shape) for name, shape in self._shapes.items()}
-        given = tables.variables
-        fitting = partial(fit, declaration, given, library, dialect, self._spellings, neighbours)
-        self._inner = _Transactions(declaration, tables, fitting, database, dialect, caller)
 
     @property
     def seen(self) -> str:
@@ -167,10 +152,7 @@ class MappedConnection:
 
     async def call(self, operation: str, arguments: Values) -> object:
         """Run an operation at most once. While one of its rows is locked, other calls go on."""
-        if self._may_vary[operation](arguments):
-            arguments = self._compared.canonical(
-                self._shapes[operation], arguments, self._spellings
-            )
+        arguments = self._inner.respelled(operation, arguments)
         deadline = time.monotonic() + LOCK_PATIENCE
         pause = _FIRST_PAUSE
         turn: AbstractAsyncContextManager[object] = nullcontext()
@@ -211,25 +193,35 @@ class MappedConnection:
         await self._inner.close()
 
 
-class _Transactions(DatabaseConnection):
+class MappedTransactions(DatabaseConnection):
     """`_entries` has a `Table` for each mapped variable, which only describes its entries."""
+
+    _FORMAT: ClassVar[int] = MAPPED_FORMAT
 
     def __init__(
         self,
         declaration: Declaration,
         tables: Tables,
-        fitting: Callable[[], dict[str, Variable]],
+        library: Library,
         database: Database,
         dialect: Dialect,
         caller: Caller,
+        neighbours: Sequence[Neighbour] = (),
     ) -> None:
+        self._compared = compared = Compared(declaration.module, [declaration.name])
+        self._spellings = compared.spellings(compared.held_by(declaration.code()))
+        operations = declaration.operations.items()
+        self._shapes = {name: TupleShape((*one.parameters.values(),)) for name, one in operations}
+        self._may_vary = {name: compared.detector(shape) for name, shape in self._shapes.items()}
         self.problem: str | None = None
         self.is_other_tenant = False
         self._is_fitted = False
         self._last_write: int | None = None  # of the newer version, while this one waits to return
         self._given = tables.variables
         self._dialect = dialect
-        self._fit = fitting
+        self._fit = partial(
+            fit, declaration, self._given, library, dialect, self._spellings, neighbours
+        )
         self._variables: dict[str, Variable] = {}
         self._entries: dict[str, Table] = {}
         self._translators: dict[int, Translator] = {}
@@ -237,7 +229,18 @@ class _Transactions(DatabaseConnection):
         self._contention = Contention()
         self._waits_from = 0.0
         self._has_waited = False
-        super().__init__(declaration, database, caller, tables.variables)
+        super().__init__(declaration, database, caller, self._unindexed(declaration))
+
+    def _unindexed(self, declaration: Declaration) -> Collection[str]:
+        """Return the variables that no index of ours may read."""
+        return self._given
+
+    def respelled(self, operation: str, arguments: Values) -> Values:
+        """Return equal arguments in the spellings that the service compares."""
+        if self._may_vary[operation](arguments):
+            shape = self._shapes[operation]
+            arguments = self._compared.canonical(shape, arguments, self._spellings)
+        return arguments
 
     @cached_property
     def _usage(self) -> Usage:
@@ -245,6 +248,7 @@ class _Transactions(DatabaseConnection):
         return usage_of(self._declaration)
 
     def log_notices(self) -> None:
+        """Warn of what may surprise the user of this mapping."""
         name = self._declaration.name
         log_notices(self._logger, name, self._variables, self._translators, self._usage)
         if self.is_other_tenant:
@@ -274,8 +278,7 @@ class _Transactions(DatabaseConnection):
             if not self._is_fitted:
                 self._prepare(is_first_start=before is None)
             mapped = tuple(sorted({*after.mapped_variables, *self._given}))
-            format_ = max(after.format, MAPPED_FORMAT)
-            after = msgspec.structs.replace(after, format=format_, mapped=mapped)
+            after = msgspec.structs.replace(after, format=self._FORMAT, mapped=mapped)
             if before is not None:
                 self._check_history(before, after)
                 after = self._with_versions(before, after)
@@ -293,11 +296,11 @@ class _Transactions(DatabaseConnection):
 
     def _with_versions(self, before: Identity, after: Identity) -> Identity:
         declaration = self._declaration
-        if shared := upgrades.shared_with_older(declaration, self._variables, before, after):
+        if reason := upgrades.obstacle(declaration, self._variables, before, after):
             self._logger.warning(
                 "nodes of the previous version are locked out",
                 service=declaration.name,
-                reason=f"the versions would change `{shared}` for each other through its rows",
+                reason=reason,
             )
             newest = after.versions[-1]
             after = msgspec.structs.replace(after, admitted={newest: after.admitted[newest]})
@@ -368,6 +371,17 @@ class _Transactions(DatabaseConnection):
                 "spec, and change those tables with the application's migrations"
             )
 
+    def _admit(self, stored: str | None) -> Identity:
+        """Locks and SERIALIZABLE do not protect against each other."""
+        identity = super()._admit(stored)
+        if identity.format != self._FORMAT:
+            self._identity = "refused"  # so that the next transaction asks again
+            raise ServiceError(
+                f"{self._declaration.name}: its state is now used by a module that offers other "
+                "operations; start this process again with that module"
+            )
+        return identity
+
     def _table_locks(self) -> list[Statement]:
         names = ", ".join(dict.fromkeys(one.table.stored.sql for one in self._variables.values()))
         return [*super()._table_locks(), self._sql("give_way"), self._sql("keep", names)]
@@ -427,7 +441,7 @@ class _Transactions(DatabaseConnection):
                 raise Violation("the database cannot read a value or a row", str(error)) from None
             if error.is_about_statement:
                 self._is_fitted = False
-                raise _Outdated(reason_of(error)) from None
+                raise Outdated(reason_of(error)) from None
             raise
         self._changes = None  # which would keep all rows that were read
         if not steps:
@@ -447,7 +461,7 @@ class _Transactions(DatabaseConnection):
             self._refit()
             try:
                 return self._commit(body)
-            except _Outdated as error:
+            except Outdated as error:
                 reason = f"{self._declaration.name}: {error}"
         raise OutOfOrder(reason)
 

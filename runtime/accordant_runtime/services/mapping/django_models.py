@@ -43,20 +43,8 @@ class Django:
     connects = True
 
     def __init__(self, alias: object, models: Sequence[Any]) -> None:
-        aliases = {_db.router.db_for_write(one) for one in models} if alias is None else [alias]
-        chosen, *others = aliases
-        if others:
-            raise Misfit(
-                f"its models are in the databases {', '.join(sorted(map(str, aliases)))}, and one "
-                "transaction cannot span those; use a service for each"
-            )
-        if not isinstance(chosen, str) or chosen not in _db.connections:
-            raise Misfit(
-                "with Django's models, the first argument of `Tables` is left out, or is one of "
-                f"the aliases in DATABASES: {', '.join(_db.connections)}"
-            )
         # It only converts values and compiles statements, and never connects.
-        self._connection = _db.connections.create_connection(chosen)
+        self._connection = _db.connections.create_connection(alias_of(alias, models))
         vendor = self._connection.vendor
         self.url = str(as_url({**self._connection.settings_dict, "ENGINE": vendor}))
 
@@ -163,6 +151,23 @@ class Django:
             zone=connection.timezone_name,
             targets=targets,
         )
+
+
+def alias_of(alias: object, models: Sequence[Any]) -> str:
+    """Return a given alias, or else the one that the routers choose. Raises `Misfit`."""
+    aliases = {_db.router.db_for_write(one) for one in models} if alias is None else [alias]
+    chosen, *others = aliases
+    if others:
+        raise Misfit(
+            f"its models are in the databases {', '.join(sorted(map(str, aliases)))}, and one "
+            "transaction cannot span those; use a service for each"
+        )
+    if not isinstance(chosen, str) or chosen not in _db.connections:
+        raise Misfit(
+            "with Django's models, the first argument of `Tables` is left out, or is one of "
+            f"the aliases in DATABASES: {', '.join(_db.connections)}"
+        )
+    return chosen
 
 
 def _unescaped(name: str) -> str:

@@ -11,7 +11,7 @@ from functools import reduce
 from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from accordant_runtime.contract import Role
 from accordant_runtime.groups import service_of
@@ -19,12 +19,13 @@ from accordant_runtime.services.connection import Caller, Connection, ServiceErr
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines import sqlite as sqlite_engine
 from accordant_runtime.services.mapping import null_keys, sqlite, sqlite_sessions, tenants
-from accordant_runtime.services.mapping.connection import MappedConnection
+from accordant_runtime.services.mapping.connection import MappedConnection, MappedTransactions
 from accordant_runtime.services.mapping.declared import SCHEME, Rows, Tables, is_mapped
 from accordant_runtime.services.mapping.dialect import Dialect, Run
 from accordant_runtime.services.mapping.fitting import Neighbour, fit
 from accordant_runtime.services.mapping.layout import Variable
 from accordant_runtime.services.mapping.library import Library
+from accordant_runtime.services.mapping.locking.service import LockingTransactions, offered
 from accordant_runtime.services.mapping.models import Misfit, Model
 from accordant_runtime.services.mapping.whole_state import read_variables
 from accordant_runtime.services.snapshots import Reading, Snapshot
@@ -39,33 +40,34 @@ from accordant_runtime.services.sql.transaction import Unusable
 from accordant_runtime.services.sql_views.view_dialects import PostgreSQLViews, SQLiteViews
 from accordant_runtime.user_modules import import_user_module, located, missing_module
 
+if TYPE_CHECKING:  # it needs psycopg
+    from accordant_runtime.services.mapping.sessions import Sessions
+
 
 async def connect(declaration: Declaration, place: str | Tables, caller: Caller) -> Connection:
     """Open a `Tables`, or `tables:MODULE:NAME`. Raises `ServiceError`."""
-    with _refusing(declaration.name):
-        tables, library = _resolved(place)
+    with refusing(declaration.name):
+        tables, library = resolved(place)
         if declaration.is_bucket:
             raise Misfit("a bucket has no variables to map; give it a URL")
         url = _url(tables, library)
         neighbours = [*_neighbours(declaration, library, caller)]
+        locks = bool(offered(declaration))
+        kind = LockingTransactions if locks else MappedTransactions
         if scheme(url) == "sqlite":
             _require_file(url, caller.directory)
             file = sqlite_engine.of_service(declaration, url, caller, is_mapped=True)
             dialect = sqlite.SQLite(file.run)
-            opening = MappedConnection(
-                declaration, tables, library, file, dialect, caller, url, neighbours
-            )
-            return await opening.opened(SQLiteViews())
+            inner = kind(declaration, tables, library, file, dialect, caller, neighbours)
+            return await MappedConnection(inner, url).opened(SQLiteViews())
         from accordant_runtime.services.engines.postgresql import of_service
         from accordant_runtime.services.mapping.postgresql import SETTINGS, PostgreSQL
 
         server = of_service(declaration, url, SETTINGS)
-        postgresql = PostgreSQL(server, opener_of(url), library.adapters)
+        postgresql = PostgreSQL(server, opener_of(url), library.adapters, locks=locks)
         beside = _url(tables, library)  # with sessions of its own
-        opening = MappedConnection(
-            declaration, tables, library, server, postgresql, caller, beside, neighbours
-        )
-        await opening.opened(PostgreSQLViews())
+        inner = kind(declaration, tables, library, server, postgresql, caller, neighbours)
+        opening = await MappedConnection(inner, beside).opened(PostgreSQLViews())
         if (sessions := opener_of(beside)) is not None:
             sessions.known_schema = server.schema
         return opening
@@ -76,7 +78,7 @@ def _neighbours(declaration: Declaration, library: Library, caller: Caller) -> I
         name = service_of(label)
         if name != declaration.name and isinstance(place, str | Tables) and is_mapped(place):
             with suppress(Misfit):  # that service reports it
-                tables, theirs = _resolved(place)
+                tables, theirs = resolved(place)
                 if theirs.url == library.url:
                     other = Reading(declaration.module, name).provisional
                     yield Neighbour(other, tables.variables, theirs)
@@ -87,8 +89,8 @@ async def read(reading: Reading, place: str | Tables) -> Role:
 
     Before the first node has started, the variables that are not mapped have their initial values.
     """
-    with _refusing(reading.provisional.name):
-        tables, library = _resolved(place)
+    with refusing(reading.provisional.name):
+        tables, library = resolved(place)
         with _snapshot(reading, tables, library) as (snapshot, dialect):
             if not snapshot.is_used:
                 variables = fit(reading.provisional, tables.variables, library, dialect, {})
@@ -122,19 +124,21 @@ def _values(reading: Reading, variables: Mapping[str, Variable]) -> dict[str, An
 
 def url_of(service: str, place: str | Tables) -> str:
     """Return the URL of the database. Raises `ServiceError`."""
-    with _refusing(service):
-        return _url(*_resolved(place))
+    with refusing(service):
+        return _url(*resolved(place))
 
 
 @contextmanager
-def _refusing(service: str) -> Iterator[None]:
+def refusing(service: str) -> Iterator[None]:
+    """Turn what is wrong with a mapping into a `ServiceError`."""
     try:
         yield
     except (Misfit, Unusable) as error:
         raise ServiceError(f"{service}: {error}") from None
 
 
-def _resolved(place: str | Tables) -> tuple[Tables, Library]:
+def resolved(place: str | Tables) -> tuple[Tables, Library]:
+    """Return a mapping and its library. Raises `Misfit`."""
     tables = _imported(place) if isinstance(place, str) else place
     if not tables.variables or not all(isinstance(one, Rows) for one in tables.variables.values()):
         raise Misfit(
@@ -143,11 +147,11 @@ def _resolved(place: str | Tables) -> tuple[Tables, Library]:
         )
     models = [rows.model for rows in tables.variables.values()]
     library: Library
-    if all(map(_is_of_django, models)):
+    if all(map(is_of_django, models)):
         from accordant_runtime.services.mapping.django_models import Django
 
         library = Django(tables.database, models)
-    elif "sqlalchemy" in sys.modules and not any(map(_is_of_django, models)):
+    elif "sqlalchemy" in sys.modules and not any(map(is_of_django, models)):
         from accordant_runtime.services.mapping.sqlalchemy_tables import SQLAlchemy
 
         library = SQLAlchemy(tables.database)
@@ -166,7 +170,8 @@ def _resolved(place: str | Tables) -> tuple[Tables, Library]:
     return tables, library
 
 
-def _is_of_django(model: object) -> bool:
+def is_of_django(model: object) -> bool:
+    """Whether a model is Django's."""
     base = getattr(sys.modules.get("django.db.models"), "Model", None)
     return base is not None and isinstance(model, type) and issubclass(model, base)
 
@@ -215,13 +220,18 @@ def _url(tables: Tables, library: Library) -> str:
         return library.url
     if scheme(library.url) == "sqlite":
         return sqlite_sessions.url_through(library)
+    return ApplicationURL(library.url, sessions_of(tables, library))
+
+
+def sessions_of(tables: Tables, library: Library) -> Sessions:
+    """Return a library's connections to PostgreSQL."""
     from accordant_runtime.services.mapping.postgresql import earlier_schema
     from accordant_runtime.services.mapping.sessions import Sessions
 
     def find_schema(run: Run, path: Sequence[str], own_table: str) -> str | None:
         return earlier_schema(run, path, own_table, _models(tables, library))
 
-    return ApplicationURL(library.url, Sessions(library, find_schema))
+    return Sessions(library, find_schema)
 
 
 def _models(tables: Tables, library: Library) -> dict[str, Model]:

@@ -131,11 +131,11 @@ _TRIGGERS: Final = f"""
     FROM actions JOIN tables USING (id) GROUP BY 1, 2, 3, 4 ORDER BY 3"""
 """The code includes the application's functions that it calls."""
 _EVENT_BITS: Final = {Use.INSERT: 4, Use.DELETE: 8, Use.UPDATE: 16}
-_IS_REWRITTEN: Final = "SELECT FROM pg_catalog.pg_rewrite WHERE ev_class = $1::oid"
+_IS_REWRITTEN: Final = "SELECT 1 FROM pg_catalog.pg_rewrite WHERE ev_class = $1::oid"
 _HAS_RULES: Final = """
     WITH tables (id) AS (
         SELECT $1::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree($1::oid))
-    SELECT FROM tables
+    SELECT 1 FROM tables
     WHERE EXISTS (SELECT FROM pg_catalog.pg_constraint
             WHERE conrelid = id AND contype NOT IN ('p', 'u', 'n'))
         OR (SELECT count(*) FROM pg_catalog.pg_index WHERE indrelid = id AND indisunique) > 1
@@ -184,15 +184,24 @@ _GIVEN: Final = '"given row"'
 
 
 class PostgreSQL:
-    """The database of a `server`, which has connected. The library has opened its `sessions`."""
+    """The database of a `server`, which has connected. The library has opened its `sessions`.
+
+    If its transactions take `locks`, they are not SERIALIZABLE.
+    """
 
     has_exact_sums = True
     has_exact_decimals = True
     compares_values = True
 
     def __init__(
-        self, server: Server, sessions: Sessions | None, adapters: Callable[[], Any]
+        self,
+        server: Server,
+        sessions: Sessions | None,
+        adapters: Callable[[], Any],
+        *,
+        locks: bool = False,
     ) -> None:
+        self._locks = locks
         self.run: Run = server.run
         self._server = server
         self._sessions = sessions
@@ -454,7 +463,8 @@ class PostgreSQL:
     def store(self, steps: Sequence[Step], *, waits: bool) -> list[Statement]:
         """Return the statements that write rows, and then compare the tables with them."""
         limit = _GIVE_WAY if waits else _GIVE_WAY_AT_ONCE
-        return [(limit, ()), *(statement for step in steps for statement in _storing(step))]
+        stores = (one for step in steps for one in _storing(step, locks=self._locks))
+        return [(limit, ()), *stores]
 
 
 def _found(run: Run, model: Model, path: Sequence[str]) -> tuple[str, ...] | None:
@@ -491,12 +501,12 @@ def earlier_schema(
     return None
 
 
-def _storing(step: Step) -> list[Statement]:
+def _storing(step: Step, *, locks: bool) -> list[Statement]:
     """Deferred constraints and triggers run at the end of each step, and so inside the block."""
     batches, expected = step
     return [
         ("SET CONSTRAINTS ALL DEFERRED", ()),
-        *map(_writing, batches),
+        *(_writing(batch, locks=locks) for batch in batches),
         ("SET CONSTRAINTS ALL IMMEDIATE", ()),
         *map(_comparing, expected),
     ]
@@ -553,9 +563,10 @@ def _given(position: int, cast: str) -> str:
     return _part(f"{_GIVEN}.parts", position, cast)
 
 
-def _writing(batch: Batch) -> Statement:
+def _writing(batch: Batch, *, locks: bool) -> Statement:
     text = batch.statement.text
-    if batch.use is Use.INSERT and not batch.table.is_rewritten:  # a rule excludes the clause
+    # A rule excludes the clause. Without SERIALIZABLE, it would skip the row in silence.
+    if batch.use is Use.INSERT and not (batch.table.is_rewritten or locks):
         # If another transaction has just inserted the key, this clause makes that a serialization
         # failure, which is repeated. A duplicate in any other column remains a violation. Django
         # has no such clause for chosen columns.

@@ -76,6 +76,20 @@ def lookup(table: MappedTable, key: Sequence[Any]) -> Statement:
     return table.lookup.bound([column.encode_to_find(value) for column, value in pairs])
 
 
+def lookups(table: MappedTable, keys: Sequence[Sequence[Any]]) -> Statement:
+    """Return the query for the rows with some keys, in their order. Raises `Violation`."""
+    if len(keys) == 1:
+        return lookup(table, keys[0])
+    where = Where(table)
+    columns = [*map(where.column, table.key)]
+    rows = []
+    for key in keys:
+        wires = map(Column.encode_to_find, table.key, key)
+        rows.append(call("", *map(where.parameter, table.key, wires)))
+    where.conditions.append(Infix(call("", *columns), "IN", call("", *rows)))
+    return where.rows([*map(Order, columns)])
+
+
 def refuse_other_forms(table: MappedTable, shares: Mapping[Column, Any]) -> None:
     """Raise `Violation` if a row has some values of its key in a form that no query would find."""
     dialect = table.dialect

@@ -39,7 +39,7 @@ _READS_SETTING: Final = "':funcid (2077|3294) '"
 """In a parsed body, these are `current_setting`. Printing any other would lock tables in vain."""
 
 _SETTING_NAME: Final = "concat('current_setting[(] *', chr(39), '([a-z0-9_]+[.][a-z0-9_.]+)')"
-_FACTS: Final = f"""SELECT json_build_object(
+FACTS: Final = f"""SELECT json_build_object(
     'place', concat_ws(' ', extract(epoch FROM pg_postmaster_start_time()), current_database(),
         session_user),
     'is_standby', pg_is_in_recovery(),
@@ -101,9 +101,13 @@ class Sessions:
                 "`default_transaction_read_only` is off"
             )
         self.learn_login(connection.info)
+        self.learn_facts(facts)
+        return connection, self.settings
+
+    def learn_facts(self, facts: Mapping[str, Any]) -> None:
+        """Take the `settings` from what `FACTS` has returned on a connection of the library."""
         self.settings = {name: one for name, one in facts["settings"].items() if one != "none"}
         self._has_own_path = facts["has_own_path"] and "search_path" not in self._library.url
-        return connection, self.settings
 
     def learn_login(self, info: psycopg.ConnectionInfo) -> None:
         """Take the `options` from a connection of the same library."""
@@ -144,7 +148,7 @@ class Sessions:
 
     def _connect(self, wanted: Mapping[str, Any]) -> _Opened:
         with self._library.session(wanted) as session:
-            facts = json.loads(session.ask(_FACTS))
+            facts = json.loads(session.ask(FACTS))
             facts["settings"] |= session.settings
             driver = session.driver
             if hasattr(driver, "pgconn"):
@@ -157,7 +161,7 @@ class Sessions:
             fixed = {name: wanted[name] for name in ("client_encoding", "target_session_attrs")}
             options = {**wanted, **options, **fixed, "context": context, "prepare_threshold": None}
             connection = stack.enter_context(closing(psycopg.connect(autocommit=True, **options)))
-            [(own,)] = connection.execute(_FACTS).fetchall()
+            [(own,)] = connection.execute(FACTS).fetchall()
             if json.loads(own)["place"] != facts["place"]:
                 raise Unusable(f"the engine's server, database or user is not its URL's. {_ADVICE}")
             stack.pop_all()

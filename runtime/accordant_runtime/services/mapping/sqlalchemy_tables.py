@@ -96,7 +96,7 @@ class SQLAlchemy:
 
     def describe(self, model: Any) -> Model:
         """Return what a model says about its table. Raises `Misfit`."""
-        table = _table(model)
+        table = table_of(model)
         mapper = _sql.inspect(model)
         mappers = _mappers(table)
         by_column = {column: self._field(column, mapper, mappers) for column in table.columns}
@@ -222,7 +222,8 @@ def _may_share(pool: Any) -> bool:
     return is_single and "sqlalchemy." not in str(getattr(pool._creator, "__module__", ""))
 
 
-def _table(model: Any) -> Any:
+def table_of(model: Any) -> Any:
+    """Return the `Table` of a model. Raises `Misfit`."""
     found = _sql.inspect(model, raiseerr=False)
     if getattr(found, "inherits", None) is not None:
         raise Misfit(

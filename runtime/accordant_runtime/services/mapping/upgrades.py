@@ -26,15 +26,22 @@ from accordant_runtime.types import ClassShape
 _CONSTANT: Final = re.compile(r"\(?(-?[\w.]+|'([^']|'')*')\)?(::[\w .\"]+)?")
 
 
-def shared_with_older(
+def obstacle(
     declaration: Declaration, variables: Mapping[str, Variable], before: Identity, after: Identity
 ) -> str | None:
-    """Return a mapped variable that makes a rolling upgrade unsound, if this is one.
-
-    The columns of a variable that is gone are unknown, so it may be anywhere.
-    """
+    """Return what makes a rolling upgrade unsound, if this is one."""
     if before.versions == after.versions or len(after.admitted) == 1:
         return None
+    if before.format != after.format:
+        return "only one of the versions offers operations, and so takes locks"
+    shared = _shared_with_older(declaration, variables, before, after)
+    return shared and f"the versions would change `{shared}` for each other through its rows"
+
+
+def _shared_with_older(
+    declaration: Declaration, variables: Mapping[str, Variable], before: Identity, after: Identity
+) -> str | None:
+    """The columns of a variable that is gone are unknown, so it may be anywhere."""
     old = [name for name in before.variables if name in before.mapped_variables]
     for name in old:
         if name not in variables:

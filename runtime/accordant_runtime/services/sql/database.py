@@ -167,6 +167,7 @@ class Effects(NamedTuple):
     outputs: list[tuple[str, str]]
     records: list[Json]
     written: list[Change]
+    now: int
     entries: IndexRows | None = None
 
 
@@ -220,8 +221,12 @@ class DatabaseConnection:
         self._habits: dict[str, set[Read]] = {}
         self._queue: threads.SimpleQueue[QueuedCall | _Task] = threads.SimpleQueue()
         self._open: set[asyncio.Future[Any]] = set()
-        self._loop, self._closed = asyncio.get_running_loop(), False
-        threads.start(self._serve, declaration.name)
+        self._closed = False
+        self._start_thread()
+
+    def _start_thread(self) -> None:
+        self._loop = asyncio.get_running_loop()
+        threads.start(self._serve, self._declaration.name)
 
     @property
     def seen(self) -> str:
@@ -663,7 +668,7 @@ class DatabaseConnection:
         all_inside = not changes or marks.crowded or (exclusive and not marks.own_suffices)
         all_before = not all_inside and not marks.own_suffices
         first = [sql("setup"), marks.query(), sql("commit")] if all_before else []
-        first.append(sql("setup" if compared else "begin"))
+        first.append(self._opening(compared=compared))
         in_turn = way is Way.IN_TURN and not exclusive
         has_turn = sql("has_turn", self._commits) if in_turn else None
         first += [sql("turn", self._commits), has_turn] if has_turn else []
@@ -702,6 +707,9 @@ class DatabaseConnection:
             time.monotonic() - began,
         )
 
+    def _opening(self, *, compared: bool) -> Statement:
+        return self._sql("setup" if compared else "begin")
+
     def _transaction(self) -> Transaction:
         return Transaction(self._database)
 
@@ -734,11 +742,9 @@ class DatabaseConnection:
         for name, several in by_operation.items():
             begun.rows.see([*operations[name].parameters.values()], several)
         before = int(begun.own.get("clock", 0))
-        now = max(before, begun.clock // 1000)
-        failed = dict[int, Exception]()
         reserves = may_change and way is Way.FREELY and begun.since is not None
-        while (effects := self._run(begun, calls, now, failed, reserves=reserves)) is None:
-            pass
+        effects = self._effects(begun, calls, reserves=reserves)
+        now = effects.now
         changes: Changes = defaultdict(dict, effects.changes)
         entries, counters, footprint = self._index_changes(effects, begun.footprint)
         if begun.since is not None and self._overlaps_timed and footprint.replaced:
@@ -768,6 +774,14 @@ class DatabaseConnection:
             last.append(self._sql("confirm"))
         answers = [(call.future, one) for call, one in zip(calls, effects.results, strict=True)]
         return Draft((answers, seen), [*stores, *entries, *compare, *last])
+
+    def _effects(self, begun: Begun, calls: Sequence[QueuedCall], *, reserves: bool) -> Effects:
+        before = int(begun.own.get("clock", 0))
+        now = max(before, begun.clock // 1000)
+        failed = dict[int, Exception]()
+        while (effects := self._run(begun, calls, now, failed, reserves=reserves)) is None:
+            pass
+        return effects
 
     def _usual_reads(self, calls: Sequence[QueuedCall]) -> Iterator[Read]:
         for call in calls:
@@ -900,7 +914,7 @@ class DatabaseConnection:
         upkeep = self._upkeep
         entries = IndexRows(upkeep.layout, rows, begun.work, begun.footprint, reserves=reserves)
         code, searcher = self._code(rows, entries)
-        effects = Effects([], defaultdict(dict), [], [], [])
+        effects = Effects([], defaultdict(dict), [], [], [], now)
         left = Counter(call.operation for call in calls)
         seconds = defaultdict[str, float](float)
         for number, (_, name, arguments) in enumerate(calls):

@@ -1,0 +1,13 @@
+"""Operations as functions in the caller's own transaction, by two-phase locking.
+
+That transaction has begun at READ COMMITTED, so SERIALIZABLE is not to be had. Instead an operation
+locks all that it reads or writes (locks.py, transaction.py), and only the end of the transaction
+releases that. So each call takes effect at one moment: when it has its last lock. A rollback is a
+call that has never run.
+
+Locks and SERIALIZABLE do not protect against each other, so the nodes of such a service lock too
+(service.py). direct.py runs the same code without a node, on a connection (borrowed.py) that Django
+or SQLAlchemy lends (django_lender.py, sqlalchemy_lender.py).
+
+See docs/reference/runtime/operations.md.
+"""

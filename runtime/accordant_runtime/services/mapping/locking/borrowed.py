@@ -1,0 +1,139 @@
+"""The caller's own connection as a `Database`, on which the caller's library runs the statements.
+
+Nothing here ends the caller's transaction, or changes how it runs. So a deferred constraint is
+checked by the caller's commit.
+"""
+
+from __future__ import annotations
+
+import re
+from abc import ABC, abstractmethod
+from collections.abc import Collection, Hashable, Mapping, Sequence
+from contextlib import AbstractContextManager
+from functools import lru_cache
+from itertools import count
+from typing import Any, Final, Protocol
+
+from accordant_runtime.services.engines.postgresql_session import identifier, literal
+from accordant_runtime.services.mapping.declared import Tables
+from accordant_runtime.services.mapping.dialect import Dialect
+from accordant_runtime.services.mapping.layout import MappedTable, RowId
+from accordant_runtime.services.mapping.library import Library
+from accordant_runtime.services.sql.transaction import Failure, Result, Statement, Violation
+from accordant_runtime.services.sql_views.view_dialects import Dialect as Views
+
+OMITTED: Final = dict.fromkeys(("setup", "changing", "give_way"), "")
+"""The statements with which a node begins a transaction, or changes its settings."""
+
+_TOKEN: Final = re.compile(r"""('[^']*'|"[^"]*"|\$schema\b|\$literal\b|\$\d+|\?\d*)""")
+_WRITES: Final = ("INSERT", "UPDATE", "DELETE")
+
+
+class Duplicate(Violation):
+    """A unique index has refused a row. Other code may have created that since it was read."""
+
+
+class Lender(Protocol):
+    """A connection of Django or SQLAlchemy, during one call.
+
+    `database` stands for it as the first argument of `Tables`. Connections with equal `key`s are
+    configured alike. `table` is the name of some mapped one. `error` is the library's latest, which
+    the code that has got its `Failure` may drop.
+    """
+
+    database: object
+    key: Hashable
+    is_sqlite: bool
+    table: str
+    error: Exception | None
+
+    @property
+    def driver(self) -> Any:
+        """The driver's connection."""
+
+    def atomic(self) -> AbstractContextManager[object]:
+        """Return a savepoint, or a transaction if there is none."""
+
+    def execute(self, pieces: tuple[str, ...], values: Sequence[Any]) -> Sequence[Sequence[Any]]:
+        """Return the rows of the statement that has a value between each two of its pieces."""
+
+    def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
+        """Note the rows that a call has written, each with whether it still exists."""
+
+
+class Borrowed(ABC):
+    """The connection of the present `lender`. Its transaction `is_crowded` with locks, or not."""
+
+    sql: Mapping[str, str]
+    views: Views
+
+    def __init__(self, lender: Lender) -> None:
+        self.lender = lender
+        self.is_crowded = False
+
+    @abstractmethod
+    def enter(self) -> str:
+        """Begin a call, and return where its names of tables lead. Raises `Misfit`."""
+
+    @abstractmethod
+    def open(self, own: str, tables: Tables, library: Library) -> Dialect:
+        """Find the place for the service's `own` table. Raises `Misfit` and `Failure`."""
+
+    @abstractmethod
+    def check(self, tables: Collection[MappedTable]) -> None:
+        """Raise `Misfit` if the connection may not see all rows of some tables."""
+
+    def follow(self, entered: Borrowed) -> None:
+        """Serve the call that another one has entered."""
+        self.lender = entered.lender
+        self.is_crowded = entered.is_crowded
+
+    def lock_service(self, own: str) -> bool:
+        """Try to keep out all other calls, given the service's `own` table."""
+        return False
+
+    def run(self, statements: Sequence[Statement]) -> list[Result]:
+        """Run statements, one after the other. Raises `Failure`."""
+        return [self._run(text, values) if text else [] for text, values in statements]
+
+    @abstractmethod
+    def _run(self, text: str, values: Sequence[Any]) -> Result: ...
+
+    def _execute(self, pieces: tuple[str, ...], values: Sequence[Any]) -> Sequence[Sequence[Any]]:
+        try:
+            return self.lender.execute(pieces, values)
+        except Exception as error:
+            self.lender.error = error
+            of_driver = getattr(error, "orig", None) or error.__cause__
+            raise self._failure(of_driver, is_write=pieces[0].startswith(_WRITES)) from error
+
+    @abstractmethod
+    def _failure(self, error: Any, *, is_write: bool) -> Failure: ...
+
+    def rollback(self) -> None:
+        """Do nothing, since the lender's savepoint sees to that."""
+        return
+
+    def holds_locks(self) -> bool:
+        """Return False."""
+        return False
+
+    def close(self) -> None:
+        """Leave the connection to its owner."""
+        return
+
+
+@lru_cache(maxsize=4096)
+def split(text: str, sign: str, schema: str) -> tuple[tuple[str, ...], Sequence[int]]:
+    """Return the pieces between the parameters, which begin with a `sign`, and their positions."""
+    names = {"$schema": identifier(schema), "$literal": literal(schema)}
+    pieces = [""]
+    order = []
+    unnumbered = count(1)
+    for at, token in enumerate(_TOKEN.split(text)):
+        if at % 2 and token.startswith(sign) and token not in names:
+            order.append(int(token[1:] or next(unnumbered)) - 1)
+            pieces.append("")
+        else:
+            pieces[-1] += names.get(token, token)
+    return tuple(pieces), order

@@ -1,0 +1,197 @@
+"""The caller's connection to PostgreSQL.
+
+Drivers differ in how they send and return values, so those travel as text, as for a node.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterator, Sequence
+from decimal import Decimal
+from functools import lru_cache
+from typing import Any, Final
+
+from accordant_runtime.services.engines.postgresql import TEMPLATES
+from accordant_runtime.services.engines.postgresql_script import VERIFY, ForEach
+from accordant_runtime.services.engines.postgresql_session import Session, choose_schema, parse_path
+from accordant_runtime.services.mapping.declared import Tables
+from accordant_runtime.services.mapping.dialect import Dialect
+from accordant_runtime.services.mapping.layout import MappedTable
+from accordant_runtime.services.mapping.library import Library
+from accordant_runtime.services.mapping.locking.borrowed import OMITTED, Borrowed, Duplicate, split
+from accordant_runtime.services.mapping.locking.locks import COUNT, COUNTER
+from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.services.mapping.place import sessions_of
+from accordant_runtime.services.mapping.postgresql import PostgreSQL
+from accordant_runtime.services.mapping.sessions import FACTS, Sessions
+from accordant_runtime.services.sql.transaction import Conflict, Failure, Result, Violation
+from accordant_runtime.services.sql_views.view_dialects import PostgreSQLViews
+
+_SQL: Final = {**TEMPLATES, **OMITTED}
+
+_MOST_LOCKS: Final = (
+    "current_setting('max_locks_per_transaction')::int8 "
+    "* current_setting('max_connections')::int8 / 4"
+)
+"""A quarter of what the server has room for. A transaction with more locks the whole service."""
+
+_ENTER: Final = f"""SELECT current_setting('transaction_isolation'),
+    ROW(current_database(), current_user, current_schemas(false), current_setting('datestyle'),
+        current_setting('intervalstyle'), current_setting('extra_float_digits'))::text,
+    {COUNT} > {_MOST_LOCKS}"""
+_SESSION: Final = """SELECT current_user, current_setting('search_path'),
+    starts_with(current_setting('datestyle'), 'ISO') AND current_setting('intervalstyle')
+        = 'postgres' AND current_setting('extra_float_digits')::int > 0"""
+_HAS_POLICY: Final = "SELECT row_security_active($1)"
+_LOCK_SERVICE: Final = f"""DO $$ DECLARE usual text := current_setting('lock_timeout'); BEGIN
+        PERFORM set_config('lock_timeout', '200ms', true);
+        {{0}};
+        PERFORM set_config('lock_timeout', usual, true);
+    EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+        PERFORM set_config('{COUNTER}', ({_MOST_LOCKS} * 7 / 8)::text, true);
+    END $$"""
+"""After a failure, the transaction goes on with its usual locks for some more calls."""
+
+_CONFLICTS: Final = ("40001", "40P01")
+_NOT_OF_ROWS: Final = ("08", "25", "3F", "42", "53", "55", "57", "58", "XX")
+"""The classes of errors that say nothing about a row. A trigger may raise any other."""
+_DENIED: Final = "42501"
+_DUPLICATE: Final = "23505"
+
+
+class BorrowedPostgreSQL(Borrowed):
+    """A `Server`, once it is open."""
+
+    sql = _SQL
+    views = PostgreSQLViews()
+    path: Sequence[str] = ()
+    schema: str | None = None
+    _sessions: Sessions | None = None
+    _adapters: Any = None
+
+    def enter(self) -> str:
+        """Check the transaction, and return all that a tenant's connections may differ in."""
+        [[(level, place, is_crowded)]] = self.run([(_ENTER, ())])
+        if level not in ("read committed", "read uncommitted"):  # which mean the same
+            raise Misfit(
+                f"the caller's transaction is {level.upper()}, so it would not see what others "
+                "have committed while it waited for a lock; call operations at READ COMMITTED"
+            )
+        self.is_crowded = is_crowded == "t"
+        return place
+
+    def open(self, own: str, tables: Tables, library: Library) -> Dialect:
+        """Choose the schema that a node on this connection would choose."""
+        [(user, path, has_forms)], [(facts,)] = self.run([(_SESSION, ()), (FACTS, ())])
+        if has_forms != "t":
+            raise Misfit(
+                "the caller's session must have PostgreSQL's defaults for the forms of values: "
+                "DateStyle ISO, IntervalStyle postgres, and extra_float_digits above 0"
+            )
+        self.path = parse_path(path, user)
+        self._adapters = library.adapters()
+        self._sessions = sessions = sessions_of(tables, library)
+        sessions.learn_facts(json.loads(facts))
+        session = Session(False, {}, self.path, self.path, False, user)
+        schema = sessions.schema(self.run, self.path, own) or choose_schema(self.run, session, own)
+        self.schema = schema
+        self.follow(self)
+        return PostgreSQL(self, sessions, library.adapters, locks=True)
+
+    def check(self, tables: Collection[MappedTable]) -> None:
+        """Raise `Misfit` if a policy applies to one of some tables."""
+        for table in tables:
+            if self.run([(_HAS_POLICY, [table.stored.sql])]) == [[("t",)]]:
+                raise Misfit(
+                    f"row-level security may hide rows of {table.stored.name} from the caller, "
+                    "and an operation must see all; call it as a user to whom no policy applies"
+                )
+
+    def follow(self, entered: Borrowed) -> None:
+        """Also convert values as the new connection does."""
+        super().follow(entered)
+        if self._sessions is not None:
+            driver = self.lender.driver
+            self._sessions.context = driver if hasattr(driver, "pgconn") else self._adapters
+
+    def lock_service(self, own: str) -> bool:
+        """Wait only briefly, since another call may be waiting for one of our locks."""
+        self.run([(_LOCK_SERVICE.format(self.sql["exclusive"].format(own)), ())])
+        self.enter()
+        return self.is_crowded
+
+    def is_pooled(self) -> bool:
+        """Return False, since each call checks the search path of its own transaction."""
+        return False
+
+    def info(self) -> Any:
+        """Return None; only a pooled connection is asked."""
+
+    def _run(self, text: str, values: Sequence[Any]) -> Result:
+        if text.startswith("SET "):
+            return []
+        if values and isinstance(values[0], ForEach):
+            for element in json.loads(values[0]):
+                self._run(text, [json.dumps(element, ensure_ascii=False)])
+            return []
+        lists = tuple([at for at, one in enumerate(values) if isinstance(one, list)])
+        pieces, order = _typed(text, self.schema or "", lists)
+        given = [_array(one) if isinstance(one, list) else one for one in values]
+        rows = [(*map(_text, row),) for row in self._execute(pieces, [given[at] for at in order])]
+        if text.startswith(VERIFY) and rows[0][0]:
+            raise Violation(rows[0][0])
+        return rows
+
+    def _failure(self, error: Any, *, is_write: bool) -> Failure:
+        fields = next((one for one in getattr(error, "args", ()) if isinstance(one, dict)), {})
+        code = getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
+        code = code or fields.get("C", "")  # pg8000
+        text = str(fields.get("M", error)).partition("\n")[0]
+        if code in _CONFLICTS:
+            return Conflict(text)
+        if is_write and code and not code.startswith(_NOT_OF_ROWS):
+            kind = Duplicate if code == _DUPLICATE else Violation
+            return kind(f"a constraint or a trigger has refused a row (SQLSTATE {code})", text)
+        failure = Failure(text)
+        failure.is_about_data = code.startswith("22")
+        failure.is_about_statement = code.startswith(("42", "3F")) and code != _DENIED
+        return failure
+
+
+@lru_cache(maxsize=4096)
+def _typed(text: str, schema: str, lists: Sequence[int]) -> tuple[tuple[str, ...], Sequence[int]]:
+    """Like `split`, with each parameter cast to a text or to an array of them."""
+    pieces, order = split(text, "$", schema)
+
+    def typed() -> Iterator[str]:
+        piece = pieces[0]
+        for at, following in zip(order, pieces[1:], strict=True):
+            yield f"{piece}CAST("
+            piece = f" AS text){'::text[]' if at in lists else ''}{following}"
+        yield piece
+
+    return tuple(typed()), order
+
+
+def _array(texts: Sequence[str]) -> str:
+    quoted = (one.replace("\\", "\\\\").replace('"', '\\"') for one in texts)
+    return "{" + ",".join(f'"{one}"' for one in quoted) + "}"
+
+
+def _text(value: object) -> str:
+    """Return what the server has sent for a value that the driver has converted."""
+    match value:
+        case str():
+            return value
+        case None:
+            return ""
+        case bool():
+            return "t" if value else "f"
+        case list() | dict():
+            return json.dumps(value)
+        case bytes():  # asyncpg's form of a "char"
+            return value.decode()
+        case Decimal():
+            return f"{value:f}"
+        case _:
+            return str(value)

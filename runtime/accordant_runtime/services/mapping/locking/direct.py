@@ -1,0 +1,226 @@
+"""Runs operations on the caller's connection, each in a savepoint.
+
+A `_Worker` has the mapping fitted to one place, and serves one call at a time. It keeps no
+connection open, and believes nothing that a rollback could undo: each call reads the identity. If
+that differs, the worker starts the service as a node would, but in the caller's transaction. So the
+first call in a test creates the service's tables, and they go with the test.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Hashable, Iterator, Sequence
+from concurrent.futures import Future
+from typing import Any, Final, cast
+
+from accordant_runtime.calls import Values
+from accordant_runtime.contract import Role
+from accordant_runtime.services.connection import Caller, CallRefused, ServiceError
+from accordant_runtime.services.declaration import Declaration, Ran
+from accordant_runtime.services.engines.overlaps import Footprint, Way
+from accordant_runtime.services.identity import check_still_admitted, parse_identity
+from accordant_runtime.services.indexing.indexes import Searcher
+from accordant_runtime.services.mapping.connection import Outdated
+from accordant_runtime.services.mapping.declared import Tables
+from accordant_runtime.services.mapping.dialect import reason_of
+from accordant_runtime.services.mapping.layout import MappedTable, RowId
+from accordant_runtime.services.mapping.locking.borrowed import Borrowed, Duplicate, Lender
+from accordant_runtime.services.mapping.locking.borrowed_sqlite import BorrowedSQLite
+from accordant_runtime.services.mapping.locking.service import LockingTransactions
+from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
+from accordant_runtime.services.mapping.place import refusing, resolved
+from accordant_runtime.services.sql.database import Begun, Effects, QueuedCall
+from accordant_runtime.services.sql.tables import table_name
+from accordant_runtime.services.sql.transaction import (
+    Conflict,
+    Failure,
+    Read,
+    Statement,
+    Transaction,
+    Violation,
+)
+
+_ATTEMPTS: Final = 4
+"""Rolling back frees only our own locks, so a deadlock through one of the caller's comes again."""
+
+_KEPT_PLACES: Final = 256
+_SAVEPOINT: Final = "SAVEPOINT accordant_start"
+
+
+class _Restart(Failure):
+    """The stored identity is not the one that a worker knows."""
+
+
+class DirectCalls:
+    """The calls of a service on some `tables`, from any threads and connections."""
+
+    def __init__(self, declaration: Declaration, tables: Tables, logger: Any) -> None:
+        self._declaration = declaration
+        self._tables = tables
+        self._caller = Caller(declaration.name, logger, is_probe=True)
+        self._idle: dict[Hashable, list[_Worker]] = {}
+        self._instances: set[str] = set()
+
+    def call(self, lender: Lender, operation: str, arguments: Values) -> object:
+        """Run an operation, and return its result. If it raises, it has had no effect.
+
+        Raises `CallRefused`, `ServiceError`, and the library's own errors.
+        """
+        name = f"{self._declaration.name}.{operation}"
+        attempts = {Conflict: _ATTEMPTS, Duplicate: 2, Outdated: 2, _Restart: _ATTEMPTS}
+        while True:
+            try:
+                with refusing(self._declaration.name), lender.atomic():
+                    return self._attempt(lender, operation, arguments)
+            except Failure as error:
+                failure = error
+            attempts[type(failure)] = attempts.get(type(failure), 1) - 1
+            if not attempts[type(failure)]:
+                break
+        cause = lender.error
+        if isinstance(failure, Outdated):
+            raise ServiceError(f"{self._declaration.name}: {failure}") from cause
+        if cause is not None and not isinstance(failure, Violation):
+            raise cause
+        refusal = CallRefused(f"{name} was refused, and has changed nothing: {failure}")
+        refusal.detail = getattr(failure, "detail", "")
+        raise refusal from cause
+
+    def _attempt(self, lender: Lender, operation: str, arguments: Values) -> object:
+        lender.error = None
+        entered = _borrowed(lender)
+        key = lender.key, entered.enter()
+        if key not in self._idle and len(self._idle) >= _KEPT_PLACES:
+            self._idle.clear()
+        idle = self._idle.setdefault(key, [])
+        try:
+            worker = idle.pop()
+        except IndexError:
+            tables = Tables(lender.database, **self._tables.variables)
+            worker = _Worker(self._declaration, tables, entered, self._caller, self._instances)
+        try:
+            return worker.run(entered, operation, arguments)
+        finally:
+            idle.append(worker)
+
+
+def _borrowed(lender: Lender) -> Borrowed:
+    if lender.is_sqlite:
+        return BorrowedSQLite(lender)
+    from accordant_runtime.services.mapping.locking.borrowed_postgresql import BorrowedPostgreSQL
+
+    return BorrowedPostgreSQL(lender)
+
+
+class _Worker(LockingTransactions):
+    """`instances` are those that this process has used."""
+
+    def __init__(
+        self,
+        declaration: Declaration,
+        tables: Tables,
+        database: Borrowed,
+        caller: Caller,
+        instances: set[str],
+    ) -> None:
+        _, library = resolved(tables)
+        dialect = database.open(table_name(declaration), tables, library)
+        self._borrowed = database
+        self._views = database.views
+        self._instances = instances
+        self._written: dict[MappedTable, dict[RowId, bool]] = defaultdict(dict)
+        super().__init__(declaration, tables, library, database, dialect, caller)
+
+    def _start_thread(self) -> None:
+        """The caller's thread does the work."""
+
+    def run(self, entered: Borrowed, operation: str, arguments: Values) -> object:
+        """Run the call that a connection has entered."""
+        self._borrowed.follow(entered)
+        if not (self._identity and self._is_fitted):
+            self._restart()
+        call = QueuedCall(cast(Any, Future()), operation, self.respelled(operation, arguments))
+        draft = self._transact([call], again=False)
+        [(_, outcome)], _ = draft.value
+        if isinstance(outcome, Exception):
+            raise Violation(str(outcome))
+        self._store(draft.statements)
+        entered.lender.has_written(self._written)
+        return outcome
+
+    def _store(self, statements: Sequence[Statement]) -> None:
+        try:
+            self._database.run(statements)
+        except Failure as error:
+            if error.is_about_statement:
+                self._is_fitted = False
+                raise Outdated(reason_of(error)) from None
+            raise
+
+    def _restart(self) -> None:
+        """A start that changes nothing must not keep its lock until the caller commits."""
+        run = self._database.run
+        is_first = not self._instances
+        self._identity = ""
+        self.instance = None
+        run([(_SAVEPOINT, ())])
+        [exists] = run([self._sql("exists", "", self._own)])
+        stored = self._stored_identity() if exists else ""
+        if stored and (found := parse_identity(self._own, stored)).instance in self._instances:
+            check_still_admitted(self._declaration, found)
+        self._open_state()
+        if self._identity == stored:
+            run([(f"ROLLBACK TO {_SAVEPOINT}", ())])
+        run([(f"RELEASE {_SAVEPOINT}", ())])
+        self._instances.add(str(self.instance))
+        if is_first:
+            self.log_notices()
+
+    def _commit(self, body: Any) -> Any:
+        """Only the caller commits."""
+        value, _ = body(False).value
+        return value
+
+    def _prepare(self, *, is_first_start: bool) -> None:
+        super()._prepare(is_first_start=is_first_start)
+        self._borrowed.check({variable.table for variable in self._variables.values()})
+
+    def _await_full_stop(self) -> None:
+        """Calls leave no marks, so only `check_still_admitted` keeps a version from returning."""
+
+    def _begin(self, reads: Iterator[Read], own: Sequence[str], way: Way, **_: bool) -> Begun:
+        rows = self._transaction()
+        found = []
+        try:
+            if self._borrowed.is_crowded and isinstance(rows, LockingTransaction):
+                rows.is_alone = self._borrowed.lock_service(self._own)
+            first = [self._sql("shared"), self._sql("rows", "", ["identity", *own])]
+            found = self._database.run(first)[-1]
+        except Failure as error:
+            if not error.is_about_statement:  # otherwise its tables are gone
+                raise
+        values = {name: value for name, value, _ in found}
+        if values.get("identity") != self._identity:
+            self._identity = ""
+            raise _Restart("its stored identity keeps changing")
+        return Begun(rows, values, int(found[0][2]), False, {}, None, None, Footprint(), 0.0)
+
+    def _effects(self, begun: Begun, calls: Sequence[QueuedCall], *, reserves: bool) -> Effects:
+        """The call waits for a lock as long as the caller's own statements would."""
+        if self._is_locking:
+            return self._under_locks(begun, calls)
+        return super()._effects(begun, calls, reserves=reserves)
+
+    def _operate(
+        self, code: Role, searcher: Searcher, rows: Transaction, call: QueuedCall, now: int
+    ) -> Ran:
+        ran = super()._operate(code, searcher, rows, call, now)
+        assert self._changes is not None
+        self._written.clear()
+        for name, keys in self._changes.written:
+            table, row_id = self._variables[name].table, self._variables[name].row_id(keys)
+            self._written[table][row_id] = self._changes.latest(table, row_id) is not None
+        return ran
+
+    def _notification(self, begun: Begun) -> list[Statement]:
+        return []

@@ -1,0 +1,56 @@
+"""The connection of Django that the present thread has."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Mapping, Sequence
+from contextlib import AbstractContextManager
+from functools import lru_cache
+from importlib import import_module
+from typing import Any, Final
+
+from accordant_runtime.services.mapping.declared import Tables
+from accordant_runtime.services.mapping.django_models import alias_of
+from accordant_runtime.services.mapping.layout import MappedTable, RowId
+from accordant_runtime.services.mapping.models import Misfit
+
+_db: Final[Any] = import_module("django.db")
+
+
+class DjangoLender:
+    """A `Lender` for the database of some `tables`. Raises `Misfit`."""
+
+    def __init__(self, tables: Tables) -> None:
+        models: list[Any] = [rows.model for rows in tables.variables.values()]
+        self.database: object = alias_of(tables.database, models)
+        self._connection = connection = _db.connections[self.database]
+        if connection.vendor not in ("sqlite", "postgresql"):
+            raise Misfit("its tables must be in PostgreSQL or SQLite")
+        address = map(connection.settings_dict.get, ("NAME", "HOST", "PORT"))
+        self.key: Hashable = (self.database, *address)
+        self.is_sqlite: bool = connection.vendor == "sqlite"
+        self.table: str = models[0]._meta.db_table.strip('"')
+        self.error: Exception | None = None
+
+    @property
+    def driver(self) -> Any:
+        """The driver's connection."""
+        return self._connection.connection
+
+    def atomic(self) -> AbstractContextManager[object]:
+        """Return a savepoint, or a transaction if there is none."""
+        block: AbstractContextManager[object] = _db.transaction.atomic(self.database)
+        return block
+
+    def execute(self, pieces: tuple[str, ...], values: Sequence[Any]) -> Sequence[Sequence[Any]]:
+        """Return the rows of the statement that has a value between each two of its pieces."""
+        with self._connection.cursor() as cursor:
+            cursor.execute(_text(pieces) if values else pieces[0], values or None)
+            return cursor.fetchall() if cursor.rowcount and cursor.description else []
+
+    def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
+        """Do nothing, since Django keeps no objects."""
+
+
+@lru_cache(maxsize=4096)
+def _text(pieces: tuple[str, ...]) -> str:
+    return "%s".join(piece.replace("%", "%%") for piece in pieces)

@@ -1,0 +1,128 @@
+"""The advisory locks of PostgreSQL, for what has no row that could be locked.
+
+| what is locked            | exclusively by                     | shared by                     |
+| ------------------------- | ---------------------------------- | ----------------------------- |
+| a key of a mapped table   | whoever finds no row there         |                               |
+| a value in a column       | a query that selects by it         | writers of a row that has it  |
+| a mapped table            | any other query                    | writers, and queries by value |
+| the first keys in a table | whoever reads the rows below them, | writers of a row below them   |
+| of the service's own      | or writes the row that has them    |                               |
+
+All writers must know the columns whose values are locked, so the stored identity lists them. Any
+list is sound, since a query that selects by none of its columns locks the table.
+
+A lock's number is a hash of 64 bits. Two names with one number would only wait for each other, and
+no number that the application has chosen is likely to be among ours.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from hashlib import blake2b
+from typing import Final, NamedTuple
+
+import msgspec
+
+from accordant_runtime.services.mapping.columns import Column
+from accordant_runtime.services.mapping.layout import MappedTable
+from accordant_runtime.services.spellings.splitting import canonical
+from accordant_runtime.services.sql.tables import Keys, Table, normal
+from accordant_runtime.services.sql.transaction import Statement
+from accordant_runtime.services.stored_identity import Identity
+from accordant_runtime.types import Shape
+
+_LOCKED_VALUES: Final = "locked values"
+
+COUNTER: Final = "accordant.locks"
+"""The setting that counts the locks of a transaction."""
+
+COUNT: Final = f"coalesce(nullif(current_setting('{COUNTER}', true), ''), '0')::int8"
+
+_TAKE: Final = f"""SELECT set_config('{COUNTER}', ({COUNT} + count(CASE WHEN is_exclusive
+        THEN pg_advisory_xact_lock(number) ELSE pg_advisory_xact_lock_shared(number) END))::text,
+    true) FROM unnest($1::int8[], $2::bool[]) AS wanted (number, is_exclusive)"""
+
+
+@dataclass(frozen=True, eq=False)
+class Scope:
+    """Locks with a `name`, one for each tuple of some `shapes`. Equal tuples have one `text`."""
+
+    name: str
+    shapes: Sequence[Shape]
+    text: Callable[[Keys], str]
+
+    def number(self, values: Keys) -> int:
+        """Return the number of a lock, which is the same in every process."""
+        name = f"accordant {self.name} {self.text(values)}".encode(errors="backslashreplace")
+        return int.from_bytes(blake2b(name, digest_size=8).digest(), signed=True)
+
+
+class Lock(NamedTuple):
+    """The lock on some `values` in a `scope`."""
+
+    scope: Scope
+    values: Keys
+    is_exclusive: bool
+
+
+class Scopes:
+    """Those of a service, whose own tables are in a `schema`."""
+
+    def __init__(self, schema: str | None, own: str, identity: Identity) -> None:
+        self.clock = Scope(repr((schema, own, "clock")), (), repr)
+        self._schema = schema
+        self._locked: Mapping[str, Sequence[str]] = json.loads(
+            identity.founding.get(_LOCKED_VALUES, "{}")
+        )
+        self._known: dict[tuple[object, ...], Scope] = {}
+
+    def of_columns(self, table: MappedTable, *columns: Column) -> Scope:
+        """Return the scope of the values in some columns; without any, that of the whole table."""
+        if (scope := self._known.get((table, *columns))) is None:
+            name = repr((*table.stored.location, *(one.stored.name for one in columns)))
+            scope = Scope(name, [one.shape for one in columns], _text)
+            self._known[table, *columns] = scope
+        return scope
+
+    def of_own(self, table: Table, keys: int) -> Scope:
+        """Return the scope of so many first keys in a table of the service's own."""
+        if (scope := self._known.get((table, keys))) is None:
+            scope = Scope(repr((self._schema, table.name)), table.keys[:keys], table.id)
+            self._known[table, keys] = scope
+        return scope
+
+    def locked_columns(self, table: MappedTable) -> list[Column | None]:
+        """Return those whose values are locked. None is one that only another version maps."""
+        names = self._locked.get(table.stored.own_name, ())
+        return [next((c for c in table.positions if c.stored.name == n), None) for n in names]
+
+
+def with_locked_values(
+    identity: Identity, columns: Iterable[tuple[MappedTable, Column]]
+) -> Identity:
+    """Return an identity under which the values in some columns are locked."""
+    names: dict[str, list[str]] = {}
+    for table, column in sorted({(t.stored.own_name, c.stored.name) for t, c in columns}):
+        names.setdefault(table, []).append(column)
+    founding = identity.founding | {_LOCKED_VALUES: json.dumps(names)}
+    return msgspec.structs.replace(identity, founding=founding)
+
+
+def taking(locks: Iterable[Lock], held: dict[int, bool]) -> list[Statement]:
+    """Return what takes the locks that are not `held`, in one order, and add them to those."""
+    wanted: dict[tuple[int, int], bool] = {}
+    for scope, values, is_exclusive in locks:
+        number = scope.number(values)
+        if number not in held or is_exclusive > held[number]:
+            held[number] = wanted[len(values), number] = is_exclusive
+    if not wanted:
+        return []
+    order = sorted(wanted)
+    return [(_TAKE, [[str(number) for _, number in order], [str(wanted[at]) for at in order]])]
+
+
+def _text(values: Keys) -> str:
+    """A column holds no collection, so the text does not depend on the order of one."""
+    return repr([normal(canonical(value)) for value in values])

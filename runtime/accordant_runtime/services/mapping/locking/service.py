@@ -1,0 +1,170 @@
+"""The transactions of a service that offers operations, in a node or in the caller's transaction.
+
+In SQLite, each has the file's write lock before it reads, so nothing else is needed. In PostgreSQL,
+each first has the shared lock on the service's own table, so the identity cannot change before the
+commit. It then takes the locks of transaction.py.
+
+The service keeps no indexes of ours: all writers would wait for each other at their entries.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterator, Sequence
+from functools import cached_property
+from typing import Final
+
+from accordant_runtime.contract import Role, Write
+from accordant_runtime.services.declaration import Declaration, Ran
+from accordant_runtime.services.engines.overlaps import Way
+from accordant_runtime.services.indexing.indexes import Searcher
+from accordant_runtime.services.mapping.columns import Column
+from accordant_runtime.services.mapping.connection import MappedTransactions
+from accordant_runtime.services.mapping.layout import MappedTable, columns_of
+from accordant_runtime.services.mapping.locking.habits import Habits
+from accordant_runtime.services.mapping.locking.locks import Lock, Scopes, with_locked_values
+from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
+from accordant_runtime.services.sql.database import Answers, Begun, Effects, QueuedCall, SeenDraft
+from accordant_runtime.services.sql.transaction import (
+    Conflict,
+    Locked,
+    Read,
+    Statement,
+    Transaction,
+)
+from accordant_runtime.services.stored_identity import LOCKING_FORMAT, Identity
+
+_IMPATIENT: Final = "SET LOCAL lock_timeout = '20ms'"
+
+
+def offered(declaration: Declaration) -> Sequence[str]:
+    """Return the operations that other code may call."""
+    return getattr(declaration.module.ROLES[declaration.name], "PUBLIC", ())
+
+
+class LockingTransactions(MappedTransactions):
+    """Only the transactions of calls lock. Any other reads a snapshot, or has the service alone."""
+
+    _FORMAT = LOCKING_FORMAT
+    _is_locking = False
+    _scopes: Scopes
+
+    @cached_property
+    def _lock_habits(self) -> dict[str, Habits]:
+        operations = self._declaration.operations.items()
+        return {name: Habits(one.parameters.values()) for name, one in operations}
+
+    def _unindexed(self, declaration: Declaration) -> Collection[str]:
+        return declaration.variables
+
+    def _with_mapping(self, before: Identity | None, after: Identity) -> Identity:
+        after = super()._with_mapping(before, after)
+        is_newest = after.versions[-1] == self._declaration.module.SPEC_SHA256
+        if is_newest and not self.is_other_tenant:
+            return with_locked_values(after, self._selecting_columns())
+        return after
+
+    def _selecting_columns(self) -> Iterator[tuple[MappedTable, Column]]:
+        for scan in self._usage.scans:
+            if scan.keys and (variable := self._variables.get(scan.variable)):
+                yield variable.table, next(columns_of(variable.keys[0]))
+        for translator in self._translators.values():
+            if (column := getattr(translator, "selected_by", None)) is not None:
+                yield translator.table, column
+
+    def _follow(self, identity: Identity, text: str) -> None:
+        super()._follow(identity, text)
+        self._scopes = Scopes(self._dialect.own_schema(), self._own, identity)
+        vars(self).pop("_lock_habits", None)  # which name the earlier scopes and tables
+
+    def _transact(self, calls: Sequence[QueuedCall], again: bool) -> SeenDraft[Answers]:
+        self._is_locking = not self._takes_turns
+        try:
+            return super()._transact(calls, again)
+        finally:
+            self._is_locking = False
+
+    def _begin(self, reads: Iterator[Read], own: Sequence[str], way: Way, **options: bool) -> Begun:
+        """Locking the service would wait for every open transaction of the application's."""
+        if self._is_locking:
+            return super()._begin(iter(()), own, Way.FREELY, **options)
+        return super()._begin(reads, own, way, **options)
+
+    def _opening(self, *, compared: bool) -> Statement:
+        return super()._opening(compared=self._is_locking)
+
+    def _transaction(self) -> Transaction:
+        if self._is_locking:
+            return LockingTransaction(self._database, self._variables)
+        return super()._transaction()
+
+    def _effects(self, begun: Begun, calls: Sequence[QueuedCall], *, reserves: bool) -> Effects:
+        """A node gives way to the application, and goes on with its other calls."""
+        if not self._is_locking:
+            return super()._effects(begun, calls, reserves=reserves)
+        self._has_waited = time.monotonic() >= self._waits_from
+        if not self._has_waited:
+            self._database.run([(_IMPATIENT, ())])
+        try:
+            return self._under_locks(begun, calls)
+        except Conflict:
+            raise Locked("a row is locked by another transaction") from None
+
+    def _under_locks(self, begun: Begun, calls: Sequence[QueuedCall]) -> Effects:
+        """A call must take effect at its `now`, so it runs again until it needs no further lock."""
+        rows = begun.rows
+        assert isinstance(rows, LockingTransaction)
+        rows.scopes = self._scopes
+        habits = self._lock_habits
+        for call in calls:
+            if not habits[call.operation].calls:
+                rehearsal = LockingTransaction(self._database, self._variables, rehearses=True)
+                rehearsal.scopes = self._scopes
+                super()._effects(begun._replace(rows=rehearsal), [call], reserves=False)
+        rows.take([need for call in calls for need in habits[call.operation].needs(call.arguments)])
+        if self._timed.isdisjoint(call.operation for call in calls):
+            return super()._effects(begun, calls, reserves=False)
+        rows.lock([Lock(self._scopes.clock, (), is_exclusive=True)])
+        while True:
+            waits = rows.waits
+            [found] = self._database.run([self._sql("rows", "", ["identity", "clock"])])
+            own = {name: value for name, value, _ in found}
+            effects = super()._effects(
+                begun._replace(own=own, clock=int(found[0][2])), calls, reserves=False
+            )
+            if rows.waits == waits:
+                return effects
+
+    def _run(
+        self,
+        begun: Begun,
+        calls: Sequence[QueuedCall],
+        now: int,
+        failed: dict[int, Exception],
+        *,
+        reserves: bool,
+    ) -> Effects | None:
+        if isinstance(begun.rows, LockingTransaction):
+            begun.rows.rewind()
+        return super()._run(begun, calls, now, failed, reserves=reserves)
+
+    def _operate(
+        self, code: Role, searcher: Searcher, rows: Transaction, call: QueuedCall, now: int
+    ) -> Ran:
+        if not isinstance(rows, LockingTransaction):
+            return super()._operate(code, searcher, rows, call, now)
+        rows.needs.clear()
+        try:
+            ran = super()._operate(code, searcher, rows, call, now)
+            rows.lock([lock for write in ran.writes for lock in self._locks_for(rows, write)])
+            return ran
+        finally:  # after a deadlock too
+            self._lock_habits[call.operation].learn(call.arguments, rows.needs)
+
+    def _locks_for(self, rows: LockingTransaction, write: Write) -> Iterator[Lock]:
+        variable = self._variables.get(write.variable)
+        if variable is None:
+            return rows.for_entry(self._stored[write.variable], write.keys)
+        assert self._changes is not None
+        at = variable.table, variable.row_id(write.keys)
+        return rows.for_row(*at, self._changes.latest(*at))

@@ -1,0 +1,171 @@
+"""A session, a connection or an engine of SQLAlchemy.
+
+An asynchronous one is used through its `run_sync`, which gives the synchronous object behind it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from functools import lru_cache
+from importlib import import_module
+from typing import Any, Final, TypeVar
+
+from accordant_runtime.services.mapping.declared import Tables
+from accordant_runtime.services.mapping.layout import MappedTable, RowId
+from accordant_runtime.services.mapping.models import Misfit
+from accordant_runtime.services.mapping.sqlalchemy_tables import table_of
+
+T = TypeVar("T")
+
+_sql: Final[Any] = import_module("sqlalchemy")
+_orm: Final[Any] = import_module("sqlalchemy.orm")
+_SYNCHRONOUS: Final = (_orm.Session, _orm.scoped_session, _sql.Connection, _sql.Engine)
+_ASYNCHRONOUS: Final = ("AsyncSession", "async_scoped_session", "AsyncConnection", "AsyncEngine")
+
+
+def is_async(source: object) -> bool | None:
+    """Whether a source of connections is asynchronous; None if it is no such source."""
+    if isinstance(source, _SYNCHRONOUS):
+        return False
+    return any(one.__name__ in _ASYNCHRONOUS for one in type(source).__mro__) or None
+
+
+def lend(source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
+    """Do some work in the transaction of a source. For an engine, that is a new one."""
+    if isinstance(source, _sql.Engine):
+        with source.begin() as connection:
+            return work(SQLAlchemyLender(connection, tables))
+    is_scoped = isinstance(source, _orm.scoped_session)
+    return work(SQLAlchemyLender(source() if is_scoped else source, tables))
+
+
+async def lend_async(source: Any, tables: Tables, work: Callable[[SQLAlchemyLender], T]) -> T:
+    """Like `lend`, for an asynchronous source."""
+    if hasattr(source, "dispose"):  # an engine
+        async with source.begin() as connection:
+            return await lend_async(connection, tables, work)
+    present = source() if callable(source) else source
+    result: T = await present.run_sync(lambda own: work(SQLAlchemyLender(own, tables, eager=True)))
+    return result
+
+
+class SQLAlchemyLender:
+    """A `Lender` for a session or a connection. Raises `Misfit`.
+
+    If it is `eager`, it loads outdated attributes again, since asynchronous code cannot do that.
+    """
+
+    def __init__(self, source: Any, tables: Tables, *, eager: bool = False) -> None:
+        model = next(iter(tables.variables.values())).model
+        table = table_of(model)
+        self._eager = eager
+        self._session = source if isinstance(source, _orm.Session) else None
+        if self._session is not None:
+            source.flush()
+            source = source.connection({"clause": table} if model is table else {"mapper": model})
+        self._connection = source
+        if source.dialect.name not in ("sqlite", "postgresql"):
+            raise Misfit("its tables must be in PostgreSQL or SQLite")
+        self._schemas = source.get_execution_options().get("schema_translate_map") or {}
+        self.key: Hashable = (source.dialect, *self._schemas.items())
+        self.is_sqlite: bool = source.dialect.name == "sqlite"
+        self.table = str(table.name)
+        self.error: Exception | None = None
+
+    @property
+    def database(self) -> object:
+        """The engine, with the connection's translation of schemas."""
+        return self._connection.engine.execution_options(schema_translate_map=self._schemas)
+
+    @property
+    def driver(self) -> Any:
+        """The driver's connection."""
+        return self._connection.connection.driver_connection
+
+    @contextmanager
+    def atomic(self) -> Iterator[None]:
+        """Have a savepoint during a block, or a transaction if the connection commits by itself."""
+        connection = self._connection
+        if not connection.in_transaction():
+            connection.begin()
+        adapter = connection.connection.dbapi_connection
+        commits_itself = getattr(adapter, "autocommit", None) is True
+        if self.is_sqlite:
+            commits_itself |= adapter.isolation_level is None
+            is_open = self.driver.in_transaction
+        else:
+            is_open = not commits_itself
+        if not is_open:
+            # Python's sqlite3 begins only at a write. Until then, releasing a savepoint commits.
+            connection.exec_driver_sql("BEGIN IMMEDIATE" if self.is_sqlite else "BEGIN")
+        if is_open or not commits_itself:
+            with connection.begin_nested():
+                yield
+            return
+        try:
+            yield
+            connection.exec_driver_sql("COMMIT")
+        except BaseException:
+            with suppress(_sql.exc.SQLAlchemyError):  # the transaction or the connection has ended
+                connection.exec_driver_sql("ROLLBACK")
+            raise
+
+    def execute(self, pieces: tuple[str, ...], values: Sequence[Any]) -> Sequence[Sequence[Any]]:
+        """Return the rows of the statement that has a value between each two of its pieces."""
+        named = {f"value{at}": value for at, value in enumerate(values)}
+        result = self._connection.execute(_statement(pieces), named)
+        return result.all() if result.returns_rows else []
+
+    def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
+        """Expire the session's objects for those rows, and its relationships to their tables."""
+        session = self._session
+        if session is None or not rows:
+            return
+        by_name = {table.stored.own_name: table for table in rows}
+        outdated = []
+        for instance in session.identity_map.values():
+            state = _sql.inspect(instance)
+            own = (by_name[one.name] for one in state.mapper.tables if one.name in by_name)
+            exists = [found for table in own for found in _written(state, table, rows[table])]
+            if exists and not all(exists):
+                outdated.append((instance, None))
+            elif names := [*(_loaded(state) if exists else _related(state, by_name))]:
+                outdated.append((instance, names))
+        for instance, stale in outdated:
+            if self._eager and stale:
+                session.refresh(instance, stale)
+            else:
+                session.expire(instance, stale)
+
+
+def _written(state: Any, table: MappedTable, rows: Mapping[RowId, bool]) -> list[bool]:
+    """Return whether an object's row still exists, if it may have been written."""
+    attributes = {one.name: name for name, one in state.mapper.columns.items()}
+    try:
+        values = [state.dict[attributes[column.stored.name]] for column in table.key]
+        wires = [
+            table.dialect.wire(c.field.to_driver(v)) for c, v in zip(table.key, values, strict=True)
+        ]
+        row_id = tuple([column.decode(wire) for column, wire in zip(table.key, wires, strict=True)])
+    except Exception:  # its key is not loaded, or its type raises anything
+        return [*rows.values()]
+    return [rows[row_id]] if row_id in rows else []
+
+
+def _loaded(state: Any) -> Iterator[str]:
+    return (one.key for one in state.mapper.attrs if one.key in state.dict)
+
+
+def _related(state: Any, tables: Mapping[str, MappedTable]) -> Iterator[str]:
+    """Yield the loaded collections and references whose members some tables decide."""
+    for one in state.mapper.relationships:
+        deciding = () if one.direction is _orm.MANYTOONE else (*one.mapper.tables, one.secondary)
+        if one.key in state.dict and any(getattr(t, "name", None) in tables for t in deciding):
+            yield one.key
+
+
+@lru_cache(maxsize=4096)
+def _statement(pieces: tuple[str, ...]) -> Any:
+    first, *others = (piece.replace(":", "\\:") for piece in pieces)
+    return _sql.text(first + "".join(f" :value{at} {piece}" for at, piece in enumerate(others)))
