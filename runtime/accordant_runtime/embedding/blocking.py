@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 import os
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext, suppress
 from time import monotonic
 from typing import Any, Final, Self, TypeVar, cast, overload
@@ -13,6 +13,7 @@ from typing import Any, Final, Self, TypeVar, cast, overload
 from accordant_runtime import threads
 from accordant_runtime.contract import Message
 from accordant_runtime.embedding.endpoint import TIMEOUT, Endpoint, Outputs
+from accordant_runtime.embedding.open_transactions import OpenTransactions
 from accordant_runtime.host.application import HostError, RequestError
 from accordant_runtime.host.bridge import Where
 
@@ -43,8 +44,9 @@ def wait(future: threads.Future[T], loop: asyncio.AbstractEventLoop, timeout: fl
 class Blocking:
     """The methods of an `Endpoint`, for any thread but that of its event loop."""
 
-    def __init__(self, endpoint: Endpoint) -> None:
+    def __init__(self, endpoint: Endpoint, places: Iterable[object] = ()) -> None:
         self.id, self.module = endpoint.id, endpoint.module
+        self._transactions = OpenTransactions(places)
         self._endpoint = endpoint
 
     def request(self, request: Message, *, timeout: float | None = TIMEOUT) -> bool:
@@ -87,6 +89,7 @@ class Blocking:
         queue: bool = False,
     ) -> Any:
         """Make a request, and return the output that answers it; see `Client.call`."""
+        self._transactions.warn()
         try:
             with self._using(timeout) as left:
                 return self._run(

@@ -1,0 +1,306 @@
+"""Public operations in the caller's own transaction, with each library, driver and database."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
+
+import pytest
+import sqlalchemy as sa
+from accordant_runtime import (
+    CallRefused,
+    ConfigError,
+    Rows,
+    ServiceError,
+    Tables,
+    operations,
+    start,
+)
+from accordant_runtime.services import places
+from accordant_runtime.services.snapshots import Reading
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.orm import Session, scoped_session, selectinload, sessionmaker
+
+from tests.servers.postgresql import shared
+from tests.services import test_mapping
+from tests.services.mapped.bank import ROWS, TABLES, Wallet, bank, filled, store_on
+from tests.services.mapped.support import built, in_own_process, opened, service_in, sql
+from tests.services.test_mapping import ITEMS, reflected
+
+url = test_mapping.url
+BALANCES = "SELECT balance FROM wallet ORDER BY name"
+UNCHANGED = [(10,), (5,), (0,)]
+MOVED = [(3,), (12,), (0,)]
+
+
+def case(driver):
+    return pytest.param(driver, marks=[] if driver == "sqlite" else pytest.mark.ci)
+
+
+@pytest.fixture(params=map(case, ["sqlite", "psycopg", "psycopg2", "pg8000"]))
+def place(request, tmp_path):
+    url = f"sqlite:///{tmp_path}/app.db" if request.param == "sqlite" else shared().database()
+    engine = filled(url, request.param)
+    yield url, engine
+    engine.dispose()
+
+
+@pytest.fixture
+def engine(url):
+    engine = filled(url)
+    yield engine
+    engine.dispose()
+
+
+def test_a_call_commits_and_rolls_back_with_its_caller(place):
+    url, engine = place
+    for end, expected in ("rollback", UNCHANGED), ("commit", MOVED):
+        with Session(engine) as session:
+            store = store_on(session)
+            assert store.move("r", "ann", "bob", 7) is True
+            assert store.move("r", "bob", "ann", 1) is False
+            assert [store.visit("a%s :b ?'\\\""), store.note("r"), store.note("s")] == [1, 1, 2]
+            assert store.post("e1", "ann", -7)
+            assert not store.post("e2", "ann", -7)
+            assert store.stamp("ann") > 0
+            assert sql(url, BALANCES) == UNCHANGED
+            getattr(session, end)()
+        assert sql(url, BALANCES) == expected
+    state = asyncio.run(places.read(Reading(bank().module, "Store"), Tables(engine, **ROWS)))
+    assert (state.visits, [*state.journal]) == ({"a%s :b ?'\\\"": 1}, ["r", "s"])
+
+
+def test_a_refusal_leaves_nothing_and_the_transaction_goes_on(place):
+    url, engine = place
+    with engine.begin() as connection:
+        connection.exec_driver_sql("INSERT INTO wallet VALUES ('rich', 1000)")
+        with pytest.raises(CallRefused, match=r"Store\.move was refused") as refused:
+            store_on(connection).move("r", "ann", "rich", 1)
+        assert isinstance(refused.value.__cause__, sa.exc.DBAPIError)
+        assert store_on(connection).move("r", "ann", "bob", 7)
+    assert sql(url, BALANCES) == [*MOVED, (1000,)]
+
+
+def test_without_a_transaction_each_call_is_one(place):
+    url, engine = place
+    sql(url, "INSERT INTO wallet VALUES ('rich', 1000)")
+    with engine.connect().execution_options(isolation_level="AUTOCOMMIT") as connection:
+        assert store_on(connection).move("r", "ann", "bob", 3)
+        with pytest.raises(CallRefused):
+            store_on(connection).move("s", "ann", "rich", 1)
+        assert sql(url, BALANCES)[:2] == [(7,), (8,)]
+    assert store_on(engine).move("s", "ann", "bob", 4)
+    assert sql(url, BALANCES)[:3] == MOVED
+
+
+def test_threads_never_overdraw(url, engine):
+    with ThreadPoolExecutor(4) as pool:
+        moved = pool.map(lambda n: store_on(engine).move(str(n), "ann", "bob", 3), range(8))
+    assert (sum(moved), sql(url, BALANCES)) == (3, [(1,), (14,), (0,)])
+
+
+def test_a_session_is_flushed_before_and_expired_afterwards(engine):
+    session = scoped_session(sessionmaker(engine, autoflush=False))
+    store = store_on(session)
+    ann, bob = session.get(Wallet, "ann"), session.get(Wallet, "bob")
+    session.add(new := Wallet(name="new", balance=1))
+    ann.balance = 100
+    assert store.move("r", "ann", "new", 50)
+    assert "balance" in vars(bob)
+    assert (ann.balance, new.balance, len(ann.entries)) == (50, 51, 1)
+    assert store.post("e1", "ann", 1)
+    assert len(ann.entries) == 2
+    session.remove()
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("driver", ["asyncpg", "psycopg"])
+def test_asynchronous_sessions_and_connections(driver):
+    url = shared().database()
+    filled(url).dispose()
+    kind = bank().module.AsyncStoreOperations
+
+    async def main():
+        engine = create_async_engine(url.replace("postgresql:", f"postgresql+{driver}:"))
+        async with AsyncSession(engine) as session:
+            ann = await session.get(Wallet, "ann", options=[selectinload(Wallet.entries)])
+            store = operations(kind, TABLES, session)
+            assert await store.move("r", "ann", "bob", 7)
+            assert await store.post("e1", "ann", 1)
+            assert (ann.balance, len(ann.entries), await store.note("r")) == (3, 2, 1)
+            with pytest.raises(CallRefused):
+                await store.pay("ann", -1000)
+        async with engine.begin() as connection:
+            assert await operations(kind, TABLES, connection).move("r", "ann", "bob", 1)
+        store = operations(kind, TABLES, engine)
+        moved = await asyncio.gather(*(store.move(str(n), "ann", "bob", 2) for n in range(8)))
+        await engine.dispose()
+        return sum(moved)
+
+    assert asyncio.run(main()) == 4
+    assert sql(url, BALANCES) == [(1,), (14,), (0,)]
+
+
+@pytest.mark.ci
+def test_django(url):
+    in_own_process("tests.services.mapped.django_bank.main", url)
+
+
+def test_a_database_in_memory():
+    for _ in range(2):
+        with Session(filled("sqlite://")) as session:
+            assert store_on(session).move("r", "ann", "bob", 7)
+
+
+def test_the_mapping_is_checked_again_after_a_migration(url, engine):
+    assert store_on(engine).pay("ann", 1)
+    sql(url, "ALTER TABLE wallet RENAME TO gone")
+    with pytest.raises(ServiceError, match="has no table wallet"):
+        store_on(engine).pay("ann", 1)
+    sql(url, "ALTER TABLE gone RENAME TO wallet")
+    assert store_on(engine).pay("ann", 9)
+
+
+@pytest.mark.ci
+def test_each_call_follows_the_search_path_of_its_transaction():
+    url = shared().database()
+    engine = filled(url)
+    copies = (
+        f"CREATE TABLE b.{name} (LIKE {name} INCLUDING ALL)" for name in Wallet.metadata.tables
+    )
+    sql(url, "CREATE SCHEMA b", *copies)
+    for schema, expected in ("public", (True, 1)), ("b", (False, 1)), ("public", (True, 2)):
+        with engine.begin() as connection:
+            connection.exec_driver_sql(f"SET LOCAL search_path = {schema}")
+            store = store_on(connection)
+            assert (store.pay("ann", 1), store.visit("ann")) == expected
+    engine.dispose()
+
+
+@pytest.mark.ci
+def test_a_caller_from_whom_a_policy_hides_rows_is_refused():
+    url = shared().database()
+    engine = filled(url)
+    with engine.connect() as connection:
+        for text in (
+            "CREATE ROLE limited",
+            "GRANT ALL ON SCHEMA public TO limited",
+            "GRANT ALL ON ALL TABLES IN SCHEMA public TO limited",
+            "ALTER TABLE done ENABLE ROW LEVEL SECURITY",
+            "SET LOCAL ROLE limited",
+        ):
+            connection.exec_driver_sql(text)
+        with pytest.raises(ServiceError, match="may hide rows of done"):
+            store_on(connection).close("cat")
+    engine.dispose()
+
+
+@pytest.mark.parametrize("amount", ["1", 1.5, True, None])
+def test_an_argument_of_another_type_is_refused_before_any_statement(amount):
+    with pytest.raises(TypeError, match=r"Store\.pay: the argument `amount`"):
+        store_on(Session()).pay("ann", amount)
+
+
+def test_wrong_uses_get_advice():
+    module = bank().module
+    for arguments, advice in [
+        ((module.Store, TABLES, Session()), "such as `StoreOperations`"),
+        ((module.StoreOperations, "sqlite:///a.db"), "has the `Rows`"),
+        ((module.StoreOperations, TABLES), "is the session or the connection"),
+        ((module.AsyncStoreOperations, TABLES, Session()), "the class StoreOperations"),
+        ((module.StoreOperations, TABLES, AsyncSession()), "the class AsyncStoreOperations"),
+    ]:
+        with pytest.raises(ConfigError, match=advice):
+            operations(*arguments)
+
+
+# --- constants, versions and nodes ---
+
+PRIVATE = """\
+protocol Shop
+opaque Key
+const most: int
+request Add(key: Key)
+output Level(key: Key, n: int)
+service Store:
+    stock: map Key to int
+    operation add(key: Key): int:
+        if stock[key] < most:
+            stock[key] += 1
+        return stock[key]
+    operation clear(key: Key):
+        stock[key] := 0
+role Front:
+    async on request Add(key) by key:
+        let level = await Store.add(key)
+        output Level(key, level)
+"""
+PUBLIC = PRIVATE.replace("operation add", "public operation add")
+
+
+@pytest.fixture
+def shop(url):
+    engine = sa.create_engine(url.replace("postgresql:", "postgresql+psycopg:"))
+    yield Tables(engine, stock=Rows(reflected(url, ITEMS)["items"]))
+    engine.dispose()
+
+
+def adding(tables, file, session=None, most=2):
+    kind = service_in(file).module.StoreOperations
+    return operations(kind, tables, session or tables.database, constants={"most": most})
+
+
+def test_all_callers_have_the_same_constants(shop):
+    store = adding(shop, built(PUBLIC))
+    assert [store.add("a") for _ in range(3)] == [1, 2, 2]
+    assert not hasattr(store, "clear")
+    with pytest.raises(ServiceError, match="was made with `most` = 2"):
+        adding(shop, built(PUBLIC), most=3).add("a")
+    with pytest.raises(ConfigError, match="`most` needs a value"):
+        operations(type(store), shop, shop.database)
+
+
+def test_a_version_that_takes_no_locks_is_kept_out(url, shop):
+    old, new = service_in(built(PRIVATE)), built(PUBLIC, PRIVATE)
+    identity = "SELECT value FROM shop__store WHERE id = 'identity'"
+
+    async def main():
+        async with opened(old, shop) as node:
+            await node.call("add", ("a",))
+            assert json.loads(sql(url, identity)[0][0])["format"] == 5
+            adding(shop, new, most=old.cluster.most).add("a")
+            assert json.loads(sql(url, identity)[0][0])["format"] == 6
+            with pytest.raises(ServiceError, match="use the newer module"):
+                await node.call("add", ("a",))
+
+    asyncio.run(main())
+
+
+@pytest.mark.ci
+def test_equal_keys_have_one_lock():
+    url = shared().database()
+    engine = sa.create_engine(url.replace("postgresql:", "postgresql+psycopg:"))
+    table = reflected(url, ITEMS.replace("id text", "id numeric"))["items"]
+    tables = Tables(engine, stock=Rows(table))
+    held = []
+    for key in "1.0", "1.000":
+        with engine.connect() as connection:
+            adding(tables, built(PUBLIC), connection).add(Decimal(key))
+            query = "SELECT classid, objid FROM pg_locks WHERE locktype = 'advisory' AND pid = "
+            held.append({*connection.exec_driver_sql(query + "pg_backend_pid()")})
+    engine.dispose()
+    assert held[0] == held[1] != set()
+
+
+@pytest.mark.ci
+def test_a_call_to_a_node_warns_inside_a_transaction(shop, recwarn):
+    module = service_in(built(PUBLIC)).module
+    with start(module, role="Front", services={"Store": shop}, constants={"most": 2}) as front:
+        assert front.call(module.Add("a"), module.Level, timeout=30).n == 1
+        with shop.database.begin(), pytest.warns(RuntimeWarning, match="operations") as caught:
+            front.call(module.Add("a"), module.Level, timeout=30)
+        assert caught[0].filename == __file__
+        front.call(module.Add("a"), module.Level, timeout=30)
+    assert not [one for one in recwarn if one.category is RuntimeWarning]

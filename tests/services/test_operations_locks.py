@@ -1,0 +1,305 @@
+"""Public operations in PostgreSQL: every interleaving of two calls has a serial order's outcome."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import AsyncExitStack, contextmanager
+from itertools import count, product
+
+import pytest
+import sqlalchemy as sa
+from accordant_runtime import CallRefused, ServiceError, Tables
+from accordant_runtime.services.mapping.locking import locks, transaction
+
+from tests.servers.postgresql import shared
+from tests.services.mapped.bank import FILLING, ROWS, bank, filled, store_on
+from tests.services.mapped.support import application, opened, sql
+
+pytestmark = pytest.mark.ci
+
+MOVES = [
+    ("move", "r1", "ann", "bob", 7),
+    ("move", "r1", "bob", "ann", 1),
+    ("move", "r2", "ann", "new", 7),
+    ("move", "r3", "ann", "cat", 1),
+    ("close", "new"),
+    ("close", "cat"),
+    ("post", "e1", "ann", -7),
+    ("post", "e2", "ann", -7),
+]
+OTHERS = [
+    [("begin", "r1"), ("begin", "r2"), ("pay", "ann", 7), MOVES[0]],
+    [
+        ("post", "e1", "ann", -7),
+        ("enter", "e0", "ann", 1),
+        ("enter", "e1", "ann", 1),
+        ("double", "ann"),
+    ],
+    [("visit", "ann"), ("elect", "ann"), ("elect", "bob"), ("vote", "ann")],
+    [("note", "r1"), ("note", "r2")],
+]
+PAIRS = [pair for calls in (MOVES, *OTHERS) for pair in product(calls, repeat=2)]
+NEEDED_BY = {
+    "row": (("pay", "ann", 7), ("pay", "ann", 6)),
+    "absent key": (("close", "new"), MOVES[2]),
+    "value": (MOVES[6], MOVES[7]),
+    "table": (("begin", "r1"), ("begin", "r2")),
+    "own key": (("visit", "ann"), ("visit", "ann")),
+    "own table": (("elect", "ann"), ("elect", "bob")),
+}
+"""For each kind of lock, two calls that nothing else keeps apart."""
+
+OWN = [f"bank__store__{name}" for name in ("visits", "votes", "journal")]
+STATE = ["wallet", "done", "closed", "entry", *OWN]
+WAITING = (
+    "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
+)
+
+
+class Rig:
+    """Makes calls `direct`ly or through a `node`, and `pause`s before each of their statements."""
+
+    def __init__(self, url, engine, connection, loop, watcher, pool):
+        self.url, self.engine, self.watcher, self.pool = url, engine, watcher, pool
+        self.pauses = {}
+        self._connection, self._loop = connection, loop
+        database = connection._inner._database
+        run = database.run
+        database.run = lambda statements: (self.pause("node"), run(statements))[1]
+        sa.event.listen(
+            engine, "before_cursor_execute", lambda *_: self.pause(threading.get_ident())
+        )
+
+    def pause(self, who):
+        self.pauses.get(who, lambda: None)()
+
+    def direct(self, operation, *arguments):
+        with self.engine.begin() as connection:
+            result = getattr(store_on(connection), operation)(*arguments)
+            self.pause(threading.get_ident())
+            return result
+
+    def node(self, operation, *arguments):
+        call = self._connection.call(operation, arguments)
+        return asyncio.run_coroutine_threadsafe(call, self._loop).result()
+
+    def reset(self):
+        self.watcher.execute(";".join([*(f"DELETE FROM {name}" for name in STATE), *FILLING]))
+
+    def state(self):
+        queries = (f"SELECT '{name}', one::text FROM {name} AS one" for name in STATE)
+        return sorted(self.watcher.execute(" UNION ALL ".join(queries)))
+
+    def serial(self, *calls):
+        self.reset()
+        return [self.direct(*call) for call in calls], self.state()
+
+    def begin(self, function, *arguments):
+        """Call a function in another thread, until it returns or waits for a lock."""
+        future = self.pool.submit(function, *arguments)
+        while not (wait([future], 0.002).done or self.watcher.execute(WAITING).fetchall()):
+            pass
+        return future
+
+    def schedules(self, first, second, ways=("direct", "direct")):
+        """Yield whether the outcome is right, for each point at which `second` can begin."""
+        answers, state = self.serial(second, first)
+        allowed = [self.serial(first, second), (answers[::-1], state)]
+        who = "node" if ways[0] == "node" else threading.get_ident()
+        for at in count():
+            self.reset()
+            statements, other = count(), []
+
+            def pause(at=at, statements=statements, other=other):
+                if next(statements) == at:
+                    other.append(self.begin(answer, getattr(self, ways[1]), *second))
+
+            self.pauses = {who: pause}
+            got = answer(getattr(self, ways[0]), *first)
+            self.pauses = {}
+            if not other:
+                return
+            yield ([got, other[0].result()], self.state()) in allowed
+
+
+def answer(way, *call):
+    try:
+        return way(*call)
+    except CallRefused as error:
+        return error
+
+
+@contextmanager
+def rigged():
+    url = shared().database()
+    sql(url, f"ALTER DATABASE {url.rpartition('/')[2]} SET deadlock_timeout = '30ms'")
+    engine = filled(url)
+    loop = asyncio.new_event_loop()
+    stack = AsyncExitStack()
+    with ThreadPoolExecutor(3) as pool, application(url) as watcher:
+        pool.submit(loop.run_forever)
+        try:
+            opening = stack.enter_async_context(opened(bank(), Tables(url, **ROWS)))
+            connection = asyncio.run_coroutine_threadsafe(opening, loop).result()
+            yield Rig(url, engine, connection, loop, watcher, pool)
+        finally:
+            asyncio.run_coroutine_threadsafe(stack.aclose(), loop).result()
+            loop.call_soon_threadsafe(loop.stop)
+            engine.dispose()
+    loop.close()
+
+
+@pytest.fixture(scope="module")
+def lasting():
+    with rigged() as rig:
+        yield rig
+
+
+@pytest.fixture
+def rig(lasting):
+    lasting.reset()
+    return lasting
+
+
+WAYS = [("direct", "direct"), ("direct", "node"), ("node", "direct")]
+
+
+@pytest.mark.parametrize("kind", NEEDED_BY)
+def test_two_calls_that_need_a_lock_are_kept_apart(rig, kind):
+    assert set(rig.schedules(*NEEDED_BY[kind])) == {True}
+
+
+@pytest.mark.parametrize("kind", NEEDED_BY)
+def test_a_node_takes_the_same_locks(rig, kind):
+    assert set(rig.schedules(*NEEDED_BY[kind], ("node", "direct"))) == {True}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("ways", WAYS, ids="-".join)
+def test_all_interleavings_have_a_serial_outcome(rig, ways, record_property):
+    outcomes = {pair: [*rig.schedules(*pair, ways)] for pair in PAIRS}
+    record_property("schedules", sum(map(len, outcomes.values())))
+    assert [pair for pair, found in outcomes.items() if set(found) != {True}] == []
+
+
+@pytest.mark.parametrize("kind", NEEDED_BY)
+def test_without_one_kind_of_lock_some_interleaving_is_wrong(rig, kind, monkeypatch):
+    def kind_of(scope):
+        if scope.name.count(",") == 1 and any(name in scope.name for name in OWN):
+            return "own key" if scope.shapes else "own table"
+        if scope.name.endswith("'entry', 'account')"):
+            return "value"
+        return "absent key" if scope.shapes else "table"
+
+    def taking(wanted, held):
+        wanted = [*wanted]
+        locks.taking([one for one in wanted if kind_of(one.scope) == kind], held)  # as if taken
+        return locks.taking(wanted, held)
+
+    monkeypatch.setattr(transaction, "taking", taking)
+    if kind == "row":
+        monkeypatch.setattr(transaction, "_LOCKING", "")
+    assert not all(rig.schedules(*NEEDED_BY[kind]))
+
+
+def test_a_row_that_a_query_has_found_is_locked_before_it_is_written(rig):
+    with application(rig.url) as other, other.transaction():
+        other.execute("UPDATE entry SET amount = amount + 5")
+        doubling = rig.begin(rig.direct, "double", "ann")
+    doubling.result()
+    assert sql(rig.url, "SELECT amount FROM entry") == [(30,)]
+
+
+def test_a_row_that_other_code_inserts_meanwhile_is_not_taken_for_ours(rig):
+    with application(rig.url) as other, other.transaction():
+        other.execute("INSERT INTO done VALUES ('r1')")
+        moves = [rig.begin(rig.direct, *MOVES[0])]
+    with application(rig.url) as other, other.transaction():
+        other.execute("INSERT INTO done VALUES ('r3')")
+        moves.append(rig.begin(rig.node, *MOVES[3]))
+    assert [move.result() for move in moves] == [False, False]
+
+
+@pytest.mark.parametrize("way", ["direct", "node"])
+def test_now_is_read_after_the_last_wait(rig, way):
+    with application(rig.url) as other, other.transaction():
+        other.execute("UPDATE entry SET amount = 1")
+        stamping = rig.begin(getattr(rig, way), "stamp", "ann")
+        time.sleep(0.005)
+        released = int(time.time() * 1000)
+    assert stamping.result() >= released
+
+
+def test_now_never_decreases(rig):
+    later = int(time.time() * 1000) + 60_000
+    rig.direct("stamp", "ann")
+    rig.watcher.execute(f"UPDATE bank__store SET value = '{later}' WHERE id = 'clock'")
+    assert rig.direct("stamp", "ann") == later
+    rig.watcher.execute("DELETE FROM bank__store WHERE id = 'clock'")
+
+
+def test_a_deadlock_through_the_callers_own_lock_ends_with_the_librarys_error(rig):
+    with rig.engine.begin() as connection, application(rig.url) as other:
+        connection.exec_driver_sql("UPDATE wallet SET balance = 11 WHERE name = 'cat'")
+        other.execute("SET deadlock_timeout = '1h'; BEGIN")
+        other.execute("UPDATE wallet SET balance = 1 WHERE name = 'bob'")
+        waiting = rig.begin(other.execute, "SELECT FROM wallet WHERE name = 'cat' FOR UPDATE")
+        with pytest.raises(sa.exc.OperationalError, match="deadlock"):
+            store_on(connection).move("r", "ann", "bob", 1)
+        assert store_on(connection).move("r", "cat", "ann", 11)
+        connection.commit()
+        waiting.result()
+
+
+def test_opposite_transfers_never_deadlock(rig):
+    errors = []
+    note = errors.append
+    sa.event.listen(rig.engine, "handle_error", note)
+
+    def moving(source, target):
+        return [rig.direct("move", f"{source} {n}", source, target, 1) for n in range(5)]
+
+    results = [rig.pool.submit(moving, *pair) for pair in (("ann", "bob"), ("bob", "ann"))]
+    assert [one.result() for one in results] == [[True] * 5] * 2
+    sa.event.remove(rig.engine, "handle_error", note)
+    assert errors == []
+
+
+@pytest.mark.parametrize("level", ["REPEATABLE READ", "SERIALIZABLE"])
+def test_a_caller_with_a_snapshot_is_refused(rig, level):
+    with rig.engine.connect().execution_options(isolation_level=level) as connection:
+        with pytest.raises(ServiceError, match=f"is {level}.*READ COMMITTED"):
+            store_on(connection).close("cat")
+        assert connection.exec_driver_sql("SELECT count(*) FROM closed").scalar() == 0
+
+
+def test_a_transaction_with_many_locks_takes_the_whole_service_instead(rig):
+    held = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()"
+    with rig.engine.begin() as connection:
+        connection.exec_driver_sql(f"SET LOCAL {locks.COUNTER} = 1000000")
+        assert store_on(connection).close("new")
+        assert connection.exec_driver_sql(held).scalar() == 0
+        assert connection.exec_driver_sql("SHOW lock_timeout").scalar() == "0"
+        moving = rig.begin(rig.direct, *MOVES[2])
+    assert moving.result() is False
+
+
+def test_it_keeps_its_usual_locks_while_another_transaction_has_called(rig):
+    with rig.engine.begin() as other, rig.engine.begin() as connection:
+        store_on(other).visit("bob")
+        connection.exec_driver_sql(f"SET LOCAL {locks.COUNTER} = 1000000")
+        assert store_on(connection).close("new")
+        moving = rig.begin(rig.direct, *MOVES[2])
+    assert moving.result() is False
+
+
+def test_calls_on_other_keys_do_not_wait(rig):
+    calls = [("move", "r", "ann", "new", 1), ("post", "e", "ann", 1), ("visit", "ann")]
+    others = [("move", "s", "bob", "cat", 1), ("post", "e", "bob", 1), ("visit", "bob")]
+    with rig.engine.begin() as connection:
+        for operation, *arguments in calls:
+            getattr(store_on(connection), operation)(*arguments)
+        assert [rig.begin(rig.direct, *call).done() for call in others] == [True] * 3
