@@ -39,7 +39,7 @@ class Compiled:
 
     def scan_notes(self) -> str:
         """Return a line for each whole collection that an operation of a service reads."""
-        if not (self.protocol.calls or self.protocol.public):
+        if not self.protocol.uses:
             return ""
         from accordant.emit.indexing.scans import scans
 

@@ -154,7 +154,8 @@ class Calls:
         self.sites: Mapping[type, Site] = {site.call: site for site in sites}
         public = [Public(**one) for one in (optional_table(module, "PUBLIC_CALLS") or {}).values()]
         self.public: Mapping[type, Public] = {one.runs: one for one in public}
-        self.returns: frozenset[type] = frozenset(one.returns for one in (*sites, *public))
+        self.uses: tuple[Site | Public, ...] = (*sites, *public)
+        self.returns: frozenset[type] = frozenset(one.returns for one in self.uses)
         self.requests: Mapping[type, tuple[Site, str]] = {
             class_: (site, kind)
             for site in sites
@@ -229,6 +230,15 @@ def needing_cluster(module: Module) -> Mapping[str, str] | None:
 def draws(module: Module) -> Mapping[str, str]:
     """Return the questions that stand for `fresh T`, each with `T`. The driver answers them."""
     return optional_table(module, "FRESH") or {}
+
+
+def row_numbers(module: Module, service: str) -> dict[str, list[str]]:
+    """Return the `draws` that need only be absent from variables of a service, each with those."""
+    return {
+        question: [name.partition(".")[2] for name in variables]
+        for question, variables in (optional_table(module, "ROW_NUMBERS") or {}).items()
+        if variables[0].partition(".")[0] == service
+    }
 
 
 def application_questions(module: Module) -> list[str]:

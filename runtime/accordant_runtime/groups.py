@@ -64,8 +64,7 @@ def is_label(text: object) -> bool:
 
 def enum_groups(module: Module, service: str) -> list[str] | None:
     """Return the names of all groups of a service, if their type is an enum."""
-    calls = Calls(module)
-    for site in (*calls.sites.values(), *calls.public.values()):
+    for site in Calls(module).uses:
         if site.service == service:
             first = 1 + site.keys if isinstance(site, Site) else 0
             shape = Types(module).of_class(site.runs).parts[first]

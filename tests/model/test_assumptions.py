@@ -169,7 +169,7 @@ HARMLESS = {
         TimerLayout.fields CallSite.role CallSite.task CallSite.label CallSite.service
         CallSite.operation CallSite.keys CallSite.call CallSite.returns CallSite.runs
         PublicOperation.service PublicOperation.operation PublicOperation.request
-        PublicOperation.returns PublicOperation.writes
+        PublicOperation.returns PublicOperation.writes Model.row_numbers
     """,
     "it is code: the generated module does the same, which translation validation checks": """
         role state initial on start timeout request message output if elif else for while match case

@@ -185,7 +185,7 @@ class _Service:
         return None
 
 
-def _unrecorded() -> NoReturn:
+def _unrecorded(*_: str) -> NoReturn:
     raise Unexplained("its place keeps no record of `now` and `fresh`", certain=False)
 
 
@@ -228,9 +228,9 @@ class _Recorded(_Service):
             digits[:] = digits[0] + index * digits[1], digits[1] * len(choices)
             return choices[index]
 
-        def draw() -> object:
+        def draw(*_: str) -> object:
             digits[:] = 0, 1  # the step begins again
-            return next(fresh, "")
+            return next(fresh, object())  # a record that lacks a value cannot match
 
         try:
             ran = declaration.run(code, name, arguments, now=now, pick=pick, fresh=draw)

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from accordant.diagnostics import Diagnostics, Source
 from accordant.interpreter.patterns import fields_matcher
-from accordant.interpreter.values import BOOL, INT, Type, option_of
+from accordant.interpreter.values import BOOL, INT, Type, is_option, option_of
 from accordant.syntax import load, parse, tree
 from accordant.syntax.library_files import imported_path
 from accordant.syntax.library_services import Offer, libraries, offers, with_services
@@ -166,7 +166,6 @@ class Spec:
             tuple[str, str, str], None
         ] = {}  # sending role, message, receiving role
         self._types: dict[str, Type] = {}
-        self.drawn = sorted({one.type.text for one in walk(protocol, tree.FreshExpression)})
         self.public = protocol.public_operations()
         self.call = "Call"  # the type that tells equal calls apart
         while self.call in self.declared or self.unions_with(self.call):
@@ -174,6 +173,14 @@ class Spec:
         if any(role.service for role in self.roles.values()):
             call = tree.Name(self.call, protocol.span)
             self.declared[self.call] = tree.OpaqueDeclaration(call, None, call.span)
+        numbers = {
+            id(one)
+            for service, name in self.public
+            for one in walk(named(self.roles[service].operations, name), tree.FreshExpression)
+            if one.type.text in {key for key, _ in self.tables(service)}
+        }
+        draws = (one for one in walk(protocol, tree.FreshExpression) if id(one) not in numbers)
+        self.drawn = sorted({one.type.text for one in draws})
         self.tasks: dict[str, dict[str, Async]] = {}  # by role and name
         self.sites: dict[str, dict[str, Site]] = {}  # by role and label, such as `Table.put_2`
         for name, role in self.roles.items():
@@ -324,6 +331,15 @@ class Spec:
         """Return the type of a service's groups, or nothing if it has one instance."""
         written = self.roles[service].group
         return [] if written is None else [self.type(written)]
+
+    def tables(self, service: str) -> Iterator[tuple[str, str]]:
+        """Yield the key type and the name of each set and each map to an option of a service."""
+        role = self.roles[service]
+        for variable in () if role.group else role.variables:
+            type_ = self.type(variable.type)
+            has_rows = type_.kind == "map" and is_option(type_.parts[1])
+            if variable.kind != "ghost" and (has_rows or type_.kind == "set"):
+                yield type_.parts[0].name, variable.name.text
 
     def event(self, role: str, kind: str, name: str) -> Type:
         """Return the type of the fields of an event at a role.

@@ -196,6 +196,7 @@ class Activation:
     stack: list[Position] = field(default_factory=list)
     answer: Value = None
     unknown: bool = False
+    taken: dict[str, set[Value]] = field(default_factory=dict)  # by type: no numbers for new rows
 
 
 class Frame:

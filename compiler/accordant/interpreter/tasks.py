@@ -41,7 +41,7 @@ from accordant.interpreter.statements import (
     block,
     enter,
 )
-from accordant.interpreter.values import ANY, BOOL, INT, Type, Undefined, Value, components
+from accordant.interpreter.values import ANY, BOOL, INT, Map, Type, Undefined, Value, components
 from accordant.syntax import tree
 
 Row: TypeAlias = tuple[Value, ...]
@@ -61,7 +61,16 @@ def _fresh(node: tree.FreshExpression, scope: Scope, expected: Type) -> Code:
     type_ = scope.spec.named(node.type.text)
     name = f"{type_.name}.used"
 
+    def number(frame: Frame, taken: set[Value]) -> Value:
+        free = [one for one in frame.state.instance.elements[type_.name] if one not in taken]
+        if not free or (value := frame.choose("fresh", type_, free)) in taken:
+            raise Impossible(f"a row has that {type_.name}")
+        taken.add(value)
+        return value
+
     def run(frame: Frame) -> Value:
+        if frame.activation is not None and type_.name in frame.activation.taken:
+            return number(frame, frame.activation.taken[type_.name])
         used = frame.state.get(SHARED, name)
         unused = [one for one in frame.state.instance.elements[type_.name] if one not in used]
         if frame.activation is not None and not frame.activation.assuming:
@@ -365,9 +374,12 @@ class Tasks:
             holder = Group(node, row[0])
             row = row[1:]
         names = dict(zip(scope.names, row, strict=True))
-        return _surely(
-            partial(_returned, body), Frame(state, holder, names, Activation((), choose))
-        )
+        activation = Activation((), choose)
+        for key, table in self.spec.tables(service) if (service, name) in self.spec.public else ():
+            rows = state.get(holder, table)
+            keys = rows.entries if isinstance(rows, Map) else rows
+            activation.taken.setdefault(key, set()).update(keys)
+        return _surely(partial(_returned, body), Frame(state, holder, names, activation))
 
 
 def _surely(run: Run, frame: Frame) -> Value:

@@ -178,7 +178,8 @@ def lower(protocol: checked.Protocol) -> Model:
         calls=tuple(_call_site(protocol, call) for call in protocol.calls),
         public=tuple(system.PublicOperation(*astuple(one)) for one in protocol.public),
         outlines=tuple(map(_outline, protocol.outlines)),
-        draws=tuple(question.name for question in protocol.questions if question.fresh),
+        draws=tuple(q.name for q in protocol.questions if q.fresh and not q.absent_from),
+        row_numbers=tuple(q.name for q in protocol.questions if q.absent_from),
         settings=tuple(
             (q.name, (q.setting.low, q.setting.high)) for q in protocol.questions if q.setting
         ),

@@ -223,7 +223,7 @@ def _questions(model: Model) -> Iterator[Assumed]:
 
 def _of_application(model: Model) -> list[tuple[str, Span]]:
     """Return the questions that the application answers."""
-    of_driver = {*model.draws, *dict(model.settings)}
+    of_driver = {*model.draws, *model.row_numbers, *dict(model.settings)}
     return [(name, span) for name, span in model.questions if name not in of_driver]
 
 
@@ -240,7 +240,7 @@ def _services(model: Model) -> Iterator[Assumed]:
                 else "and nobody else writes there"
             ),
         )
-        if any(one.grouped for one in (*model.calls, *model.public) if one.service == name):
+        if any(one.grouped for one in model.uses if one.service == name):
             same = f"all nodes reach the same instance of {name} under the name of a group"
             yield Assumed(span, f"service {name}", same)
         if any(site.lands for site in model.calls if site.service == name):

@@ -144,7 +144,7 @@ def changed_operations(
     ghosts = {place for place, one in pairing.variables.items() if one.kind == "ghost"}
     ghosts |= {("", one.name) for spec in (last, new) for one in spec.protocol.ghosts}
     olds, migrated = _operations(last), migrations_of(last, new)
-    called = {(site.service, site.operation) for site in (*pairing.old.calls, *pairing.old.public)}
+    called = {(site.service, site.operation) for site in pairing.old.uses}
 
     def differs(name: Operation, handler: checked.Handler) -> bool:
         if name not in olds:

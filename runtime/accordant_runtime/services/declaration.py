@@ -9,7 +9,7 @@ from random import Random
 from typing import Any, NamedTuple, cast
 from uuid import uuid4
 
-from accordant_runtime.calls import Calls, Public, Site, Values, buckets, fields
+from accordant_runtime.calls import Calls, Public, Site, Values, buckets, fields, row_numbers
 from accordant_runtime.codec import Codec, Json
 from accordant_runtime.contract import Message, Module, NodeId, Role, Write, clock_drift
 from accordant_runtime.effects import ContractError, Questions
@@ -93,6 +93,7 @@ class Declaration:
         self.operations: Mapping[str, Operation] = {s.operation: self._operation(s) for s in sites}
         public = (one for one in self._calls.public.values() if one.service == name)
         self.operations = {**self.operations, **{p.operation: self._public(p) for p in public}}
+        self.numbered: Mapping[str, Sequence[str]] = row_numbers(module, name)
         self._class: Any = type(role.__name__, (_Choosing, role), {})
 
     def _operation(self, site: Site) -> Operation:
@@ -146,19 +147,26 @@ class Declaration:
         *,
         now: int = 0,
         pick: Callable[[Sequence[Any]], Any] = lambda choices: choices[0],
-        fresh: Callable[[], object] = lambda: str(uuid4()),
+        fresh: Callable[..., object] = lambda *_: str(uuid4()),
     ) -> Ran:
         """Run an operation on what `code` has returned.
 
-        If it raises, the call has never run, and `code` must be discarded.
+        If it raises, the call has never run, and `code` must be discarded. For the number of a new
+        row, `fresh` gets the names of the variables that have such rows.
         """
         request = self.operations[operation].request(*arguments)
         step = Request(self.name, request, now=None if clock_drift(self.module) is None else now)
         picked, answers = list[object](), dict[str, object]()
         cast(_Choosing, code)._choose = pick, picked
-        effects: Any = self._questions.settle(
-            code, step, call(code, step, {}), answers, lambda *_: fresh()
-        )
+
+        def draw(question: str, _: Message) -> object:
+            if (tables := self.numbered.get(question)) is None:
+                return fresh()
+            return self._number(
+                code, tables, fresh, [answers[q] for q in answers if self.numbered.get(q) == tables]
+            )
+
+        effects: Any = self._questions.settle(code, step, call(code, step, {}), answers, draw)
         writes = [w for one in effects or () if hasattr(one, "writes") for w in one.writes]
         outputs = [one.output for one in effects or () if hasattr(one, "output")]
         returned = [one for one in outputs if type(one) in self._calls.returns]
@@ -168,11 +176,28 @@ class Declaration:
         result = next(iter(fields(returned[0])), None)
         return Ran(result, tuple(writes), tuple(outputs), picked, answers)
 
+    def _number(
+        self, code: Role, tables: Sequence[str], fresh: Callable[..., object], drawn: list[object]
+    ) -> object:
+        """Return a value that is no key of some `tables`, and is not among those just `drawn`.
+
+        The proof assumes just this. It reads the keys like any others, so the test is isolated.
+        """
+        variables = [getattr(code, code.VARIABLES[name]) for name in tables]
+        while True:
+            number = fresh(*tables)
+            if number not in drawn and not any(_has_key(one, number) for one in variables):
+                return number
+
     def record(self, operation: str, arguments: Values, now: int, ran: Ran) -> Json:
         """Return what `check-trace` needs to repeat a call; None if it only reads the state."""
         if not self.operations[operation].recorded:
             return None
         return self.brief.encode((operation, arguments, now, ran.picked, [*ran.answers.values()]))
+
+
+def _has_key(variable: Any, key: object) -> bool:
+    return variable.get(key) is not None if hasattr(variable, "get") else key in variable
 
 
 def declared_with(

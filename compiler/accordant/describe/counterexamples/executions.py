@@ -292,6 +292,8 @@ def describe_step(painter: Painter, step: Step, before: Structure | None = None)
             choices.append(f"setting {choice.name} = {max(ends[0], min(given, ends[1]))}")
         elif choice.kind == "pick" and unnumbered(choice.name) in _BY_KEY:
             choices.append(f"chooses {chosen}")
+        elif choice.name in painter.model.row_numbers:
+            choices.append(f"fresh {choice.variables[0].sort.name} = {chosen}")
         elif choice.name not in painter.model.draws:
             choices.append(f"{choice.kind} {_name_of(choice, action)} = {chosen}")
         elif before is None or _is_drawn(painter.model, step, before, choice.variables[0]):

@@ -85,9 +85,7 @@ def scans(protocol: checked.Protocol) -> Iterator[Note]:
     names = _LazyNames(protocol)
     for role in services:
         service = role.type.name
-        operations = {
-            c.operation for c in (*protocol.calls, *protocol.public) if c.service == service
-        }
+        operations = {c.operation for c in protocol.uses if c.service == service}
         for one in (one for one in called(role)[1] if one.name in operations):
             found: dict[tuple[str, bool], Scan] = {}
             body = _with_lists_at_their_uses(names, executable(one.body))

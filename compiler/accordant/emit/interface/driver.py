@@ -70,6 +70,11 @@ def _requirements(protocol: checked.Protocol, names: Names) -> Iterator[str]:
         )
     if any(question.fresh for question in protocol.questions):
         yield "For each question in the table `FRESH`, a new value, such as a UUID."
+    if any(question.absent_from for question in protocol.questions):
+        yield (
+            "For a question that is also in the table `ROW_NUMBERS`, any value will do that is no "
+            "key of the variables there, and no other answer in the step."
+        )
     if any(question.setting for question in protocol.questions):
         yield "For each question in the table `SETTINGS`, the node's value, within its range."
 
@@ -99,8 +104,7 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
         pairs = (f"{literal(c.name)}: {literal(names.shared(c))}" for c in protocol.constants)
         lines += table("SHARED_CONSTANTS", "Mapping[str, str]", f"{{{', '.join(pairs)}}}")
     if services := [role.type.name for role in protocol.roles if role.service]:
-        uses = (*protocol.calls, *protocol.public)
-        called = {s: {c.operation: 0 for c in uses if c.service == s} for s in services}
+        called = {s: {c.operation: 0 for c in protocol.uses if c.service == s} for s in services}
         pairs = (f"{literal(s)}: [{', '.join(map(literal, called[s]))}]" for s in services)
         lines += table("SERVICES", "Mapping[str, list[str]]", f"{{{', '.join(pairs)}}}")
         reasons = needing_cluster(protocol, names).items()
@@ -127,6 +131,9 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
     if draws := [question for question in protocol.questions if question.fresh]:
         pairs = (f"{literal(q.name)}: {literal(str(q.result))}" for q in draws)
         lines += table("FRESH", "Mapping[str, str]", f"{{{', '.join(pairs)}}}")
+    if numbers := [question for question in protocol.questions if question.absent_from]:
+        pairs = (f"{literal(q.name)}: [{', '.join(map(literal, q.absent_from))}]" for q in numbers)
+        lines += table("ROW_NUMBERS", "Mapping[str, list[str]]", f"{{{', '.join(pairs)}}}")
     if settings := {q.name: q.setting for q in protocol.questions if q.setting}:
         pairs = (
             f'{literal(name)}: {{"low": {s.low}, "high": {s.high}, "default": {s.default}}}'

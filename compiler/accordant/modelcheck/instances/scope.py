@@ -164,6 +164,14 @@ def _ranges(values: Sequence[int]) -> str:
     return " and ".join(f"{low}..{high}" for low, high in intervals(values))
 
 
+def _row_numbers(model: Model) -> Counter[Sort]:
+    """Return the types of the numbers of new rows, each with the most that one step draws."""
+    found = Counter[Sort]()
+    for action in model.actions if model.row_numbers else ():
+        found |= Counter(c.variables[0].sort for c in action.choices if c.name in model.row_numbers)
+    return found
+
+
 def drawn_sorts(model: Model) -> Counter[Sort]:
     """Return the types of `fresh`, each with the number of places in actions that draw a value."""
     found = Counter[Sort]()
@@ -283,6 +291,8 @@ class Sizes(NamedTuple):
             sizes[name] = given.get(name, self.link)
         for sort, places in drawn_sorts(model).items() if self.fresh else ():
             sizes[sort.name] = given.get(sort.name, self.fresh + min(places - 1, _DRAWS))
+        for sort, draws in _row_numbers(model).items():  # each call needs so many that no row has
+            sizes[sort.name] = given.get(sort.name, draws * sizes.get(sort.name, 1))
         if self.call and (late := model.call_sort) is not None:
             sizes[late.name] = given.get(late.name, self.call)
         if self.ticks and has_ticks(model):

@@ -37,7 +37,15 @@ _UNREAD_FUNCTIONS: Final = ("broken_assumptions", "most_faulty")
 OPTIONAL: Final = (
     *("CLOCK_DRIFT", "DEFAULTS", "FORGEABLE", "LINKS", "PAUSES", "SHARED_CONSTANTS", "STOPS"),
     *("BUCKETS", "CALLS", "FRESH", "GROUPS", "NEEDS_CLUSTER", "SERVICES", "TASKS"),
-    *("AWAIT_LINES", "CAUGHT_CALLS", "COMPARED", "PUBLIC_CALLS", "SETTINGS", "TUNED_TIMERS"),
+    *(
+        "AWAIT_LINES",
+        "CAUGHT_CALLS",
+        "COMPARED",
+        "PUBLIC_CALLS",
+        "ROW_NUMBERS",
+        "SETTINGS",
+        "TUNED_TIMERS",
+    ),
     *("TIME_BOUNDS", "UPGRADES", "VOLATILE_OUTPUTS", *_UNREAD_FUNCTIONS),
 )
 """What the runtime looks for in a module, and only some modules have."""

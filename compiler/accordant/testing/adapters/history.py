@@ -308,7 +308,7 @@ class _Model:
         if self.left < 0:
             raise Undecided("search")
 
-        def fresh() -> object:
+        def fresh(*_: str) -> object:
             unseen = next(value for n in count() if (value := f"\0unseen {n}") not in drawn)
             drawn.add(new := choices.pick([v for v in (unseen, *self._novel) if v not in drawn]))
             return new

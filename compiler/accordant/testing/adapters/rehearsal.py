@@ -52,7 +52,7 @@ class Rehearsal:
                 call.arguments,
                 now=_NOW,
                 pick=pick,
-                fresh=lambda: next(fresh, None) or next(self._fresh),
+                fresh=lambda *_: next(fresh, None) or next(self._fresh),
             )
         except FAILURES:
             return None

@@ -127,6 +127,11 @@ def check_fresh(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
     variables = (*protocol.constants, *(v for role in protocol.roles for v in role.variables))
     sources += ((f"the constant `{v.name}`", v.type) for v in variables if v.kind == "const")
     sources += ((f"`ask {q.name}`", q.result) for q in protocol.questions if not q.fresh)
+    sources += (
+        (f"`{q.span.text}` in a public operation", q.result)
+        for q in protocol.questions
+        if q.absent_from
+    )
     for message in protocol.messages:
         if any(message.ways(faults.role) for faults in protocol.byzantine):
             sources += ((f"a forged `{message.name}`", field.type) for field in message.fields)
@@ -134,7 +139,7 @@ def check_fresh(protocol: checked.Protocol, diagnostics: Diagnostics) -> None:
     for request in (one for one in protocol.requests if one.name not in calls):
         parts = (part for field in request.fields for part in types.components(field.type))
         sources += ((f"a map in `{request.name}`", t) for t in parts if type(t) is types.MapType)
-    for question in (one for one in protocol.questions if one.fresh):
+    for question in (one for one in protocol.questions if one.fresh and not one.absent_from):
         for what in (w for w, type_ in sources if question.result in types.components(type_)):
             message_ = f"`fresh {question.result}` could equal a value from {what}"
             help_ = "declare a separate opaque type for the fresh values"

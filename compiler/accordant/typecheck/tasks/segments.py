@@ -8,7 +8,7 @@ to a local binds a new one, which stands for it in the rest of the path.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, TypeAlias, TypeVar
 
@@ -19,10 +19,10 @@ from accordant.typecheck.code.outlines import is_outline
 from accordant.typecheck.names.suggestions import snake_case
 from accordant.typecheck.names.symbols import Symbols
 from accordant.typecheck.rules import undefined
-from accordant.typecheck.tasks import control
+from accordant.typecheck.tasks import control, numbers
 from accordant.typecheck.tasks.names import numbered
 from accordant.typecheck.tree import checked, terms, walk
-from accordant.typecheck.tree.types import OpaqueType, SetType
+from accordant.typecheck.tree.types import OpaqueType, RoleType, SetType
 from accordant.typecheck.values.extremes import chooses
 
 _T = TypeVar("_T")
@@ -108,10 +108,13 @@ class Segments:
     """Makes the segments of one task or operation, and collects its `sites`.
 
     `made` has the ids of the statements that the spec lacks, and of the picks that cannot fail.
-    `early` are the draws of fresh values that must precede the present segment.
+    `early` are the draws of fresh values that must precede the present segment. `assumed` follows
+    them. In a public operation, `service` is its service.
     """
 
     symbols: Symbols
+    service: RoleType | None = None
+    assumed: list[checked.Assume] = field(default_factory=list)
     sites: dict[tuple[int, ...], Site] = field(default_factory=dict)
     made: dict[int, checked.Statement] = field(default_factory=dict)
     early: dict[str, checked.Let] = field(default_factory=dict)
@@ -385,6 +388,9 @@ class Segments:
     def _fresh(self, out: list[checked.Statement], node: control.Fresh, path: Path) -> Path:
         """Ask the driver for a value, and assume that it is not among those used so far."""
         span, type_, symbols = node.span, node.type, self.symbols
+        own = symbols.variables[self.service.name].values() if self.service else ()
+        if tables := numbers.tables_of(own, type_):
+            return self._number(out, node, path, tables)
         count = path.drawn.count(type_)
         name = f"fresh {type_}" + f" {count + 1}" * (count > 0)
         doc = f"Asks for a {type_} that nobody has used, such as a new UUID."
@@ -409,6 +415,33 @@ class Segments:
         unused = checked.Not(checked.Member(value, checked.Read(None, used, span), span), span)
         out.append(self._note(checked.Assume(unused, span, implied=True)))
         out.append(self._note(checked.Assign(used, (), "add", value, span)))
+        return replace(path, drawn=(*path.drawn, type_))
+
+    def _number(
+        self,
+        out: list[checked.Statement],
+        node: control.Fresh,
+        path: Path,
+        tables: Sequence[checked.Variable],
+    ) -> Path:
+        """Ask the driver for the number of a new row, when the operation begins; see `numbers`."""
+        span, type_ = node.span, node.type
+        first = f"fresh {type_} of {self.service}"
+        *earlier, name = (first + f" {n + 1}" * (n > 0) for n in range(path.drawn.count(type_) + 1))
+
+        def drawn(name: str) -> checked.Local:
+            return checked.Local(next(walk.bindings(self.early[name].pattern)), span)
+
+        if name not in self.early:
+            doc = f"Asks for a {type_} that no row of {self.service} has."
+            absent_from = tuple(f"{self.service}.{table.name}" for table in tables)
+            question = checked.Question(name, (), type_, doc, span, True, absent_from=absent_from)
+            asked = checked.AskValue(type_, self.symbols.drawn.setdefault(name, question), (), span)
+            binding = checked.Binding(snake_case(name), type_, next(self.symbols.numbers), span)
+            self.early[name] = checked.Let(checked.BindPattern(binding), asked, span)
+            is_new = numbers.is_new(drawn(name), tables, map(drawn, earlier))
+            self.assumed.append(checked.Assume(is_new, span, implied=True))
+        path = self._let(out, node.pattern, drawn(name), path, span)
         return replace(path, drawn=(*path.drawn, type_))
 
 

@@ -52,7 +52,7 @@ class Body:
 
     operation: control.Operation
     parameters: tuple[checked.Binding, ...]
-    early: tuple[checked.Let, ...]
+    early: tuple[checked.Let | checked.Assume, ...]
     statements: tuple[Statement, ...]
     doc: str | None
     name: Span
@@ -76,7 +76,8 @@ def body_of(symbols: Symbols, service: tree.RoleDeclaration, name: str) -> Body 
     written = checker.block(declared.body)
     if len(symbols.diagnostics.items) > mark:
         return None
-    segments = Segments(symbols)
+    is_public = (service.name.text, name) in symbols.declarations.protocol.public_operations()
+    segments = Segments(symbols, signature.service if is_public else None)
     statements = segments.start(written, parameters, declared.span, operation=True)
     stops = (one for one in walk.all_statements(statements) if isinstance(one, Stop))
     if signature.result is not None and not all(stop.arguments for stop in stops):
@@ -85,7 +86,7 @@ def body_of(symbols: Symbols, service: tree.RoleDeclaration, name: str) -> Body 
     own = build.expanded(statements, lambda one: () if id(one) in segments.made else (one,))
     statements = finished(code.scope, symbols, None, statements, own)
     writes = any(isinstance(one, _EFFECTS) for one in walk.all_statements(written))
-    early = tuple(segments.early.values())
+    early: tuple[checked.Let | checked.Assume, ...] = (*segments.early.values(), *segments.assumed)
     return Body(signature, parameters, early, statements, declared.doc, declared.name.span, writes)
 
 
@@ -133,7 +134,8 @@ class Services:
             )
             return (*lets, *kept, checked.Emit(self.result(called), tuple(named), stop.span))
 
-        drawn = [binding for let in body.early for binding in walk.bindings(let.pattern)]
+        lets = (one for one in body.early if isinstance(one, checked.Let))
+        drawn = [binding for let in lets for binding in walk.bindings(let.pattern)]
         code = build.expanded(body.statements, lambda one: returned(one, None))
         doc = body.doc or f"The operation {called.name}."
         procedure = checked.Procedure(called.name, (*body.parameters, *drawn), code, doc, span)

@@ -182,7 +182,8 @@ class Rewrite:
     def _using(self, value: Expression) -> Iterator[Statement]:
         """Yield ghost code that adds the opaque values inside a value to those that are used."""
         symbols, span, type_ = self._symbols, value.span, value.type
-        if {q.result for q in symbols.drawn.values()}.isdisjoint(types.components(type_)):
+        unused = {q.result for q in symbols.drawn.values() if not q.absent_from}
+        if unused.isdisjoint(types.components(type_)):
             return
         match type_:
             case types.OpaqueType():

@@ -174,6 +174,8 @@ class Question(Placed, frozen=True):
     """`ask q(…): T`: a question to the application; it holds no set or map.
 
     A `fresh` one stands for `fresh T`, and the driver answers it. So it does for a `setting`.
+    If it has `absent_from`, the answer may have been used, but is no key of these variables, such
+    as `Store.orders`; see `tasks.numbers`.
     """
 
     name: str
@@ -183,6 +185,7 @@ class Question(Placed, frozen=True):
     span: Span
     fresh: bool = False
     setting: Setting | None = None
+    absent_from: tuple[str, ...] = ()
 
 
 class Timer(Placed, frozen=True):
@@ -1766,6 +1769,11 @@ class Protocol(Placed, frozen=True):
     calls: tuple[CallSite, ...] = ()
     outlines: tuple[Outline, ...] = ()
     public: tuple[PublicOperation, ...] = ()
+
+    @property
+    def uses(self) -> tuple[CallSite | PublicOperation, ...]:
+        """All ways in which operations are called."""
+        return (*self.calls, *self.public)
 
 
 _SHARED: Final = frozenset((*get_args(Type), Variable))

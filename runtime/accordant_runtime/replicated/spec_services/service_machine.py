@@ -234,7 +234,7 @@ class Machine:
         view = self._view if is_newest or self._previous is None else self._previous
         numbers = count()
 
-        def fresh() -> str:
+        def fresh(*_: str) -> str:
             digest = sha256(b"%b%d" % (seed, next(numbers))).digest()
             return str(UUID(bytes=digest[:16], version=4))
 

@@ -79,6 +79,8 @@ class RowChanges:
         for (table, row_id), own in by_row.items():
             before = self.latest(table, row_id)
             after = _row_after(table, row_id, before, own)
+            if before is None and after is not None:
+                self._rows.numbers.check_new_row(table, row_id)
             if before != after:
                 differences.append(_Difference(table, row_id, before, after))
         self._check_deferred(differences)
@@ -110,7 +112,43 @@ class RowChanges:
         """Return the writes, and what the tables must have afterwards. Raises `Violation`."""
         steps = [[one for one in step.values() if one.before != one.after] for step in self._steps]
         _check_kept(one for differences in steps for one in differences)
-        return [_step(differences) for differences in steps if differences]
+        return [_step(part) for step in steps for part in _without_cycles(step) if part]
+
+
+def _without_cycles(
+    differences: Sequence[_Difference],
+) -> tuple[list[_Difference], list[_Difference]]:
+    """Split a step in which new numbered rows refer to each other.
+
+    A foreign key may be checked at once. So the earlier row is inserted with NULL and gets its
+    reference afterwards, as the application would do it.
+    """
+    first, afterwards = [*differences], list[_Difference]()
+    new = [
+        (at, one) for at, one in enumerate(first) if one.before is None and one.table.next_number
+    ]
+    for position, (at, one) in enumerate(new, 1):
+        later = [other for _, other in new[position:]]
+        ahead = {c for other in later for c in _references(one, other) if c.stored.is_nullable}
+        if ahead and not one.table.no_update and any(_references(other, one) for other in later):
+            pairs = zip(one.table.positions, one.after or (), strict=True)
+            inserted = tuple(None if column in ahead else wire for column, wire in pairs)
+            first[at] = one._replace(after=inserted)
+            afterwards.append(one._replace(before=inserted))
+    return first, afterwards
+
+
+def _references(row: _Difference, target: _Difference) -> list[Column]:
+    """Return the columns in which a new row has the number of another."""
+    assert row.after is not None
+    assert target.after is not None
+    type_, table = target.table.key[0].shape, row.table
+    return [
+        column
+        for column in table.values
+        if getattr(column.shape, "content", column.shape) == type_
+        and row.after[table.positions[column]] == target.after[0]
+    ]
 
 
 def _check_kept(differences: Iterable[_Difference]) -> None:

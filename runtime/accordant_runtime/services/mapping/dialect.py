@@ -200,6 +200,12 @@ class Dialect(Protocol):
     has_exact_decimals: bool
     """Whether a decimal has only one value in a row, and is no float near it."""
 
+    has_sequences: bool
+    """Whether `next_number` gives a number only once. If not, a transaction is the only writer."""
+
+    def next_number(self, table: StoredTable, column: StoredColumn, field: Field) -> Statement:
+        """Return the query for the number of a new row. Raises `Misfit`."""
+
     def own_schema(self) -> str | None:
         """Return the schema of the service's own tables."""
 

@@ -30,6 +30,7 @@ from accordant_runtime.services.mapping.layout import (
 )
 from accordant_runtime.services.mapping.library import Library
 from accordant_runtime.services.mapping.models import Field, Kind, Misfit, Model
+from accordant_runtime.services.mapping.numbers import check_numbers, is_numbered, plan_numbers
 from accordant_runtime.services.mapping.queries import Where
 from accordant_runtime.services.mapping.relations import Relations
 from accordant_runtime.services.mapping.statements import NEVER, Expression, Select
@@ -77,6 +78,7 @@ def fit(
             variables[name] = fitter.variable(name, rows)
     tables = [*fitter.tables.values()]
     _check_opaque_types(tables)
+    check_numbers(variables, declaration.numbered.values())
     relations = Relations(dialect, [*tables, *_tables_of(neighbours, dialect)])
     relations.check_opaque_types(tables)
     for table in tables:
@@ -221,6 +223,8 @@ class _Fitter:
         table.variables.append(variable)
         models = self._models.setdefault(table, [])
         models.append(model)
+        if any(name in names for names in self._declaration.numbered.values()):
+            plan_numbers(table)
         _plan_inserts(table, models)
         _plan_changes(table, models)
         return variable
@@ -432,12 +436,12 @@ def _plan_inserts(table: MappedTable, models: Sequence[Model]) -> None:
             table.no_insert = (
                 f"a new row needs a value for {label}; map that column, or give it a default"
             )
-    for one in (*table.key, *table.values):
-        if one.field.is_automatic or one.stored.is_numbered:
+    for one in table.values if table.next_number else (*table.key, *table.values):
+        if is_numbered(one):
             table.no_insert = (
                 f"the database numbers {one.stored.label}, and would later give out the number of "
-                "a row that an operation has created; use another unique column as the key, or "
-                "let other code create the rows"
+                "a row that an operation has created; make it the key and draw that with `fresh` "
+                "in a `public operation`, or leave it unmapped and use another unique column"
             )
 
 

@@ -28,7 +28,7 @@ from accordant_runtime.services.mapping.dialect import (
 from accordant_runtime.services.mapping.models import Field
 from accordant_runtime.services.mapping.statements import Expression, Infix, Select
 from accordant_runtime.services.sql.tables import Keys
-from accordant_runtime.services.sql.transaction import Violation
+from accordant_runtime.services.sql.transaction import Statement, Violation
 from accordant_runtime.types import ClassShape, TupleShape, assembled, components
 
 RowId: TypeAlias = tuple[Any, ...]
@@ -131,6 +131,8 @@ class MappedTable:
 
     `no_insert`, `no_update` and `no_delete` say why no row can be created, changed or deleted, if
     that is so. A write fires the `triggers`, but runs none of the model's `hooks`.
+
+    If operations draw its keys from the database, `next_number` is the query for one.
     """
 
     stored: StoredTable
@@ -146,6 +148,7 @@ class MappedTable:
     no_delete: str | None = None
     triggers: set[str] = field(default_factory=set)
     hooks: Sequence[str] = ()
+    next_number: Statement | None = None
 
     @cached_property
     def counter(self) -> Field | None:

@@ -42,8 +42,9 @@ class Field:
 
     `to_driver` converts a value of the application for the database's driver. `from_driver` takes
     the code of the column's type, and returns the opposite conversion. A field `is_custom` if the
-    application's own code takes part in that. It `is_automatic` if the database numbers it. It
-    `uses_sql` if the library wraps its values or its column in an expression.
+    application's own code takes part in that. It `is_automatic` if the database numbers it,
+    perhaps from a `sequence` that only the model names. It `uses_sql` if the library wraps its
+    values or its column in an expression.
 
     A new row gets the driver's value that `default` returns, unless the field `has_sql_default`. If
     it `is_required`, the application cannot read a row that has got neither.
@@ -64,6 +65,7 @@ class Field:
     from_driver: Callable[[int | None], Convert]
     is_custom: bool = False
     is_automatic: bool = False
+    sequence: str | None = None
     uses_sql: bool = False
     is_required: bool = False
     choices: Sequence[Choice] = ()

@@ -145,6 +145,10 @@ _HAS_RULES: Final = """
                 JOIN pg_catalog.pg_type AS own ON own.oid = atttypid
             WHERE attrelid = id AND (typtype = 'd' OR attgenerated <> ''))"""
 """Both ends of a foreign key have triggers. A domain may have a check."""
+_SEQUENCE: Final = """
+    SELECT (pg_identify_object('pg_catalog.pg_class'::regclass, id, 0)).identity,
+        has_sequence_privilege(id, 'USAGE, UPDATE')
+    FROM to_regclass(coalesce(nullif($1, ''), pg_get_serial_sequence($2, $3))) AS id"""
 _REFERENCES: Final = """
     SELECT (SELECT json_build_array(nspname, relname) FROM pg_catalog.pg_class AS c
             JOIN pg_catalog.pg_namespace AS n ON relnamespace = n.oid WHERE c.oid = conrelid),
@@ -192,6 +196,7 @@ class PostgreSQL:
     has_exact_sums = True
     has_exact_decimals = True
     compares_values = True
+    has_sequences = True
 
     def __init__(
         self,
@@ -216,6 +221,22 @@ class PostgreSQL:
             self._context = context
             self._transformers = Transformer(context.adapters), Transformer(context)
         return self._transformers
+
+    def next_number(self, table: StoredTable, column: StoredColumn, field: Field) -> Statement:
+        """Return the query for the number of a new row. Raises `Misfit`."""
+        in_default = re.fullmatch(r"nextval\('(.*)'::regclass\)", column.default_sql or "")
+        named = field.sequence or (in_default and in_default[1].replace("''", "'"))
+        [[(sequence, may_use)]] = self.run([(_SEQUENCE, [named or "", table.sql, column.name])])
+        if sequence is None:
+            raise Misfit(
+                f"{column.label} has no sequence from which `fresh` could draw; make it an "
+                "identity column, or let its default be a plain `nextval`"
+            )
+        if may_use != "t":
+            raise Misfit(
+                f"`fresh` draws from {sequence}; GRANT USAGE on that sequence to this user"
+            )
+        return "SELECT nextval($1::text::regclass)", [sequence]
 
     def own_schema(self) -> str | None:
         """Return the schema of the service's own tables."""
@@ -565,6 +586,8 @@ def _given(position: int, cast: str) -> str:
 
 def _writing(batch: Batch, *, locks: bool) -> Statement:
     text = batch.statement.text
+    if batch.use is Use.INSERT and batch.key[0].is_numbered:  # it may be GENERATED ALWAYS
+        text = text.replace(") VALUES (", ") OVERRIDING SYSTEM VALUE VALUES (", 1)
     # A rule excludes the clause. Without SERIALIZABLE, it would skip the row in silence.
     if batch.use is Use.INSERT and not (batch.table.is_rewritten or locks):
         # If another transaction has just inserted the key, this clause makes that a serialization

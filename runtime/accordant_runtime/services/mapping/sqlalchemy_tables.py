@@ -194,6 +194,9 @@ class SQLAlchemy:
             from_driver=lambda code: read_type.result_processor(dialect, code) or same,
             is_custom=uses_sql or base is not type_ or _converts_itself(type_) or is_spelled,
             is_automatic=column is _numbered(column.table) or is_sequence,
+            sequence=dialect.identifier_preparer.format_sequence(column.default)
+            if is_sequence
+            else None,
             uses_sql=uses_sql,
             is_required=column is getattr(mapper, "polymorphic_on", None),
             choices=_choices(column.type),

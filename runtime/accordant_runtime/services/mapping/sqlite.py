@@ -35,6 +35,7 @@ from accordant_runtime.services.mapping.dialect import (
     Wire,
     Written,
     not_as_written,
+    quoted,
     reason_of,
 )
 from accordant_runtime.services.mapping.models import Convert, Field, Kind, Misfit, Model
@@ -78,12 +79,21 @@ class SQLite:
     has_exact_sums = False  # one that overflows becomes a float
     has_exact_decimals = False
     compares_values = False
+    has_sequences = False
 
     def __init__(self, run: Run) -> None:
         self.run = run
 
     def _query(self, text: str, *values: str) -> list[Any]:
         return self.run([(text, values)])[0]
+
+    def next_number(self, table: StoredTable, column: StoredColumn, field: Field) -> Statement:
+        """Return the query for the number that SQLite would give a new row."""
+        greatest = f"coalesce((SELECT max({quoted(column.name)}) FROM {quoted(table.name)}), 0)"
+        if not self._query(_TABLE, "sqlite_sequence"):  # no table has AUTOINCREMENT
+            return f"SELECT {greatest} + 1", ()
+        given = "coalesce((SELECT seq FROM sqlite_sequence WHERE name = ?), 0)"
+        return f"SELECT max({greatest}, {given}) + 1", [table.name]
 
     def own_schema(self) -> None:
         """Return None, since a file has no schemas."""

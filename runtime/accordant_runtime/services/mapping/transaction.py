@@ -16,6 +16,7 @@ from accordant_runtime.services.mapping import queries
 from accordant_runtime.services.mapping.columns import Column
 from accordant_runtime.services.mapping.dialect import Row
 from accordant_runtime.services.mapping.layout import MappedTable, RowId, Variable
+from accordant_runtime.services.mapping.numbers import Numbers, refuse_uuid
 from accordant_runtime.services.sql.tables import Keys, Table
 from accordant_runtime.services.sql.transaction import (
     Database,
@@ -35,10 +36,16 @@ class MappedTransaction(Transaction):
         self._variables = variables
         self._rows: dict[MappedTable, dict[RowId, Row | None]] = defaultdict(dict)
         self._scans: dict[tuple[str, Keys], dict[Keys, Any]] = {}
+        self.numbers = Numbers(variables, self.row)
+
+    def fresh(self, *question: object) -> object:
+        """Return a value for `fresh`, or a key for a new row of the variables with these names."""
+        return self.numbers.draw([*map(str, question)])
 
     def row(self, table: MappedTable, row_id: RowId) -> Row | None:
         """Return a row as it was when the transaction began. Raises `Violation`."""
         if row_id not in self._rows[table]:
+            refuse_uuid(table, row_id)
             [result] = self._database.run([queries.lookup(table, row_id)])
             self._keep_found(table, row_id, result)
         return self._rows[table][row_id]

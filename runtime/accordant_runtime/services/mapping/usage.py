@@ -68,8 +68,7 @@ def usage_of(declaration: Declaration) -> Usage:
         if parameter.annotation is not None
     }
     reader = _Reader(declaration, class_)
-    calls = Calls(declaration.module)
-    for site in (*calls.sites.values(), *calls.public.values()):
+    for site in Calls(declaration.module).uses:
         if site.service == declaration.name:
             for attribute in _attributes(by_request[site.runs.__name__], methods):
                 reader.note(site.operation, attribute)
