@@ -109,7 +109,7 @@ CLAIMS = {
     "tests/services/test_mapping_pages.py": {
         "README.md": "python=1",
         "docs/backend/own-tables.md": "console python=6",
-        "docs/reference/runtime/mapped-tables.md": "python=1",
+        "docs/reference/runtime/mapped-tables.md": "python=3",
     },
     "tests/services/test_restore_page.py": {"docs/operators/restore.md#postgresql": "sh=3"},
     "tests/services/test_raft.py": {

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from accordant_runtime.load import ModuleLike, load
+from accordant_runtime.services.mapping.own_models import MARK
 from accordant_runtime.services.sql.tables import owned_table_name
 
 _KEPT: Final = 45
@@ -26,7 +27,10 @@ def alembic_filter(
         metadata = () if metadata is None else (metadata,)
 
     # `include_object` would come after the reflection, which warns of the views' indexes.
-    def include_name(name: str | None, kind: str, parents: object) -> bool:
+    def include_name(name: str | None, kind: str, parents: Any) -> bool:
+        if kind == "index":  # the service makes these itself, also where its table has a model
+            tables = (one.tables.get(parents["table_name"]) for one in metadata)
+            return not any(table is not None and MARK in table.info for table in tables)
         if kind != "table" or not (name or "").startswith(prefixes):
             return True
         return any(table.name == name for one in metadata for table in one.tables.values())

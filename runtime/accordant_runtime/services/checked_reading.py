@@ -42,7 +42,8 @@ class CheckedReading(IndexReading):
         self._initial: Any = declaration.code()
         self._compared = Compared(declaration.module, [declaration.name])
         self._spelled: list[Typed] = []
-        register = select(table_name(declaration), "id, value", spelling_rows.ALL)
+        own = table_name(declaration)
+        register = [] if identity.is_mapped else select(own, "id, value", spelling_rows.ALL)
         code = super().of_variables(select, declaration, identity)
         if self.checked is not None and self.checked.wrong:
             self.problems.append(

@@ -32,8 +32,8 @@ _UTC: Final = ("UTC", "UCT", "GMT", "GMT0", "GREENWICH", "UNIVERSAL", "ZULU")
 class Column:
     """A `stored` column with values of a `shape`. If it `is_optional`, NULL is `none`.
 
-    `respell` gives a value that was read the spelling by which the service compares it. Raises
-    `Misfit`.
+    `respell` gives a value that was read the spelling by which the service compares it. If the
+    column `has_functions` of the user's, it is no number to the database. Raises `Misfit`.
     """
 
     def __init__(
@@ -47,7 +47,8 @@ class Column:
     ) -> None:
         self.is_optional = isinstance(shape, OptionShape)
         self.shape = shape.content if isinstance(shape, OptionShape) else shape
-        self.is_number = isinstance(self.shape, IntegerShape | IntShape)
+        self.has_functions = options.read is not None
+        self.is_number = isinstance(self.shape, IntegerShape | IntShape) and not self.has_functions
         self.field = field
         self.stored = stored
         self.slot = Slot(field, stored.cast)

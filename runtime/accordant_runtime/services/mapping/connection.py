@@ -43,10 +43,10 @@ from accordant_runtime.services.identity import with_way_back
 from accordant_runtime.services.indexing.index_rows import IndexRows
 from accordant_runtime.services.indexing.indexes import Indexes, Searcher
 from accordant_runtime.services.lazy_variables import Loader
-from accordant_runtime.services.mapping import null_keys, tenants, upgrades
+from accordant_runtime.services.mapping import null_keys, own_models, tenants, upgrades
 from accordant_runtime.services.mapping.changes import RowChanges
 from accordant_runtime.services.mapping.contention import Contention
-from accordant_runtime.services.mapping.declared import Tables
+from accordant_runtime.services.mapping.declared import Tables, migrated_tables
 from accordant_runtime.services.mapping.dialect import Dialect, reason_of
 from accordant_runtime.services.mapping.fitting import (
     Neighbour,
@@ -227,6 +227,7 @@ class MappedTransactions(DatabaseConnection):
         self._translators: dict[int, Translator] = {}
         self._changes: RowChanges | None = None
         self._contention = Contention()
+        self._migrated = migrated_tables(tables)
         self._waits_from = 0.0
         self._has_waited = False
         super().__init__(declaration, database, caller, self._unindexed(declaration))
@@ -325,6 +326,11 @@ class MappedTransactions(DatabaseConnection):
         self._last_write = last_write
         if int(clock) - last_write < FULL_STOP * 1_000_000:
             raise Conflict("nodes of the newer version have just written")
+
+    def _to_create(self, added: list[str], identity: Identity) -> list[str]:
+        migrated = self._migrated.intersection(added)
+        own_models.check_migrated(self._database, self._declaration, identity, migrated)
+        return [name for name in added if name not in migrated]
 
     def _prepare(self, *, is_first_start: bool) -> None:
         declaration = self._declaration

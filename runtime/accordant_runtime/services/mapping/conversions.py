@@ -51,6 +51,8 @@ def conversion(
     shape: Shape, field: Field, options: Converted, survives: Callable[[object], bool]
 ) -> Conversion:
     """Return the conversion for a field, in which some values `survive`. Raises `Misfit`."""
+    if options.read is not None or options.write is not None:
+        return _by_functions(shape, options)
     is_number = isinstance(shape, IntegerShape | IntShape)
     if options.places is not None and not (is_number and field.kind is Kind.DECIMAL):
         raise Misfit("`places` is for an `int` in a decimal column; take it out")
@@ -70,7 +72,7 @@ def conversion(
         return found if isinstance(shape, IntegerShape) else _counter(found)
     raise Misfit(
         f"it holds {field.kind.value}, which do not fit the type in the spec; use an opaque type "
-        "there, or another column"
+        "there, another column, or a `Converted` with the functions `read` and `write`"
     )
 
 
@@ -81,6 +83,38 @@ def _instance_of(class_: type) -> Convert:
         return value
 
     return checked
+
+
+def _by_functions(shape: Shape, options: Converted) -> Conversion:
+    """This checks that `write` undoes `read`, and `Column.encode` checks the opposite.
+
+    So the functions pair the values that pass one to one. They need not keep any order.
+    """
+    read, write = options.read, options.write
+    if not (callable(read) and callable(write)):
+        raise Misfit("give `Converted` two functions, `read` and `write`, that undo each other")
+    if options.places is not None or options.truncate or options.members is not None:
+        raise Misfit("`read` and `write` do the whole conversion; take the other options out")
+    if isinstance(shape, EnumShape):
+        raise Misfit("for an enum, give `members` in place of `read` and `write`")
+    is_opaque = isinstance(shape, OpaqueShape)
+    class_ = {BoolShape: bool, NodeShape: str}.get(type(shape), int)
+
+    def outwards(value: object) -> object:
+        return write(unpack(value) if is_opaque else value)
+
+    def inwards(value: object) -> object:
+        found = read(value)
+        if found is None or not (is_opaque or type(found) is class_):
+            wanted = "a value" if is_opaque else class_.__name__
+            raise Unfit(f"gets {type(found).__name__} from `read`, and the spec needs {wanted}")
+        found = pack(found) if is_opaque else found
+        if outwards(found) != value:
+            raise Unfit("is not what `write` returns for the result of `read`")
+        return found
+
+    both = Conversion(outwards, inwards)
+    return _counter(both) if isinstance(shape, IntShape) else both
 
 
 def _opaque(field: Field) -> Conversion:

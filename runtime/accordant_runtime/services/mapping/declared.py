@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import KW_ONLY, dataclass
-from typing import Final
+from typing import TYPE_CHECKING, Any, Final
+
+if TYPE_CHECKING:
+    from accordant_runtime.load import ModuleLike
 
 SCHEME: Final = "tables"
 """The URL `tables:MODULE:NAME` stands for the `Tables` of that name."""
@@ -23,6 +26,10 @@ class Converted:
     """The column's value for each member of an enum, by its name in the spec."""
     truncate: bool = False
     """A timestamp with a fraction of a millisecond is read without it, instead of being refused."""
+    read: Callable[[Any], Any] | None = None
+    """Returns the spec's value for the model's. It must undo `write`, or the call is refused."""
+    write: Callable[[Any], Any] | None = None
+    """Returns the model's value for the spec's. It must undo `read`, or the call is refused."""
 
 
 @dataclass(frozen=True)
@@ -53,9 +60,35 @@ class Tables:
     def __init__(self, database: object = None, /, **variables: Rows) -> None:
         self.database = database
         self.variables = variables
+        self._migrated: set[str] = set()
+
+    def add_models(self, module: ModuleLike, service: str, owner: Any) -> None:
+        """Give the other variables of a service models, whose tables your migrations then create.
+
+        `owner` is the label of a Django app, or SQLAlchemy's `MetaData`. Call it where your own
+        models are defined.
+        """
+        from accordant_runtime.load import load
+        from accordant_runtime.services.mapping.own_models import declare
+        from accordant_runtime.services.snapshots import Reading
+
+        loaded = load(module, prefer_imported=True)
+        if service not in loaded.SERVICES:
+            known = ", ".join(loaded.SERVICES) or "none"
+            raise ValueError(f"{loaded.PROTOCOL} has no service {service!r}; it has {known}")
+        if not isinstance(owner, str) and not hasattr(owner, "create_all"):
+            raise TypeError("give `add_models` the label of a Django app, or a `MetaData`")
+        declaration = Reading(loaded, service).provisional
+        others = [name for name in declaration.variables if name not in self.variables]
+        self._migrated |= declare(declaration, others, owner)
 
     def __repr__(self) -> str:
         return f"Tables({', '.join(self.variables)})"  # the database's URL may have a password
+
+
+def migrated_tables(tables: Tables) -> set[str]:
+    """Return the names of the service's own tables that have models."""
+    return tables._migrated
 
 
 def is_mapped(place: object) -> bool:

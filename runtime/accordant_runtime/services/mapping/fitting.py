@@ -374,7 +374,7 @@ def _part(shape: Shape, columns: Iterator[Column]) -> Part:
 
 def _meaning(column: Column) -> tuple[object, ...]:
     options = column.options
-    return column.stored.name, column.shape, options.places, repr(options.members)
+    return column.stored.name, column.shape, options.places, repr(options.members), options.read
 
 
 def _in_order_of_index(table: MappedTable, key: Sequence[Column]) -> list[Column]:
@@ -469,7 +469,7 @@ def _check_opaque_types(tables: Sequence[MappedTable]) -> None:
     for column in (column for table in tables for column in table.positions):
         field = column.field
         if isinstance(column.shape, OpaqueShape) and not (
-            field.is_custom or field.kind is Kind.OTHER
+            field.is_custom or field.kind is Kind.OTHER or column.has_functions
         ):
             other = first.setdefault(column.shape.name, column)
             if other.field.kind is not field.kind:

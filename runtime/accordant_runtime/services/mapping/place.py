@@ -18,9 +18,21 @@ from accordant_runtime.groups import service_of
 from accordant_runtime.services.connection import Caller, Connection, ServiceError
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines import sqlite as sqlite_engine
-from accordant_runtime.services.mapping import null_keys, sqlite, sqlite_sessions, tenants
+from accordant_runtime.services.mapping import (
+    null_keys,
+    own_models,
+    sqlite,
+    sqlite_sessions,
+    tenants,
+)
 from accordant_runtime.services.mapping.connection import MappedConnection, MappedTransactions
-from accordant_runtime.services.mapping.declared import SCHEME, Rows, Tables, is_mapped
+from accordant_runtime.services.mapping.declared import (
+    SCHEME,
+    Rows,
+    Tables,
+    is_mapped,
+    migrated_tables,
+)
 from accordant_runtime.services.mapping.dialect import Dialect, Run
 from accordant_runtime.services.mapping.fitting import Neighbour, fit
 from accordant_runtime.services.mapping.layout import Variable
@@ -87,7 +99,8 @@ def _neighbours(declaration: Declaration, library: Library, caller: Caller) -> I
 async def read(reading: Reading, place: str | Tables) -> Role:
     """Return the state from one snapshot. Raises `ServiceError`.
 
-    Before the first node has started, the variables that are not mapped have their initial values.
+    Before the first node has started, the variables that are not mapped have their initial values,
+    unless they have models.
     """
     with refusing(reading.provisional.name):
         tables, library = resolved(place)
@@ -95,7 +108,10 @@ async def read(reading: Reading, place: str | Tables) -> Role:
             if not snapshot.is_used:
                 variables = fit(reading.provisional, tables.variables, library, dialect, {})
                 values = _values(reading, variables)
-                return _with_values(_initial_code(reading.provisional), values)
+                code = _initial_code(reading.provisional)
+                if migrated_tables(tables):
+                    code = own_models.loaded(reading, snapshot.select, tables.variables)
+                return _with_values(code, values)
             declaration, identity = reading.declared(reading.stored_identity(snapshot.select))
             # The module may be the previous version, which lacks some of the variables.
             given = {n: one for n, one in tables.variables.items() if n in identity.variables}

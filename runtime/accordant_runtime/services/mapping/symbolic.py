@@ -120,8 +120,8 @@ class UnknownRow:
             _require_comparable(self.table, column)
             return members[self.decide([Is(column, member) for member in members])]
         if isinstance(shape, IntegerShape | IntShape):
-            if column.field.is_custom:
-                raise TypeError("the field may not keep the order")
+            if column.field.is_custom or column.has_functions:
+                raise TypeError("the conversion may not keep the order")
             return Number(self, {column: 1}, 0)
         return Opaque(self, column)
 

@@ -568,7 +568,7 @@ class DatabaseConnection:
             if added:
                 free_names(self._database, self._views, declaration, added)
         create = self._database.sql["create"].format
-        run([(create(name, digest(name)[:32]), ()) for name in added])
+        run([(create(name, digest(name)[:32]), ()) for name in self._to_create(added, after)])
         missing = self._missing_tables(after)
         if names.indexes in missing:
             self._upkeep.create_table()
@@ -582,6 +582,10 @@ class DatabaseConnection:
         run([sql("put", "", ["identity"], ["null"], [after.text])])
         if before is not None:
             field_orders.check_ids(self._database, declaration, before, after)
+
+    def _to_create(self, added: list[str], identity: Identity) -> list[str]:
+        """Return those of some new tables that nobody else creates."""
+        return added
 
     def _check_tables(self, identity: Identity) -> None:
         """Run statements that change nothing, but fail if a table or a right is missing."""

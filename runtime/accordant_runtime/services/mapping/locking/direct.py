@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from concurrent.futures import Future
+from copy import copy
 from typing import Any, Final, cast
 
 from accordant_runtime.calls import Values
@@ -96,7 +97,8 @@ class DirectCalls:
         try:
             worker = idle.pop()
         except IndexError:
-            tables = Tables(lender.database, **self._tables.variables)
+            tables = copy(self._tables)
+            tables.database = lender.database
             worker = _Worker(self._declaration, tables, entered, self._caller, self._instances)
         try:
             return worker.run(entered, operation, arguments)

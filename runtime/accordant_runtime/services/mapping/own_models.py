@@ -1,0 +1,102 @@
+"""Models for the tables of the variables that are not mapped, which migrations then create.
+
+They describe the tables of sql/tables.py as they are, so they serve for a variable of any type, and
+for a database that has those tables already. The identity has no model: it describes the database
+and not its contents. So it outlives a flush, and a database that is loaded from a dump gets a new
+one at its first start, beside the loaded rows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from importlib import import_module
+from itertools import chain
+from typing import Any, Final
+
+from accordant_runtime.contract import Role
+from accordant_runtime.services import stored_values
+from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.services.declaration import Declaration
+from accordant_runtime.services.snapshots import UNREADABLE, Reading, Select
+from accordant_runtime.services.sql.tables import tables_of, variable_table
+from accordant_runtime.services.sql.transaction import Database, pages
+from accordant_runtime.services.stored_identity import MAPPED_FORMAT, Identity
+from accordant_runtime.types import TupleShape
+
+MARK: Final = "accordant"
+"""The key in the `info` of such a table of SQLAlchemy."""
+
+_PAGE: Final = 10_000
+
+
+def declare(declaration: Declaration, variables: Iterable[str], owner: Any) -> set[str]:
+    """Add models to Django's app of a label, or tables to a `MetaData`. Return their names."""
+    names = {one: variable_table(declaration, one, prefixed=True) for one in variables}
+    for variable, table in names.items():
+        if isinstance(owner, str):
+            model = f"{declaration.module.PROTOCOL}{declaration.name}_{variable}"
+            _django_model(model, table, owner)
+        else:
+            _sqlalchemy_table(table, owner)
+    return {*names.values()}
+
+
+def _django_model(name: str, table: str, app_label: str) -> None:
+    from accordant_runtime.django_fields import RowId
+
+    models = import_module("django.db.models")
+    options = {"app_label": app_label, "db_table": table, "default_permissions": ()}
+    fields = {"id": RowId(primary_key=True), "key": models.TextField(), "value": models.TextField()}
+    members = {**fields, "Meta": type("Meta", (), options), "__module__": __name__}
+    type(name, (models.Model,), members)
+
+
+def _sqlalchemy_table(name: str, metadata: Any) -> None:
+    sql = import_module("sqlalchemy")
+    bytewise = sql.Text().with_variant(sql.Text(collation="C"), "postgresql")
+    sql.Table(
+        name,
+        metadata,
+        sql.Column("id", bytewise, primary_key=True),
+        sql.Column("key", sql.Text, nullable=False),
+        sql.Column("value", sql.Text, nullable=False),
+        schema=sql.schema.BLANK_SCHEMA,  # the search path decides, as for the identity
+        info={MARK: True},
+    )
+
+
+def loaded(reading: Reading, select: Select, mapped: Collection[str]) -> Role:
+    """Return the state in the models' tables, in a database that has no identity yet."""
+    declaration = reading.provisional
+    owners = declaration.module.PROTOCOL, declaration.name
+    variables = tuple(declaration.variables)
+    identity = Identity(MAPPED_FORMAT, *owners, "", (), {}, variables, mapped=tuple(mapped))
+    return reading.of_variables(select, declaration, identity)
+
+
+def check_migrated(
+    database: Database, declaration: Declaration, identity: Identity, names: Collection[str]
+) -> None:
+    """Raise `ServiceError` unless some new tables exist, and lookups would find their rows.
+
+    An id has the fields of a record in the order that the first database has recorded.
+    """
+    for table in (one for one in tables_of(declaration, identity).values() if one.name in names):
+        if not database.run([(database.sql["exists"], [table.name])])[0]:
+            raise ServiceError(
+                f"{declaration.name}: the database has no table {table.name} for "
+                f"`{table.variable}`; make and run the application's migrations"
+            )
+        has_records = stored_values.unrecorded(TupleShape(table.keys), {})
+        rows = chain.from_iterable(pages(database, table.name, _PAGE)) if has_records else ()
+        for stored, key, _ in rows:
+            try:
+                is_found = table.id(table.decode_keys(key)) == stored
+            except UNREADABLE:
+                is_found = False
+            if not is_found:
+                raise ServiceError(
+                    f"{declaration.name}: the rows of {table.name} come from a database where the "
+                    "records in their keys had other fields, or another order; restore that "
+                    "database as a whole, as with pg_dump"
+                )
