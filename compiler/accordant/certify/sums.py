@@ -9,7 +9,8 @@ from typing import Final
 
 from accordant.certify.joins import subterms
 from accordant.model.formulas.compared_sums import mixed_comparisons, regrouped, shared_positions
-from accordant.model.term import INT, TRUE, Number, Sum, Term
+from accordant.model.term import BOOL, INT, TRUE, Number, Sum, Term
+from accordant.model.term import subterms as term_parts
 from accordant.proofcheck import laws, smtlib
 from accordant.proofcheck.certificate import Comparison, Regrouping, SumLaw
 from accordant.proofcheck.encoding import Encoder
@@ -52,6 +53,10 @@ class Sums:
         for compared in mixed_comparisons(goal) if stage else ():
             formulas = (*formulas, *self._aligned(compared))
         sums = self._sums(formulas)
+        # The laws of the outer sums come first, since only they name the inner ones.
+        sums |= self._sums(
+            [encoder.formula(one) for outer in sums.values() for one in _inner(outer)]
+        )
         for factors, names in islice(self._combinations(sums, stage), _LAWS):
             self._compare(factors, names)
 
@@ -124,7 +129,10 @@ class Sums:
                     elif part[0] in functions:
                         own |= {x[place]: None for x in self._facts if x[0] == part[0]}
         for own, variable in zip(found, sums[0].variables, strict=True):
-            if not own or (len(found) == 1 and variable.sort != INT):
+            if variable.sort == BOOL:
+                own.clear()
+                own |= {"true": None, "false": None}
+            elif not own or (len(found) == 1 and variable.sort != INT):
                 rank = (), encoder.sort(variable.sort)
                 own |= {
                     x: None for x in self._facts if isinstance(x, str) and functions.get(x) == rank
@@ -158,6 +166,8 @@ class Sums:
             return
         if part[0] == "and":
             sides = [(one[1], one[2]) for one in part[1:] if one[0] == "=" and len(one) == 3]
+            sides += [(one, "true") for one in part[1:] if isinstance(one, str)]
+            sides += [(one[1], "false") for one in part[1:] if one[0] == "not"]
             yield [*sides, *((right, left) for left, right in sides)]
         elif part[0] in self._encoder.signature.functions:
             facts = (fact for fact in self._facts if fact[0] == part[0] and len(fact) == len(part))
@@ -169,6 +179,16 @@ class Sums:
         own = {i: terms[v.name] for i, v in enumerate(free_in_order(law)) if v.name in terms}
         if own and isinstance(rule, str):
             self.fixed[rule] = own
+
+
+def _inner(outer: Sum) -> Iterator[Sum]:
+    """Yield the sums in a summand that are the same at each key.
+
+    If a step tests a sum before it writes, that test is part of the summand after the step.
+    """
+    for part in term_parts(outer.body):
+        if isinstance(part, Sum) and set(free_in_order(part)) <= set(free_in_order(outer)):
+            yield part
 
 
 def rule_of(encoder: Encoder, law: Term) -> Expr:

@@ -38,7 +38,8 @@ SQL: Final = {
     "ends": 'SELECT (SELECT id FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id LIMIT 1), '
     '(SELECT id FROM "{0}" WHERE id >= $3 AND id < $4 ORDER BY id DESC LIMIT 1)',
     # The table of the indexes.
-    "some": 'SELECT id, key, value FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id LIMIT $3',
+    "some": 'SELECT id, key, value FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id '
+    "LIMIT CAST($3 AS bigint)",
     "page": 'SELECT id, key, value FROM "{0}" WHERE key >= $1 AND key < $2 ORDER BY key LIMIT $3',
     "beyond": 'SELECT id FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id LIMIT 1 OFFSET $3',
     "delete_range": 'DELETE FROM "{0}" WHERE id >= $1 AND id < $2',
