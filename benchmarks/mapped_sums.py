@@ -25,7 +25,8 @@ import accordant
 from accordant_runtime import Converted, Rows, Tables, operations
 
 from tests.servers.postgresql import PostgreSQL
-from tests.services.mapped.support import django_database, sql
+
+_support: Final[Any] = import_module("tests.services.mapped.support")
 
 Transfer: TypeAlias = Callable[[int, int], bool]
 
@@ -35,7 +36,8 @@ SIZES: Final = ((4_000, 10), (400_000, 1_000), (400_000, 10))
 
 def transfers(url: str, module: Any) -> tuple[Transfer, Transfer]:
     """Create the tables, and return the transfer by hand and the proved one."""
-    import_module("django.conf").settings.configure(DATABASES={"default": django_database(url)})
+    databases = {"default": _support.django_database(url)}
+    import_module("django.conf").settings.configure(DATABASES=databases)
     import_module("django").setup()
     db = import_module("django.db")
     models = import_module("django.db.models")
@@ -76,7 +78,7 @@ def transfers(url: str, module: Any) -> tuple[Transfer, Transfer]:
 def fill(url: str, entries: int, accounts: int) -> None:
     """Give each account as many credits of 2 as debits of 1."""
     is_credit = f"n / {accounts} % 2 = 0"
-    sql(
+    _support.sql(
         url,
         "TRUNCATE account, leg",
         f"INSERT INTO account SELECT generate_series(0, {accounts - 1})",

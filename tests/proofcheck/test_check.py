@@ -102,6 +102,23 @@ TRUE = {
         safety apart:
             sum(n.balance for n: N) + sum((x if n.held is some x else 0) for n: N) = 13 * total N
         """,
+    "a step that tests a sum of rows": """
+        protocol Books
+        opaque Id
+        opaque Account
+        record Leg(account: Account, credit: option int)
+        function or_zero(x: option int): int = y if x is some y else 0
+        service Store:
+            legs: map Id to option Leg
+            operation post(id: Id, a: Account, n: int):
+                let own = sum(or_zero(legs[e].credit) for e in legs where legs[e].account = a)
+                if id not in legs and own + n >= 0:
+                    legs[id] := some Leg(a, some n)
+        safety covered:
+            forall a: Account: 0 <= sum(
+                or_zero(Store.legs[e].credit) for e in Store.legs where Store.legs[e].account = a
+            )
+        """,
     "wide options": """
         protocol Copies
         opaque Key

@@ -60,8 +60,8 @@ class Observed:
                 arguments.ran = options["now"], ran.picked
             return ran
 
-        def finding(searcher, kind, queries):
-            if not (found := find(searcher, kind, queries)):
+        def finding(searcher, kind, queries, *summand):
+            if not (found := find(searcher, kind, queries, *summand)):
                 self.scanning.add(self.name)
             return found
 

@@ -5,8 +5,11 @@ from __future__ import annotations
 import accordant
 import pytest
 import sqlalchemy as sa
+from accordant_runtime.cluster.faults.steered_calls import _Scanning
 from accordant_runtime.services.connection import CallRefused
 from accordant_runtime.services.indexing.index_names import stored_name
+from accordant_runtime.services.indexing.index_upkeep import _Unlisted
+from accordant_runtime.services.indexing.indexes import Searcher
 
 from tests.features.data.tools import validation
 from tests.services import test_mapping
@@ -106,6 +109,11 @@ def test_a_sum_leaves_the_stored_indexes_as_they_are():
     search = "any(due[k] <= n for k in open)"
     texts = search, f"sum(due[k] for k in open where rank[k] = n) > 0 and {search}"
     assert len({stored_name(service_in(built(with_operation(one)))) for one in texts}) == 1
+
+
+def test_every_other_searcher_declines_a_sum():
+    for searcher in Searcher, _Unlisted, _Scanning:
+        assert searcher.find(None, "sum", list, abs) is False
 
 
 @pytest.mark.slow

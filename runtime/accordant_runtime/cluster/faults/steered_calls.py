@@ -100,6 +100,6 @@ class _Scanning:
     def __init__(self, searcher: Searcher) -> None:
         self.tracked = searcher.tracked
 
-    def find(self, kind: str, queries: Callable[[], Any]) -> bool:
+    def find(self, kind: str, queries: Callable[[], Any], summand: object = None) -> bool:
         """Decline the search."""
         return False

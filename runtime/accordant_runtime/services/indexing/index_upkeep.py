@@ -79,7 +79,9 @@ def _between(names: Iterable[str]) -> list[Range]:
 class _Unlisted(Searcher):
     """Stands in while the database lacks a module's indexes. Only a search needs them."""
 
-    def find(self, kind: str, queries: Callable[[], Any]) -> bool:
+    def find(self, kind: str, queries: Callable[[], Any], summand: object = None) -> bool:
+        if summand is not None:
+            return False
         raise Behind("its indexes were dropped")
 
 

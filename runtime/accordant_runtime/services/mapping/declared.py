@@ -72,7 +72,7 @@ class Tables:
         from accordant_runtime.services.mapping.own_models import declare
         from accordant_runtime.services.snapshots import Reading
 
-        loaded = load(module, prefer_imported=True)
+        loaded: Any = load(module, prefer_imported=True)
         if service not in loaded.SERVICES:
             known = ", ".join(loaded.SERVICES) or "none"
             raise ValueError(f"{loaded.PROTOCOL} has no service {service!r}; it has {known}")

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from decimal import Decimal
-from functools import reduce
+from functools import partial, reduce
 from typing import Any, Final
 
 from accordant_runtime.services.indexing.indexes import Query
@@ -52,7 +52,7 @@ class Selection:
         self, translator: Translator, query: Query, run: Callable[[Statement], Result]
     ) -> None:
         self._table = translator.table
-        self._selects = lambda row: translator.selects(query, row)
+        self._selects = partial(translator.selects, query)
         self._run = run
         paths = symbolic.paths(self._table, self._selects)
         self._selected = [tests for tests, is_selected in paths if is_selected]
