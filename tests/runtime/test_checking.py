@@ -82,6 +82,17 @@ def test_a_ghost_has_a_meaning_at_values_that_come_up_later(tmp_path: Path) -> N
     assert first_violation(spec, seeds=range(5), sizes={"Gate": 1}) is None
 
 
+def test_a_crash_that_resets_an_answer_sweeps_nothing(tmp_path: Path) -> None:
+    spec = tmp_path / "counting.accord"
+    spec.write_text(
+        "protocol Counting\nopaque Id\nrequest Count(id: Id)\noutput Counted(total: int)\n"
+        "service Db:\n    total: int\n    operation read(): int = total\n"
+        "role Web:\n    async on request Count(id) by id:\n"
+        "        let total = await Db.read()\n        output Counted(total)\n"
+    )
+    assert not swept(model_of(spec))
+
+
 @pytest.mark.slow
 def test_most_ghosts_speak_of_known_values() -> None:
     for spec in (PAXOS, SPECS / "previous" / "raft_1.accord", SPECS / "lineage.accord"):

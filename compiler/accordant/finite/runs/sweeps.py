@@ -78,13 +78,19 @@ def _changes(update: Update, new: Var, initial: Mapping[Symbol, Update]) -> bool
     if update.symbol.result == BOOL:
         before = _holds(Apply(update.symbol, update.formals), frozenset((new,)), initial)
         return before is None or _holds(update.value, frozenset((new,)), initial) is not before
-    value = update.value
-    while isinstance(value, Ite):
-        condition = _holds(value.condition, frozenset((new,)), initial)
-        if condition is None:
+    # Putting back a constant initial value, as a crash does, changes nothing there either.
+    kept: list[Term] = [Apply(update.symbol, update.formals)]
+    if (first := initial.get(update.symbol)) and isinstance(first.value, Number | Element):
+        kept.append(first.value)
+    values = [update.value]
+    for value in values:
+        if isinstance(value, Ite):
+            condition = _holds(value.condition, frozenset((new,)), initial)
+            values += [value.then] * (condition is not False)
+            values += [value.otherwise] * (condition is not True)
+        elif value not in kept:
             return True
-        value = value.then if condition else value.otherwise
-    return value != Apply(update.symbol, update.formals)
+    return False
 
 
 def _holds(term: Term, new: frozenset[Var], initial: Mapping[Symbol, Update]) -> bool | None:
