@@ -176,7 +176,8 @@ class Simulation(Run, frozen=True, kw_only=True, tag="simulate"):
 
     - `seeds` counts the runs, and `repeated` those that ran twice to check determinism.
     - `unchecked` lists what the runs did too little to test. `retry` has options for longer runs.
-    - `replay` is the command that repeats a failing run.
+    - `replay` is the command that repeats a failing run. `conditions` says how many steps and which
+      faults its seed had, if seeds differ in that.
     - `out_of_time` is true if a violation was found, but time ran out before its schedule and
       diagnosis were ready.
     - `untaken` and `put_off` are the former keys of `never_ran` and `delayed`.
@@ -210,6 +211,7 @@ class Simulation(Run, frozen=True, kw_only=True, tag="simulate"):
     replay: str | None
     out_of_time: bool = False
     liveness_steps: int = 0
+    conditions: str | None = None
 
     @property
     def total_steps(self) -> int:

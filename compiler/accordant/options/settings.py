@@ -304,7 +304,9 @@ class SimulateSettings(Settings):
         "ones (default: random for each seed)",
     )
     seeds: int = option(COUNT, "number of seeds to run", 100)
-    steps: int = option(COUNT, "handler steps per seed", 200)
+    steps: int | None = option(
+        COUNT, "handler steps per seed (default: 200, and up to 800 in seeds with few faults)"
+    )
     first_seed: int = option(INTEGER, "the first seed", 0)
     check: Literal["every", "end", "off"] = option(
         one_of("every", "end", "off"),
@@ -319,8 +321,10 @@ class SimulateSettings(Settings):
     on_demand: bool = option(
         FLAG, "also test the `eventually` properties marked `on demand`", False
     )
-    faults: Literal["all", "none"] = option(
-        one_of("all", "none"), "inject every kind of fault, or none", "all"
+    faults: Literal["all", "none"] | None = option(
+        one_of("all", "none"),
+        "inject every kind of fault in each seed, or none (default: most seeds have a mix, and "
+        "others no faults, one kind, or a storm)",
     )
     call_time: int | Mapping[str, int] | str | None = option(
         unchecked("[NAME=]MS,…"),

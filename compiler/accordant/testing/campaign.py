@@ -38,6 +38,7 @@ from accordant_runtime.simulation.shrink import Attempt, Shrunk, shrink, shrink_
 from accordant_runtime.simulation.shrink_values import shrink_collections, shrink_integers
 from accordant_runtime.simulation.simulator import Run, simulate
 from accordant_runtime.simulation.transcript import lines
+from accordant_runtime.simulation.workload import RandomWorkload
 from accordant_runtime.step import Entry, FailedAssertion
 from accordant_runtime.types import Types
 
@@ -48,6 +49,7 @@ from accordant.model.system import Model
 from accordant.testing.liveness.runs import StableRun
 from accordant.testing.liveness.seeds import Tally, stabilized
 from accordant.testing.liveness.stalls import explained, shrunk_stall, violation_of
+from accordant.testing.variety import Conditions, conditions
 
 CHUNK: Final = 8
 
@@ -95,6 +97,14 @@ class Plan:
 
     That is the last part of a run, in which the faults have stopped and liveness is tested.
     """
+    varies_steps: bool = False
+    """Whether some seeds have more than `steps` steps."""
+    varies_faults: bool = False
+    """Whether some seeds have none of the `faults`, one kind of them, or a storm."""
+
+    def conditions(self, seed: int) -> Conditions:
+        """Return the length, the faults and the requests of a seed's run."""
+        return conditions(seed, self.steps, self.faults, self.varies_steps, self.varies_faults)
 
     def liveness(self, module: Module) -> list[str]:
         """Return the `eventually` claims that are checked, each in a stable phase of its own."""
@@ -402,14 +412,17 @@ def simulate_seed(
     kept = {name for name, one in shared_constants(module).items() if one.has_default and not drawn}
     if free := shared_fields(module).keys() - shared.keys() - kept:
         cluster, given = draw_cluster(module, cluster, given, Random(f"{seed}:shared"), free)
+    own = plan.conditions(seed)
     return simulate(
         module,
         cluster,
         seed,
-        steps=plan.steps,
+        steps=own.steps,
         duration=plan.duration,
-        faults=plan.faults,
-        workload=None if plan.model is None else PossibleRequests(module, cluster, plan.model),
+        faults=own.faults,
+        workload=RandomWorkload(module, cluster, **own.workload)
+        if plan.model is None
+        else PossibleRequests(module, cluster, plan.model, **own.workload),
         constants=given,
         observer=monitor,
         record=record,

@@ -90,7 +90,15 @@ def simulation(
         replay=None if saved is None else f"accordant simulate {named} --replay {saved}",
         out_of_time=broken is not None and broken.out_of_time,
         liveness_steps=sum(tally.handler_steps for tally in result.liveness.values()),
+        conditions=None if broken is None else _conditions(plan, broken.seed),
     )
+
+
+def _conditions(plan: Plan, seed: int | None) -> str | None:
+    if seed is None or not (plan.varies_steps or plan.varies_faults):
+        return None
+    own = plan.conditions(seed)
+    return f"up to {own.steps:,} steps" + f" with {own.name}" * bool(own.name)
 
 
 def replayed(

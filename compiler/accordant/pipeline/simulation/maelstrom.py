@@ -71,7 +71,7 @@ def maelstrom(path: Path, settings: SimulateSettings, call: Call) -> runs.ModelB
             _cast(programs, one.protocol.roles[0].type.name, workload.nodes),
             settings.duration or DURATION,
             settings.play_timeout or TIMEOUT,
-            partitions=settings.faults == "all",
+            partitions=settings.faults != "none",
         )
         totals, last = _campaign(SpecRun(one, settings, call), plan)
     except ModelError as error:

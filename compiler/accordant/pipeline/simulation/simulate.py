@@ -57,6 +57,9 @@ from accordant.testing.model_based.connection import PlayError
 if TYPE_CHECKING:
     from accordant.pipeline.upgrades.mixed_versions import Mixed
 
+_STEPS = 200
+"""Those of most seeds, unless the options say otherwise."""
+
 _CHOICES = 32
 """How many different constants seeds have, where not all are allowed."""
 
@@ -128,8 +131,10 @@ def _simulate(path: Path, settings: SimulateSettings, call: Call, files: ExitSta
         choices=() if one is None else _choices(code, one.model, sizes),
         seeds=settings.seeds,
         first_seed=settings.first_seed,
-        steps=settings.steps,
-        faults=PRESETS["default" if settings.faults == "all" else "none"],
+        steps=_STEPS if settings.steps is None else settings.steps,
+        faults=PRESETS["none" if settings.faults == "none" else "default"],
+        varies_steps=settings.steps is None and test is None,
+        varies_faults=settings.faults is None and test is None,
         model=None if one is None else one.model,
         check=check,
         jobs=processes(settings.jobs),

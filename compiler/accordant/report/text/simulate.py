@@ -68,6 +68,8 @@ def simulation_lines(run: Simulation) -> Iterator[str]:
         why = f"to satisfy the assumption in line {one.line}: {one.text}"
         yield f"  delayed   an event, {times}, {why}"
     seed = None if run.violation is None else run.violation.seed
+    if run.conditions is not None:
+        yield f"  {f'seed {seed}':<9} {run.conditions}; again with --first-seed {seed} --seeds 1"
     if seed is None:  # else the runs have ended early
         yield from (f"  never ran {name}: {why}" for name, why in run.never_ran.items())
     if run.status == "nothing checked":
