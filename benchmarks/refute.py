@@ -72,6 +72,10 @@ TUNED = {
     "dead_member_gossiped_for_ever": Case(
         "Node=3,Version=1,Metadata=1", "dead_members_are_forgotten"
     ),
+    "prevote_refused_by_both": Case("Server=2", "elects"),
+    "dequeued_workflow_dropped": Case(
+        "Client=1,Executor=1,Workflow=2,Partition=2", "dequeued_ends"
+    ),
 }
 SET_ASIDE = {
     "limiter_broken": Case("Front=1,Call=2,Count=2"),

@@ -43,6 +43,7 @@ _MOVES = {
     ),
     ("accordant.explore", "accordant.model"): "relevant=slicing",
     ("accordant.modelcheck", "accordant.modelcheck.novelty"): "evaluated=search task_order=walks",
+    ("accordant.native", "accordant.modelcheck.liveness"): "stalls=probe recoding=probe_graph",
     ("accordant.modelcheck.width", "accordant.modelcheck.novelty"): (
         "best_first=archive facts=views frontier=archive instances schedules=walks slices=sparse"
     ),

@@ -14,6 +14,7 @@ from accordant.modelcheck.instances.enumeration import growing_scopes
 from accordant.modelcheck.instances.handler_sizes import HandlerSizes
 from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.liveness import probe
+from accordant.modelcheck.novelty.stalls import Candidate
 from accordant.modelcheck.portfolio import Search
 from accordant.native.build import NoCompiler, compiler
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
@@ -153,8 +154,12 @@ def test_without_the_probe_only_explicit_sizes_pass(monkeypatch):
     def refuse(*given):
         raise NoCompiler("there is no C compiler")
 
+    def suspect(stalls, deadline):
+        yield Candidate(stalls._instances[0], (), ())
+
     assert "cautions" not in claim_of(CODE + EVENTUALLY, "--size", "Round=5")[1]
-    monkeypatch.setattr(probe, "Stalls", refuse)
+    monkeypatch.setattr(probe.Stalls, "candidates", suspect)
+    monkeypatch.setattr(probe.ProbeGraph, "compile", refuse)
     code, verdict = claim_of(CODE + EVENTUALLY)
     assert (code, verdict["status"]) == (3, "unknown")
     assert "pip install ziglang" in verdict["reason"]
@@ -243,3 +248,21 @@ def test_a_deep_bug_in_a_spec_with_services_is_refuted(command, name, seed):
     told = run(command, BROKEN / f"{name}.accord", "--seed", str(seed), limit, "900")
     assert told.code == 1
     assert "is violated by this execution" in told.out
+
+
+@pytest.mark.slow
+def test_more_states_are_not_advised_for_a_premise_that_never_holds():
+    text = """protocol Idle
+request Flip
+role Node:
+    low: bool
+    high: bool
+    on request Flip:
+        high := low
+        low := not low
+eventually never: forall n: Node: n.low and n.high leads to not n.low
+"""
+    code, verdict = claim_of(text, "--liveness-states", "100")
+    assert (code, verdict["cause"]) == (3, "untested")
+    assert "the premise never holds" in verdict["reason"]
+    assert "--liveness-states" not in (verdict.get("next") or "")

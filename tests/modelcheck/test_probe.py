@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shlex
-from random import Random
 
 import accordant
 import pytest
@@ -11,16 +10,13 @@ from accordant.deadline import Deadline
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.explicit.starts import begin
 from accordant.modelcheck.instances.enumeration import deep_scopes
+from accordant.modelcheck.liveness.concrete.lassos import Lassos
 from accordant.modelcheck.liveness.eventually import decide
 from accordant.modelcheck.liveness.fairness import labelled
 from accordant.modelcheck.liveness.instances import Survey
 from accordant.modelcheck.liveness.labelled import Instance
 from accordant.modelcheck.liveness.probe import Probe
-from accordant.modelcheck.random_walks import Walker
 from accordant.native.build import compiler
-from accordant.native.layout import Layout
-from accordant.native.recoding import Recoding
-from accordant.native.source import write_novelty
 from accordant.verdict import Reachable, Unknown
 
 from tests.command.running import ROOT, run
@@ -71,9 +67,9 @@ def only_the_probe(monkeypatch):
 
 
 def probed(model):
-    probe = Probe()
+    probe = Probe(model, model.eventualities[0])
     verdict = decide(model, model.eventualities[0], 600, probe=probe).verdict
-    assert probe.bound.steps > 0
+    assert isinstance(verdict, Reachable) or probe.bound.steps > 0
     return confirmed(model, verdict)
 
 
@@ -84,6 +80,12 @@ def test_it_agrees_with_the_graph(text, is_false, request):
     assert status == ("refuted" if is_false else "holds")
     request.getfixturevalue("only_the_probe")
     assert isinstance(probed(model), Reachable) is is_false
+
+
+@pytest.mark.parametrize(("text", "is_false"), CASES.values(), ids=CASES)
+def test_its_graphs_need_no_concrete_times(text, is_false, only_the_probe, monkeypatch):
+    monkeypatch.setattr(Lassos, "like", lambda *_: None)
+    assert isinstance(probed(model_of(text)), Reachable) is is_false
 
 
 def test_it_follows_clocks(only_the_probe):
@@ -99,6 +101,15 @@ def test_a_livelock_that_needs_three_servers_and_two_leaders_is_refuted(seed):
     assert (result.status, claim["status"]) == ("refuted", "refuted")
     assert claim["searched"].startswith("from a deep state with 3 Server")
     assert len(result.counterexample.steps) < 50  # a probe alone has a hundred
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("name", ["prevote_refused_by_both", "dequeued_workflow_dropped"])
+def test_a_bug_that_needs_two_of_something_is_refuted(name, seed):
+    path = ROOT / f"benchmarks/broken/{name}.accord"
+    result = accordant.verify(path, seed=seed, jobs=1, cache=False, timeout=3600)
+    assert {claim["status"] for claim in result.data["eventualities"]} == {"refuted"}
 
 
 def test_its_repair_is_not_refuted(only_the_probe):
@@ -127,13 +138,3 @@ def test_a_graph_follows_only_real_steps():
     assert followed.follow(states, len(states) - 1, (), 0, Deadline(None))
     assert list(followed.space.marks) == [whole.space.marks[number] for number in numbers]
     assert not followed.follow([states[0], states[-1]], 1, (), 0, Deadline(None))
-
-
-def test_recoding_agrees_with_packing():
-    model = compile_spec(SNAPSHOTS).model
-    (start,), _ = begin(model, next(deep_scopes(model))[0])
-    spread, plain = write_novelty(model, start, ()).layout, Layout(model, start)
-    walker = Walker(model, Random(0))
-    states = [after for _ in range(5) for _, _, after in walker.swarm(start)]
-    assert spread.bits > plain.bits
-    assert [*Recoding(spread, plain).path(map(spread.pack, states))] == [*map(plain.pack, states)]

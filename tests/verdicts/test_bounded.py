@@ -119,7 +119,8 @@ def test_the_deep_search_goes_beyond_a_threshold_on_a_size(tmp_path, monkeypatch
     text = without_amounts(batch("open if size(open) <= 6 else {}", claim))
     found = claim_of(verified(tmp_path, text))
     assert found["status"] == "refuted"
-    assert found["searched"].startswith("from a deep state with 1 Worker, 7 Job")
+    assert found["searched"].startswith("from a deep state with")
+    assert "1 Worker, 7 Job" in found["searched"]
 
 
 def test_a_register_without_the_write_back_is_refuted(tmp_path):

@@ -14,7 +14,7 @@
    delayed call, that was left over long before. What is in flight only enables steps. So a search may
    *hoard*: of the states with one value of a view, it first keeps the one with most in flight.
 
-   What it looks for is defined by the text that follows it: violations.h or stalls.h. It visits some
+   What it looks for is defined by the text that follows it: violations.h. It visits some
    reachable states and says nothing about the others. */
 
 #define PARTITIONS 4                            /* novelty.py chooses views of this shape */

@@ -142,17 +142,14 @@ def write_novelty(
     start: Structure,
     claims: Collection[str] | None,
     zones: Zones | None = None,
-    *,
-    kept: Collection[Symbol] | None = None,
-    header: str = "violations.h",
 ) -> Program:
-    """Return the program of novelty.h, and of the `header` that follows it. Raises `TooLarge`."""
+    """Return the program of novelty.h and violations.h. Raises `TooLarge`."""
     roles = [d.sort for d in model.sorts_of(RoleSort)]
     opaque = [d.sort for d in model.sorts_of(OpaqueSort)]
     ordered = [sort for sort in model.orders if sort != model.positions]
     inside = sorts_inside(model, *collection_sorts(model))
     spread = [sort for sort in (*roles, *opaque, *ordered) if sort not in inside]
-    layout = Layout(model, start, kept, spread, zones=zones)
+    layout = Layout(model, start, None, spread, zones=zones)
     *firsts, nodes = accumulate(map(layout.size, roles), initial=1)
     about = dict(zip(roles, firsts, strict=True)) | dict.fromkeys(opaque, _OPAQUE)
     about |= {sort: _OPAQUE - 1 - number for number, sort in enumerate(ordered)}
@@ -163,7 +160,7 @@ def write_novelty(
         )
         + _text("walk.h")
         + _text("novelty.h")
-        + _text(header)
+        + _text("violations.h")
     )
     sizes = {"SYMMETRIC": 0, "ELEMENTS": 0, "FEW": 0, "LISTED": 1, "NODES": nodes}
     sizes |= {"OPAQUE": _OPAQUE, "ROUNDS_PER_TICK": 4}  # loops are not optimized

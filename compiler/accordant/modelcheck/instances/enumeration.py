@@ -336,6 +336,18 @@ def small_instances(model: Model, given: Mapping[str, int] = {}) -> Iterator[tup
                 yield basic, scope
 
 
+def paired_scopes(model: Model, given: Mapping[str, int], ranks: int = 3) -> Iterator[Scope]:
+    """Yield small instances with two of everything that a quorum, a loop or a pick ranges over."""
+    ranged = {quorum.of for quorum in model.quorums}
+    for action in model.actions:
+        ranged.update(v.sort for effect in action.effects for v in effect.rounds)
+        ranged.update(v.sort for one in action.choices if one.kind == "pick" for v in one.variables)
+    counted = (d.sort for d in model.sorts if isinstance(d, RoleSort | OpaqueSort))
+    pairs = {sort.name: 2 for sort in counted if sort in ranged and sort not in model.singles}
+    scopes = _ranged(model, _small(1, 1, ranks), {**pairs, **given})
+    return (scope for scope, basic in scopes if basic and pairs)
+
+
 def probe_scopes(model: Model, given: Mapping[str, int], ranks: int) -> Iterator[Scope]:
     """Yield instances for the search from deep states, the most useful one first.
 

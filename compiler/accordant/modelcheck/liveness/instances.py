@@ -10,7 +10,7 @@ could have failed there, and the instance's bounds hid nothing that a subclass o
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from copy import copy
 from dataclasses import dataclass, field
 from dataclasses import replace as changed
@@ -24,7 +24,6 @@ from accordant.cache import Cache, key_of
 from accordant.deadline import (
     Deadline,
     OutOfTime,
-    allowance,
     limited,
     meter,
     optional_time,
@@ -43,7 +42,11 @@ from accordant.model.system import Eventuality, Model
 from accordant.model.term import INT, Sort, Symbol
 from accordant.modelcheck import LATE, MORE_TIME, RAISE_LIMITS
 from accordant.modelcheck.code_parts import Branch, sensors
-from accordant.modelcheck.instances.enumeration import LIVENESS_CAPACITY, small_instances
+from accordant.modelcheck.instances.enumeration import (
+    LIVENESS_CAPACITY,
+    paired_scopes,
+    small_instances,
+)
 from accordant.modelcheck.instances.initial_states import are_all, starts
 from accordant.modelcheck.instances.scope import (
     BUDGETS,
@@ -78,6 +81,7 @@ from accordant.modelcheck.untimed import retimed
 from accordant.native.build import TooLarge, compiler
 from accordant.native.renewal import Renewal
 from accordant.native.zones import Unsupported
+from accordant.turns import Share, coroutine, interleave
 from accordant.verdict import (
     Cause,
     DeepBound,
@@ -87,6 +91,7 @@ from accordant.verdict import (
     Reachable,
     Skipped,
     Unknown,
+    has_cause,
 )
 
 _EVALUATED = 100
@@ -95,8 +100,12 @@ _EVALUATED = 100
 _COMPILATION = 20_000
 """Compiling an instance for a further initial state counts as so many states."""
 
-_BEFORE_PROBE = 1.0
-"""Small instances have so much work before the probe, since their counterexamples are shorter."""
+_HEAD_START = 1.0
+"""The first instances have so much work to themselves, since their counterexamples are shorter."""
+
+_DEEP, _AHEAD = 2.0, 0.2
+"""The work of the probe, which every pass needs, and that of looking ahead at other instances, in
+relation to that for the present one."""
 
 _BRANCH_WORK = 3.0
 """Seeing which branches have run may take as much work as the check, and at least this."""
@@ -138,6 +147,7 @@ class Prober(Protocol):
     seed: int
     needs: Mapping[str, int]
     has_ended: bool
+    was_due: bool
     bound: DeepBound | None
     obstacle: str
 
@@ -341,35 +351,66 @@ class Survey:
                 return
 
     def _verdict(self) -> Verdict:
-        """Return the verdict of the small instances, unless the probe finds a counterexample."""
-        verdict = self._of_instances()
-        if self.probe is None or isinstance(verdict, Reachable) or verdict is SPURIOUS:
-            return verdict
-        try:
-            if (found := self._probed()) is not None:
-                return found
-            obstacle = self.probe.obstacle
-            is_late = False
-        except OutOfTime:
-            obstacle = LATE
-            is_late = True
+        """Return the verdict of the small instances, unless another search finds a counterexample.
+
+        Those searches take turns with them, and work on copies. So they have no other effect on it.
+        """
+        if (probe := self.probe) is None:
+            return self._of_instances()
+        plan = Share[Verdict](coroutine(self._of_instances))
+        deep = Share[Verdict](coroutine(self._probed), _DEEP, start=_HEAD_START)
+        ahead = Share[Verdict](coroutine(self._ahead), _AHEAD, start=_HEAD_START)
+
+        def choose(shares: Sequence[Share[Verdict]]) -> Share[Verdict] | None:
+            left = (one for one in shares if one is not ahead or verdict is None)
+            return min(left, key=lambda one: one.due, default=None)
+
+        verdict: Verdict | None = None
+        with closing(interleave((plan, deep, ahead), choose)) as turns:
+            for found in turns:
+                if isinstance(found, Reachable) or found is SPURIOUS:
+                    return found
+                verdict = found or verdict
+        assert verdict is not None
         if isinstance(verdict, Possible):
-            return replace(
-                verdict, probed=self.probe.bound, unprobed=obstacle, is_probe_late=is_late
+            is_late = not probe.has_ended
+            obstacle = LATE if is_late else probe.obstacle
+            return replace(verdict, probed=probe.bound, unprobed=obstacle, is_probe_late=is_late)
+        is_idle = self.claim is not None and not (self.tested or probe.was_due)
+        if is_idle and probe.bound is not None and has_cause(verdict, Cause.STATES):
+            # More states would only be more of those in which nothing is owed.
+            return Unknown(
+                "the premise never holds without the goal, neither in the small instances nor in a "
+                f"deep search with {probe.bound.sizes[0]}; check it with a `scenario` that ends "
+                "where it should hold",
+                cause=Cause.UNTESTED,
             )
         return verdict
 
     def _probed(self) -> Reachable | None:
-        if self.probe is None or self.probe.has_ended:
-            return None
-        self._stage = "in the search from deep states"
-        return self.probe.run(self)
+        with suppress(OutOfTime):
+            return None if self.probe is None else self.probe.run(self)
+        return None
+
+    def _ahead(self) -> Reachable | None:
+        """Look for a counterexample in the first states of instances that have not had their turn.
+
+        The first ones have two of everything that a loop or a quorum ranges over.
+        """
+        planned = [scope for _, scope in self.plan()]
+        paired = map(self.adjusted, paired_scopes(self.model, self.sizes))
+        with suppress(OutOfTime, Unsupported):
+            for scope in dict.fromkeys((*paired, *planned)):
+                if scope in planned[: self._done + 1]:
+                    continue
+                own = self.forked()
+                own.states = min(self.states, STAGE)
+                if isinstance(found := own.scope(scope, needed=True), Reachable):
+                    return found
+        return None
 
     def _of_instances(self) -> Verdict:
-        quick = allowance(_BEFORE_PROBE)
         for needed, scope in islice(self.plan(), self._done, None):
-            if quick.work_left <= 0 and (found := self._probed()) is not None:
-                return found
             self._begin(f"with {scope.describe(self.model)}", scope)
             if (verdict := self._planned(scope, needed)) is not None:
                 return verdict

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from itertools import compress, product
+from math import inf
 
 from msgspec import structs
 
@@ -92,6 +93,18 @@ class Instance:
         self.partial = 0
         """How many of the first states lack some of their steps, in such a graph."""
 
+    def compile_for_paths(self, most: float = inf) -> CompiledGraph:
+        """Return the graph for `follow` and `successors`. For `most`, see `NativeGraph`."""
+        if not isinstance(self.space, CompiledGraph):
+            self.labels = replace(self.labels, monotone=0)  # or else a seed could cover another
+            self.space = CompiledGraph(self.layout, self.labels, most=most)
+        return self.space
+
+    def successors(self, state: int, actions: Collection[int]) -> list[int]:
+        """Return the other states to which some actions lead. That discards the graph."""
+        others = (number for number in range(self.asked.actions) if number not in actions)
+        return self.compile_for_paths().successors(state, others)
+
     def follow(
         self,
         states: Sequence[int],
@@ -105,10 +118,7 @@ class Instance:
         Return whether each of them is indeed a successor of the one before. For `later` and
         `skipped`, see `NativeGraph.seed`. Raises `NoCompiler` and `OutOfTime`.
         """
-        if not isinstance(self.space, CompiledGraph):
-            self.labels = replace(self.labels, monotone=0)  # or else a seed could cover another
-            self.space = CompiledGraph(self.layout, self.labels)
-        space = self.space
+        space = self.compile_for_paths()
         count = space.seed(states, later, skipped)
         self.partial = len(set(states[:later]))
         space.expand(count + further, deadline)
@@ -248,7 +258,8 @@ class Instance:
         for action, arguments, after in machine(asked.model).successors(state):
             if action not in lasts or not self.layout.fits(after):
                 continue
-            labels, bits = divmod(self.layout.pack(after), 1 << self._first)
+            packed = self.layout.pack(after)
+            labels, bits = packed >> self._first, packed & (1 << self._first) - 1
             kind = Kind(labels >> width & events, labels >> 2 * width & events, lasts[action])
             if (
                 bits == space.states[edge[1]]

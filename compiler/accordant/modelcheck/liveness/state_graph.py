@@ -101,7 +101,8 @@ class StateGraph:
                 marked = replace(state, relations={**state.relations, **enabled})
                 can |= self._layout.pack(marked) >> labels.first | 1
                 continue
-            said, target = divmod(self._layout.pack(after), 1 << labels.first)
+            packed = self._layout.pack(after)  # `divmod` would take quadratic time
+            said, target = packed >> labels.first, packed & (1 << labels.first) - 1
             can |= said & events
             formulas |= said >> len(GROUPS) * width
             if (number := self._actions[action.name]) < len(labels.lasts):
@@ -249,6 +250,13 @@ class CompiledGraph(StateGraph):
     def seed(self, states: Sequence[int], later: int, skipped: Iterable[int]) -> int:
         """See `NativeGraph`."""
         return self._native.seed(states, later, skipped)
+
+    def successors(self, state: int, skipped: Iterable[int]) -> list[int]:
+        """Begin again with one state, and return the others to which it has a step."""
+        native = self._native
+        native.seed([state], 0, skipped)
+        native.expand(1, 1 << 31)
+        return [native.record("states", number)[0] for number in range(1, native.count("states"))]
 
     def has_run(self, action: int) -> bool:
         """See `StateGraph`."""

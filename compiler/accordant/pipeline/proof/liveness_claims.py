@@ -245,7 +245,8 @@ class Liveness:
             return check(min(most, end.work_left), sizes, integers).verdict
 
         given = dict(self._options.sizes)
-        probe = Probe(self._options.seed, beyond_thresholds(self._model, claim.compared))
+        needs = beyond_thresholds(self._model, claim.compared)
+        probe = Probe(self._model, claim, self._options.seed, needs)
         result = check(work, given, probe=None if self._is_brief else probe)
         if isinstance(verdict := result.verdict, Possible):
             if self._is_brief:

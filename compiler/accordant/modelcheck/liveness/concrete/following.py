@@ -8,15 +8,15 @@ it is: the result is an execution of the model in any case.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterable, Mapping
+from collections.abc import Hashable, Iterable, Iterator, Mapping
 from random import Random
 from typing import Final, TypeAlias, cast
 
 from accordant.finite.domains.collections import size_of
 from accordant.finite.evaluate import carrier
-from accordant.finite.structure import Value
+from accordant.finite.structure import Row, Value
 from accordant.model.system import Action, Choice, Model, Received
-from accordant.model.term import BOOL, INT, Sort, Var
+from accordant.model.term import BOOL, INT, Sort, Symbol, Var
 from accordant.modelcheck.liveness.concrete.runs import Happen, Run, Wait
 
 SimulatedStep: TypeAlias = tuple[Action, Mapping[Var, Hashable], int]
@@ -44,9 +44,10 @@ def _asked(action: Action) -> list[Choice]:
 
 
 class Follower:
-    """Continues a run."""
+    """Continues a run. `is_exact`: whether the steps have the instance's own values."""
 
-    def __init__(self, run: Run, rng: Random) -> None:
+    def __init__(self, run: Run, rng: Random, is_exact: bool = False) -> None:
+        self._is_exact = is_exact
         self._run = run
         self._rng = rng
         self._own = defaultdict[Sort, dict[Hashable, Value]](dict)
@@ -62,8 +63,19 @@ class Follower:
                 move = self._delivery(action, arguments)
             else:
                 move = self._event(action, arguments)
-            if move is not None and run.play(move):
+            if move is not None and run.play(self._picking(move, action, arguments)):
                 self._note_new_values(action, arguments)
+
+    def _picking(self, move: Happen, action: Action, arguments: Mapping[Var, Hashable]) -> Happen:
+        """Return a move with the choice that picks the same values, if these can be compared."""
+        picked = [v for one in action.choices if one.kind == "pick" for v in one.variables]
+        for choice in range(CHOICES) if self._is_exact and picked else ():
+            trial, other = self._run.fork(), move._replace(choice=choice)
+            if not trial.play(other):
+                break
+            if all(trial.steps[-1].arguments.get(v) == arguments[v] for v in picked):
+                return other
+        return move
 
     def _event(self, action: Action, arguments: Mapping[Var, Hashable]) -> Happen | None:
         run = self._run
@@ -82,7 +94,7 @@ class Follower:
         """Return the arrival of the message in flight that is most like the simulated one."""
         run = self._run
         alike: list[tuple[int, Happen]] = []
-        for history, row in run.flying:
+        for history, row in (*run.flying, *self._sent_before(action, arguments)):
             event = run.events.channels[history].event
             for handler in (one for one in event.handlers if one.action.name == action.name):
                 same = {
@@ -95,6 +107,15 @@ class Follower:
                     alike.append((sum(same.values()), move))
         return max(alike, key=lambda one: one[0])[1] if alike else None
 
+    def _sent_before(
+        self, action: Action, arguments: Mapping[Var, Hashable]
+    ) -> Iterator[tuple[Symbol, Row]]:
+        """Yield the message of an exact step, which may be a duplicate."""
+        for history, channel in self._run.events.channels.items() if self._is_exact else ():
+            for own, columns, given in channel.event.handlers:
+                if own.name == action.name and given.items() <= arguments.items():
+                    yield history, tuple(self._value(v.sort, arguments[v]) for v in columns)
+
     def _value(self, sort: Sort, simulated: Hashable) -> Value:
         """Return what stands for a simulated value. Names stay distinct while there are enough."""
         if sort in (BOOL, INT) or sort in self._run.events.model.enums:
@@ -102,6 +123,8 @@ class Follower:
         known = self._own[sort]
         if simulated not in known:
             values = carrier(self._run.state, sort)
+            if self._is_exact and simulated in values:
+                return simulated
             size = size_of(values)
             index = len(known) % size if isinstance(simulated, str) else self._rng.randrange(size)
             known[simulated] = values[index]

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import cached_property
 from random import Random
 from typing import Final, NamedTuple
 
@@ -22,7 +23,7 @@ from accordant.finite.evaluate import carrier
 from accordant.finite.steps.successors import initial_structure
 from accordant.finite.structure import Row, Structure, Value
 from accordant.model.clocks import is_clock, rounded
-from accordant.model.sorts import OpaqueSort
+from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Eventuality, Model, Ticked
 from accordant.model.term import BOOL, Number, Term, children, subterms
 from accordant.modelcheck.instances.initial_states import starts
@@ -105,25 +106,46 @@ class Lassos:
 
     def instances(self, deadline: Deadline) -> list[Scope]:
         """Return those in which runs are of use; none if nothing could be confirmed."""
-        model = self._model
+        found = (self._added(nodes, values, self._sizes, deadline) for nodes, values in _INSTANCES)
+        return [*dict.fromkeys(filter(None, found))]
+
+    def like(self, scope: Scope, deadline: Deadline) -> Scope | None:
+        """Return the instance with the nodes, opaque values and parameters of another, if any."""
+        if not self._is_suited:
+            return None
+        hidden = {*self._events.used, self._model.call_sort}
+        sorts = (d.sort for d in self._model.sorts if isinstance(d, RoleSort | OpaqueSort))
+        sizes = {sort.name: scope.size(sort.name) for sort in sorts if sort not in hidden}
+        return self._added(1, 1, sizes | dict(scope.parameters), deadline)
+
+    @cached_property
+    def _is_suited(self) -> bool:
         try:
-            self._events = Events(model, self._claim)
+            self._events = Events(self._model, self._claim)
         except Unsuited:
-            return []
-        self._literals = sorted(_literals(model, self._claim))
-        for nodes, values in _INSTANCES:
-            sizes = Sizes(nodes, values, ordered=2, fresh=1, call=1).by_name(model, self._sizes)
-            scope = next(with_parameters(model, tuple(sizes.items()), given=self._sizes), None)
-            if scope is None or any(one.scope == scope for one in self._starts):
-                continue
-            if (known := with_sets(model, with_range(model, scope))) is not None:
-                first = starts(
-                    model, known, dict(scope.parameters), deadline=deadline, offsets=False
-                )
-                self._starts += (_Start(scope, state) for state in list(first)[:4])
-        if self._starts:
-            self._empty = Run(self._events, self._starts[0].state, {})
-        return [*dict.fromkeys(one.scope for one in self._starts)]
+            return False
+        self._literals = sorted(_literals(self._model, self._claim))
+        return True
+
+    @cached_property
+    def _empty(self) -> Run:
+        return Run(self._events, self._starts[0].state, {})
+
+    def _added(
+        self, nodes: int, values: int, given: Mapping[str, int], deadline: Deadline
+    ) -> Scope | None:
+        """Return an instance with some sizes, once its initial states are known."""
+        model = self._model
+        sizes = Sizes(nodes, values, ordered=2, fresh=1, call=1).by_name(model, given)
+        scope = next(with_parameters(model, tuple(sizes.items()), given=given), None)
+        if scope is None or not self._is_suited:
+            return None
+        if all(one.scope != scope for one in self._starts):
+            if (known := with_sets(model, with_range(model, scope))) is None:
+                return None
+            first = starts(model, known, dict(scope.parameters), deadline=deadline, offsets=False)
+            self._starts += (_Start(scope, state) for state in list(first)[:4])
+        return scope if any(one.scope == scope for one in self._starts) else None
 
     def values_in(self, scope: Scope) -> int:
         """Return the most values that an instance has of a type which clients can use."""
@@ -132,9 +154,13 @@ class Lassos:
         return max((scope.size(sort.name) for sort in opaque), default=1)
 
     def after(
-        self, scope: Scope, steps: Sequence[SimulatedStep], excused: Collection[str]
+        self,
+        scope: Scope,
+        steps: Sequence[SimulatedStep],
+        excused: Collection[str],
+        is_exact: bool = False,
     ) -> Reachable | None:
-        """Return a lasso that begins like a run. `excused`: see `Environment`."""
+        """Return a lasso that begins like a run. See `Environment` and `Follower`."""
         rng = self._rng
         events = self._events
         start = rng.choice([one for one in self._starts if one.scope == scope])
@@ -143,7 +169,7 @@ class Lassos:
         every = [*events.of_action.values(), *(one.event for one in events.channels.values())]
         may_idle = frozenset(self._claim.without).difference(self._model.services)
         with suppress(Unsuited):
-            Follower(run, rng).follow(steps)
+            Follower(run, rng, is_exact).follow(steps)
             if run.flying:
                 run.play(Lose())
             for _ in range(_ENVIRONMENTS):
