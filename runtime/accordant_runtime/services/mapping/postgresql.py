@@ -211,6 +211,10 @@ class PostgreSQL:
         self._server = server
         self._sessions = sessions
         self._adapters = adapters() if sessions is None else None
+        self.forget_context()
+
+    def forget_context(self) -> None:
+        """Refer to no connection, until the next value is converted."""
         self._context: Any = None
         self._transformers = Transformer(), Transformer()
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Hashable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import lru_cache
 from itertools import count
-from typing import Any, Final, Protocol
+from typing import Any, Final, NamedTuple, Protocol, TypeAlias
 
 from accordant_runtime.services.engines.postgresql_session import identifier, literal
 from accordant_runtime.services.mapping.declared import Tables
@@ -27,6 +27,16 @@ OMITTED: Final = dict.fromkeys(("setup", "changing", "give_way"), "")
 
 _TOKEN: Final = re.compile(r"""('[^']*'|"[^"]*"|\$schema\b|\$literal\b|\$\d+|\?\d*)""")
 _WRITES: Final = ("INSERT", "UPDATE", "DELETE")
+
+
+Rows: TypeAlias = Sequence[Sequence[Any]]
+
+
+class Command(NamedTuple):
+    """A statement with one of the `values` between each two of its `pieces`."""
+
+    pieces: tuple[str, ...]
+    values: Sequence[Any]
 
 
 class Duplicate(Violation):
@@ -54,8 +64,8 @@ class Lender(Protocol):
     def atomic(self) -> AbstractContextManager[object]:
         """Return a savepoint, or a transaction if there is none."""
 
-    def execute(self, pieces: tuple[str, ...], values: Sequence[Any]) -> Sequence[Sequence[Any]]:
-        """Return the rows of the statement that has a value between each two of its pieces."""
+    def execute(self, commands: Sequence[Command]) -> Iterator[Rows]:
+        """Run some commands in order, and yield the rows of each."""
 
     def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
         """Note the rows that a call has written, each with whether it still exists."""
@@ -88,24 +98,35 @@ class Borrowed(ABC):
         self.lender = entered.lender
         self.is_crowded = entered.is_crowded
 
+    def give_back(self) -> None:
+        """Forget the connection, which may be closed only when nothing refers to it."""
+        del self.lender
+
     def lock_service(self, own: str) -> bool:
         """Try to keep out all other calls, given the service's `own` table."""
         return False
 
     def run(self, statements: Sequence[Statement]) -> list[Result]:
-        """Run statements, one after the other. Raises `Failure`."""
-        return [self._run(text, values) if text else [] for text, values in statements]
-
-    @abstractmethod
-    def _run(self, text: str, values: Sequence[Any]) -> Result: ...
-
-    def _execute(self, pieces: tuple[str, ...], values: Sequence[Any]) -> Sequence[Sequence[Any]]:
+        """Run statements, in one round trip if the library can. Raises `Failure`."""
+        groups = [self._commands(text, values) if text else [] for text, values in statements]
+        commands = [command for group in groups for command in group]
         try:
-            return self.lender.execute(pieces, values)
+            found = iter([*self.lender.execute(commands)] if commands else ())
         except Exception as error:
             self.lender.error = error
             of_driver = getattr(error, "orig", None) or error.__cause__
-            raise self._failure(of_driver, is_write=pieces[0].startswith(_WRITES)) from error
+            writes = any(text.startswith(_WRITES) for text, _ in statements)
+            raise self._failure(of_driver, is_write=writes) from error
+        return [
+            self._result(text, [row for _ in group for row in next(found)])
+            for (text, _), group in zip(statements, groups, strict=True)
+        ]
+
+    @abstractmethod
+    def _commands(self, text: str, values: Sequence[Any]) -> list[Command]: ...
+
+    @abstractmethod
+    def _result(self, text: str, rows: Rows) -> Result: ...
 
     @abstractmethod
     def _failure(self, error: Any, *, is_write: bool) -> Failure: ...

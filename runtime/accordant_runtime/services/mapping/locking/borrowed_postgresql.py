@@ -18,7 +18,14 @@ from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.dialect import Dialect
 from accordant_runtime.services.mapping.layout import MappedTable
 from accordant_runtime.services.mapping.library import Library
-from accordant_runtime.services.mapping.locking.borrowed import OMITTED, Borrowed, Duplicate, split
+from accordant_runtime.services.mapping.locking.borrowed import (
+    OMITTED,
+    Borrowed,
+    Command,
+    Duplicate,
+    Rows,
+    split,
+)
 from accordant_runtime.services.mapping.locking.locks import COUNT, COUNTER
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.place import sessions_of
@@ -68,6 +75,7 @@ class BorrowedPostgreSQL(Borrowed):
     schema: str | None = None
     _sessions: Sessions | None = None
     _adapters: Any = None
+    _dialect: PostgreSQL
 
     def enter(self) -> str:
         """Check the transaction, and return all that a tenant's connections may differ in."""
@@ -96,7 +104,8 @@ class BorrowedPostgreSQL(Borrowed):
         schema = sessions.schema(self.run, self.path, own) or choose_schema(self.run, session, own)
         self.schema = schema
         self.follow(self)
-        return PostgreSQL(self, sessions, library.adapters, locks=True)
+        self._dialect = PostgreSQL(self, sessions, library.adapters, locks=True)
+        return self._dialect
 
     def check(self, tables: Collection[MappedTable]) -> None:
         """Raise `Misfit` if a policy applies to one of some tables."""
@@ -114,6 +123,13 @@ class BorrowedPostgreSQL(Borrowed):
             driver = self.lender.driver
             self._sessions.context = driver if hasattr(driver, "pgconn") else self._adapters
 
+    def give_back(self) -> None:
+        """Also forget how it converts values."""
+        super().give_back()
+        assert self._sessions is not None
+        self._sessions.context = None
+        self._dialect.forget_context()
+
     def lock_service(self, own: str) -> bool:
         """Wait only briefly, since another call may be waiting for one of our locks."""
         self.run([(_LOCK_SERVICE.format(self.sql["exclusive"].format(own)), ())])
@@ -127,20 +143,21 @@ class BorrowedPostgreSQL(Borrowed):
     def info(self) -> Any:
         """Return None; only a pooled connection is asked."""
 
-    def _run(self, text: str, values: Sequence[Any]) -> Result:
+    def _commands(self, text: str, values: Sequence[Any]) -> list[Command]:
         if text.startswith("SET "):
-            return []
-        if values and isinstance(values[0], ForEach):
-            for element in json.loads(values[0]):
-                self._run(text, [json.dumps(element, ensure_ascii=False)])
             return []
         lists = tuple([at for at, one in enumerate(values) if isinstance(one, list)])
         pieces, order = _typed(text, self.schema or "", lists)
+        if values and isinstance(values[0], ForEach):
+            rows = (json.dumps(one, ensure_ascii=False) for one in json.loads(values[0]))
+            return [Command(pieces, [row] * len(order)) for row in rows]
         given = [_array(one) if isinstance(one, list) else one for one in values]
-        rows = [(*map(_text, row),) for row in self._execute(pieces, [given[at] for at in order])]
+        return [Command(pieces, [given[at] for at in order])]
+
+    def _result(self, text: str, rows: Rows) -> Result:
         if text.startswith(VERIFY) and rows[0][0]:
             raise Violation(rows[0][0])
-        return rows
+        return [(*map(_text, row),) for row in rows]
 
     def _failure(self, error: Any, *, is_write: bool) -> Failure:
         fields = next((one for one in getattr(error, "args", ()) if isinstance(one, dict)), {})

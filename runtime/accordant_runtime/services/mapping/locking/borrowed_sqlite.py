@@ -12,7 +12,13 @@ from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.dialect import Dialect, quoted
 from accordant_runtime.services.mapping.layout import MappedTable
 from accordant_runtime.services.mapping.library import Library
-from accordant_runtime.services.mapping.locking.borrowed import OMITTED, Borrowed, split
+from accordant_runtime.services.mapping.locking.borrowed import (
+    OMITTED,
+    Borrowed,
+    Command,
+    Rows,
+    split,
+)
 from accordant_runtime.services.mapping.sqlite import SQLite
 from accordant_runtime.services.sql.transaction import Failure, Result, Violation
 from accordant_runtime.services.sql_views.view_dialects import SQLiteViews
@@ -45,14 +51,15 @@ class BorrowedSQLite(Borrowed):
     def check(self, tables: Collection[MappedTable]) -> None:
         """Accept all, since SQLite hides no row."""
 
-    def _run(self, text: str, values: Sequence[Any]) -> Result:
+    def _commands(self, text: str, values: Sequence[Any]) -> list[Command]:
         pieces, order = split(text, "?", "")
         if text.startswith("INSERT"):  # its values are given by column
-            for row in zip(*values, strict=True):
-                self._execute(pieces, [row[at] for at in order])
-            return []
+            return [Command(pieces, [row[at] for at in order]) for row in zip(*values, strict=True)]
         given = [json.dumps(one) if isinstance(one, list) else one for one in values]
-        return [*map(tuple, self._execute(pieces, [given[at] for at in order]))]
+        return [Command(pieces, [given[at] for at in order])]
+
+    def _result(self, text: str, rows: Rows) -> Result:
+        return [*map(tuple, rows)]
 
     def _failure(self, error: Any, *, is_write: bool) -> Failure:
         code = getattr(error, "sqlite_errorcode", 0)

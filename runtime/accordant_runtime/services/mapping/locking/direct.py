@@ -103,6 +103,7 @@ class DirectCalls:
         try:
             return worker.run(entered, operation, arguments)
         finally:
+            worker.borrowed.give_back()
             idle.append(worker)
 
 
@@ -127,7 +128,7 @@ class _Worker(LockingTransactions):
     ) -> None:
         _, library = resolved(tables)
         dialect = database.open(table_name(declaration), tables, library)
-        self._borrowed = database
+        self.borrowed = database
         self._views = database.views
         self._instances = instances
         self._written: dict[MappedTable, dict[RowId, bool]] = defaultdict(dict)
@@ -138,7 +139,7 @@ class _Worker(LockingTransactions):
 
     def run(self, entered: Borrowed, operation: str, arguments: Values) -> object:
         """Run the call that a connection has entered."""
-        self._borrowed.follow(entered)
+        self.borrowed.follow(entered)
         if not (self._identity and self._is_fitted):
             self._restart()
         call = QueuedCall(cast(Any, Future()), operation, self.respelled(operation, arguments))
@@ -180,12 +181,14 @@ class _Worker(LockingTransactions):
 
     def _commit(self, body: Any) -> Any:
         """Only the caller commits."""
-        value, _ = body(False).value
-        return value
+        try:
+            return body(False).value[0]
+        except Conflict as error:  # a start must not go on in a transaction that has failed
+            raise Conflict(str(error)) from None
 
     def _prepare(self, *, is_first_start: bool) -> None:
         super()._prepare(is_first_start=is_first_start)
-        self._borrowed.check({variable.table for variable in self._variables.values()})
+        self.borrowed.check({variable.table for variable in self._variables.values()})
 
     def _await_full_stop(self) -> None:
         """Calls leave no marks, so only `check_still_admitted` keeps a version from returning."""
@@ -194,8 +197,8 @@ class _Worker(LockingTransactions):
         rows = self._transaction()
         found = []
         try:
-            if self._borrowed.is_crowded and isinstance(rows, LockingTransaction):
-                rows.is_alone = self._borrowed.lock_service(self._own)
+            if self.borrowed.is_crowded and isinstance(rows, LockingTransaction):
+                rows.is_alone = self.borrowed.lock_service(self._own)
             first = [self._sql("shared"), self._sql("rows", "", ["identity", *own])]
             found = self._database.run(first)[-1]
         except Failure as error:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import lru_cache
 from importlib import import_module
@@ -11,6 +11,7 @@ from typing import Any, Final
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.django_models import alias_of
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
+from accordant_runtime.services.mapping.locking.borrowed import Command, Rows
 from accordant_runtime.services.mapping.models import Misfit
 
 _db: Final[Any] = import_module("django.db")
@@ -41,11 +42,21 @@ class DjangoLender:
         block: AbstractContextManager[object] = _db.transaction.atomic(self.database)
         return block
 
-    def execute(self, pieces: tuple[str, ...], values: Sequence[Any]) -> Sequence[Sequence[Any]]:
-        """Return the rows of the statement that has a value between each two of its pieces."""
+    def execute(self, commands: Sequence[Command]) -> Iterator[Rows]:
+        """Run some commands in order, and yield the rows of each."""
         with self._connection.cursor() as cursor:
-            cursor.execute(_text(pieces) if values else pieces[0], values or None)
-            return cursor.fetchall() if cursor.rowcount and cursor.description else []
+            own = cursor.cursor
+            if hasattr(own, "mogrify") and hasattr(own, "pgresult"):
+                # This cursor of psycopg's binds values itself, so a text may have several commands.
+                text = ";\n".join(_text(one.pieces) for one in commands)
+                cursor.execute(text, [value for one in commands for value in one.values])
+                for _ in commands:
+                    yield own.fetchall() if own.pgresult.ntuples else []
+                    own.nextset()
+                return
+            for pieces, values in commands:
+                cursor.execute(_text(pieces) if values else pieces[0], values or None)
+                yield cursor.fetchall() if cursor.description else []
 
     def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
         """Do nothing, since Django keeps no objects."""

@@ -49,7 +49,7 @@ class Habits:
         """Note what a call has needed."""
         self.calls += 1
         parts = self._parts(arguments)
-        for subject, values, is_exclusive in needs:
+        for subject, values, is_exclusive in dict.fromkeys(needs):
             numbers = [
                 next((at for at, own in parts[shape].items() if value in own), -1)
                 for shape, value in zip(_shapes(subject), values, strict=True)

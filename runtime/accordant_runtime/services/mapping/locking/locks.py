@@ -2,7 +2,7 @@
 
 | what is locked            | exclusively by                     | shared by                     |
 | ------------------------- | ---------------------------------- | ----------------------------- |
-| a key of a mapped table   | whoever finds no row there         |                               |
+| a key of a mapped table   | whoever finds or leaves no row     |                               |
 | a value in a column       | a query that selects by it         | writers of a row that has it  |
 | a mapped table            | any other query                    | writers, and queries by value |
 | the first keys in a table | whoever reads the rows below them, | writers of a row below them   |
@@ -20,6 +20,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from enum import Enum
 from hashlib import blake2b
 from typing import Final, NamedTuple
 
@@ -125,4 +126,4 @@ def taking(locks: Iterable[Lock], held: dict[int, bool]) -> list[Statement]:
 
 def _text(values: Keys) -> str:
     """A column holds no collection, so the text does not depend on the order of one."""
-    return repr([normal(canonical(value)) for value in values])
+    return repr([one.name if isinstance(one, Enum) else normal(canonical(one)) for one in values])

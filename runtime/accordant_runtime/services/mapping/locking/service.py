@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
 from functools import cached_property
 from typing import Final
 
@@ -31,6 +32,7 @@ from accordant_runtime.services.sql.transaction import (
     Read,
     Statement,
     Transaction,
+    Violation,
 )
 from accordant_runtime.services.stored_identity import LOCKING_FORMAT, Identity
 
@@ -69,7 +71,7 @@ class LockingTransactions(MappedTransactions):
             if scan.keys and (variable := self._variables.get(scan.variable)):
                 yield variable.table, next(columns_of(variable.keys[0]))
         for translator in self._translators.values():
-            if (column := getattr(translator, "selected_by", None)) is not None:
+            if (column := translator.selected_by) is not None:
                 yield translator.table, column
 
     def _follow(self, identity: Identity, text: str) -> None:
@@ -120,7 +122,8 @@ class LockingTransactions(MappedTransactions):
             if not habits[call.operation].calls:
                 rehearsal = LockingTransaction(self._database, self._variables, rehearses=True)
                 rehearsal.scopes = self._scopes
-                super()._effects(begun._replace(rows=rehearsal), [call], reserves=False)
+                with suppress(Violation):  # its rows need not be those of one moment
+                    super()._effects(begun._replace(rows=rehearsal), [call], reserves=False)
         rows.take([need for call in calls for need in habits[call.operation].needs(call.arguments)])
         if self._timed.isdisjoint(call.operation for call in calls):
             return super()._effects(begun, calls, reserves=False)

@@ -13,6 +13,7 @@ from typing import Any, Final, TypeVar
 
 from accordant_runtime.services.mapping.declared import Tables
 from accordant_runtime.services.mapping.layout import MappedTable, RowId
+from accordant_runtime.services.mapping.locking.borrowed import Command, Rows
 from accordant_runtime.services.mapping.models import Misfit
 from accordant_runtime.services.mapping.sqlalchemy_tables import table_of
 
@@ -111,11 +112,12 @@ class SQLAlchemyLender:
                 connection.exec_driver_sql("ROLLBACK")
             raise
 
-    def execute(self, pieces: tuple[str, ...], values: Sequence[Any]) -> Sequence[Sequence[Any]]:
-        """Return the rows of the statement that has a value between each two of its pieces."""
-        named = {f"value{at}": value for at, value in enumerate(values)}
-        result = self._connection.execute(_statement(pieces), named)
-        return result.all() if result.returns_rows else []
+    def execute(self, commands: Sequence[Command]) -> Iterator[Rows]:
+        """Run some commands in order, and yield the rows of each."""
+        for pieces, values in commands:
+            named = {f"value{at}": value for at, value in enumerate(values)}
+            result = self._connection.execute(_statement(pieces), named)
+            yield result.all() if result.returns_rows else []
 
     def has_written(self, rows: Mapping[MappedTable, Mapping[RowId, bool]]) -> None:
         """Expire the session's objects for those rows, and its relationships to their tables."""

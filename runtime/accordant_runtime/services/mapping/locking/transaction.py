@@ -138,6 +138,8 @@ class LockingTransaction(MappedTransaction):
             if table.dialect.rows(result) != [before]:
                 raise Conflict(f"other code has just changed a row of {table.stored.name}")
             self._unlocked.remove((table, row_id))
+        if after is None:  # whoever waits for this row would miss one that a later call creates
+            yield Lock(self.scopes.of_columns(table, *table.key), row_id, is_exclusive=True)
         whole = self.scopes.of_columns(table)
         yield Lock(whole, (), is_exclusive=False)
         for column in self.scopes.locked_columns(table):
