@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import json
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 
@@ -24,9 +26,10 @@ from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session, scoped_session, selectinload, sessionmaker
 
 from tests.servers.postgresql import shared
-from tests.services import test_mapping
+from tests.services import test_mapping, test_row_numbers
 from tests.services.mapped.bank import ROWS, TABLES, Wallet, bank, filled, store_on
 from tests.services.mapped.support import built, in_own_process, opened, service_in, sql
+from tests.services.mapped.with_sqlalchemy import engine_for
 from tests.services.test_mapping import ITEMS, reflected
 
 url = test_mapping.url
@@ -146,6 +149,25 @@ def test_asynchronous_sessions_and_connections(driver):
 @pytest.mark.ci
 def test_django(url):
     in_own_process("tests.services.mapped.django_bank.main", url)
+
+
+def test_new_rows_get_the_databases_numbers(url):
+    tables = test_row_numbers.shop(url)
+    engine = engine_for(url)
+    kind = service_in(built(test_row_numbers.ORDERS)).module.StoreOperations
+    assert [operations(kind, tables, engine).place() for _ in range(2)] == [(1, 1, 2), (2, 3, 4)]
+    assert sql(url, "SELECT * FROM orders ORDER BY id") == [(1, 1), (2, 3)]
+
+
+@pytest.mark.ci
+def test_nothing_keeps_the_callers_connection():
+    engine = filled(shared().database(), poolclass=sa.NullPool)
+    with engine.begin() as connection:
+        assert store_on(connection).pay("ann", 1)
+        kept = [*map(weakref.ref, (connection, connection.connection.driver_connection))]
+    del connection
+    gc.collect()
+    assert not any(one() for one in kept)
 
 
 def test_a_database_in_memory():

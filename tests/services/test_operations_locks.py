@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import AsyncExitStack, contextmanager
 from itertools import count, product
 
@@ -13,6 +13,7 @@ import pytest
 import sqlalchemy as sa
 from accordant_runtime import CallRefused, ServiceError, Tables
 from accordant_runtime.services.mapping.locking import locks, transaction
+from accordant_runtime.services.sql.database import QueuedCall
 
 from tests.servers.postgresql import shared
 from tests.services.mapped.bank import FILLING, ROWS, bank, filled, store_on
@@ -39,6 +40,13 @@ OTHERS = [
         ("double", "ann"),
     ],
     [("visit", "ann"), ("elect", "ann"), ("elect", "bob"), ("vote", "ann")],
+    [
+        ("book", "l1", "ann", 1),
+        ("book", "l2", "ann", 2),
+        ("book", "l1", "bob", 4),
+        ("assign", "l0", "bob", "l1"),
+        ("drop", "l0"),
+    ],
     [("note", "r1"), ("note", "r2")],
 ]
 PAIRS = [pair for calls in (MOVES, *OTHERS) for pair in product(calls, repeat=2)]
@@ -46,6 +54,7 @@ NEEDED_BY = {
     "row": (("pay", "ann", 7), ("pay", "ann", 6)),
     "absent key": (("close", "new"), MOVES[2]),
     "value": (MOVES[6], MOVES[7]),
+    "value of a sum": (("book", "l1", "ann", 1), ("book", "l2", "ann", 2)),
     "table": (("begin", "r1"), ("begin", "r2")),
     "own key": (("visit", "ann"), ("visit", "ann")),
     "own table": (("elect", "ann"), ("elect", "bob")),
@@ -53,7 +62,7 @@ NEEDED_BY = {
 """For each kind of lock, two calls that nothing else keeps apart."""
 
 OWN = [f"bank__store__{name}" for name in ("visits", "votes", "journal")]
-STATE = ["wallet", "done", "closed", "entry", *OWN]
+STATE = ["wallet", "done", "closed", "entry", "leg", *OWN]
 WAITING = (
     "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
 )
@@ -85,6 +94,13 @@ class Rig:
     def node(self, operation, *arguments):
         call = self._connection.call(operation, arguments)
         return asyncio.run_coroutine_threadsafe(call, self._loop).result()
+
+    def together(self, *calls):
+        """Have the node make some calls in one transaction."""
+        inner = self._connection._inner
+        queued = [QueuedCall(Future(), call[0], call[1:]) for call in calls]
+        asking = inner._ask(lambda: inner._run_calls(queued))
+        return asyncio.run_coroutine_threadsafe(asking, self._loop).result()
 
     def reset(self):
         self.watcher.execute(";".join([*(f"DELETE FROM {name}" for name in STATE), *FILLING]))
@@ -192,6 +208,8 @@ def test_without_one_kind_of_lock_some_interleaving_is_wrong(rig, kind, monkeypa
             return "own key" if scope.shapes else "own table"
         if scope.name.endswith("'entry', 'account')"):
             return "value"
+        if scope.name.endswith("'leg', 'account')"):
+            return "value of a sum"
         return "absent key" if scope.shapes else "table"
 
     def taking(wanted, held):
@@ -203,6 +221,15 @@ def test_without_one_kind_of_lock_some_interleaving_is_wrong(rig, kind, monkeypa
     if kind == "row":
         monkeypatch.setattr(transaction, "_LOCKING", "")
     assert not all(rig.schedules(*NEEDED_BY[kind]))
+
+
+@pytest.mark.parametrize("summed", ["ann", "bob"], ids=["old", "new"])
+def test_a_row_that_moves_waits_for_a_sum_of_either_value(rig, summed):
+    with rig.engine.begin() as connection:
+        store_on(connection).book("l1", summed, 1)
+        moving = rig.begin(rig.direct, "assign", "l0", "bob", "l0")
+        assert not moving.done()
+    assert moving.result()
 
 
 def test_a_row_that_a_query_has_found_is_locked_before_it_is_written(rig):
@@ -221,6 +248,30 @@ def test_a_row_that_other_code_inserts_meanwhile_is_not_taken_for_ours(rig):
         other.execute("INSERT INTO done VALUES ('r3')")
         moves.append(rig.begin(rig.node, *MOVES[3]))
     assert [move.result() for move in moves] == [False, False]
+
+
+def test_a_row_that_a_batch_deletes_and_creates_again_is_never_missing_afterwards(rig):
+    assert not rig.direct("has", "other")  # so the next call locks its key before it reads
+    database = rig._connection._inner._database
+    run, asking = database.run, []
+
+    def before_commit(statements):
+        if statements[-1][0] == "COMMIT" and len(statements) > 3:
+            asking.append(rig.begin(rig.direct, "has", "l0"))
+        return run(statements)
+
+    database.run = before_commit
+    rig.together(("drop", "l0"), ("book", "l0", "ann", 1))
+    database.run = run
+    assert [one.result() for one in asking] == [True]
+
+
+def test_a_node_goes_on_with_other_calls_while_a_caller_has_a_lock(rig):
+    with rig.engine.begin() as connection:
+        store_on(connection).visit("ann")
+        waiting = rig.begin(rig.node, "visit", "ann")
+        assert rig.node("visit", "bob") == 1
+    assert waiting.result() == 2
 
 
 @pytest.mark.parametrize("way", ["direct", "node"])
@@ -298,8 +349,10 @@ def test_it_keeps_its_usual_locks_while_another_transaction_has_called(rig):
 
 def test_calls_on_other_keys_do_not_wait(rig):
     calls = [("move", "r", "ann", "new", 1), ("post", "e", "ann", 1), ("visit", "ann")]
+    calls.append(("book", "l1", "ann", 1))
     others = [("move", "s", "bob", "cat", 1), ("post", "e", "bob", 1), ("visit", "bob")]
+    others.append(("book", "l2", "bob", 1))
     with rig.engine.begin() as connection:
         for operation, *arguments in calls:
             getattr(store_on(connection), operation)(*arguments)
-        assert [rig.begin(rig.direct, *call).done() for call in others] == [True] * 3
+        assert [rig.begin(rig.direct, *call).done() for call in others] == [True] * 4

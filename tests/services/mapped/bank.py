@@ -40,11 +40,25 @@ class Entry(Base):
     amount: Mapped[int]
 
 
-ROWS = {"balance": Rows(Wallet), "done": Rows(Done), "closed": Rows(Closed), "entries": Rows(Entry)}
+class Leg(Base):
+    __tablename__ = "leg"
+    ref: Mapped[str] = mapped_column(primary_key=True)
+    account: Mapped[str] = mapped_column(index=True)
+    amount: Mapped[int]
+
+
+ROWS = {
+    "balance": Rows(Wallet),
+    "done": Rows(Done),
+    "closed": Rows(Closed),
+    "entries": Rows(Entry),
+    "legs": Rows(Leg),
+}
 TABLES = Tables(**ROWS)
 FILLING = (
     "INSERT INTO wallet VALUES ('ann', 10), ('bob', 5), ('cat', 0)",
     "INSERT INTO entry VALUES ('ann', 'e0', 10)",
+    "INSERT INTO leg VALUES ('l0', 'ann', 10)",
 )
 
 
