@@ -111,6 +111,7 @@ CLAIMS = {
         "docs/backend/own-tables.md": "console python=6",
         "docs/reference/runtime/mapped-tables.md": "python=3",
     },
+    "tests/services/test_operations.py": {"docs/reference/runtime/operations.md": "python=1"},
     "tests/services/test_restore_page.py": {"docs/operators/restore.md#postgresql": "sh=3"},
     "tests/services/test_raft.py": {
         "docs/reference/runtime/raft-services.md": "python=1 sh=1",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import json
+import shlex
 import weakref
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
@@ -25,6 +26,7 @@ from accordant_runtime.services.snapshots import Reading
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session, scoped_session, selectinload, sessionmaker
 
+from tests.manual import block, shell_in
 from tests.servers.postgresql import shared
 from tests.services import test_mapping, test_row_numbers
 from tests.services.mapped.bank import ROWS, TABLES, Wallet, bank, filled, store_on
@@ -236,6 +238,17 @@ def test_wrong_uses_get_advice():
     ]:
         with pytest.raises(ConfigError, match=advice):
             operations(*arguments)
+
+
+@pytest.mark.slow
+def test_the_reference_runs_as_shown(tmp_path):
+    page = "docs/reference/runtime/operations.md"
+    (tmp_path / "generated").mkdir()  # or the shell would link to the repository's
+    with shell_in(tmp_path) as shell:
+        shell.write("wallets.accord", block(page, "accord", "protocol Wallets"))
+        shell.run("accordant build wallets.accord")
+        program = block(page, "python", "operations(")
+        assert shell.run(shlex.join(["python", "-c", program])) == "True False 30\n"
 
 
 # --- constants, versions and nodes ---
