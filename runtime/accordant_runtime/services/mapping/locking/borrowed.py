@@ -46,16 +46,18 @@ class Duplicate(Violation):
 class Lender(Protocol):
     """A connection of Django or SQLAlchemy, during one call.
 
-    `database` stands for it as the first argument of `Tables`. Connections with equal `key`s are
-    configured alike. `table` is the name of some mapped one. `error` is the library's latest, which
-    the code that has got its `Failure` may drop.
+    Connections with equal `key`s are configured alike. `table` is the name of some mapped one.
+    `error` is the library's latest, which the code that has got its `Failure` may drop.
     """
 
-    database: object
     key: Hashable
     is_sqlite: bool
     table: str
     error: Exception | None
+
+    @property
+    def database(self) -> object:
+        """What stands for it as the first argument of `Tables`."""
 
     @property
     def driver(self) -> Any:

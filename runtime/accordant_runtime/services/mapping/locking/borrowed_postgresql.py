@@ -6,7 +6,7 @@ Drivers differ in how they send and return values, so those travel as text, as f
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from decimal import Decimal
 from functools import lru_cache
 from typing import Any, Final
@@ -69,7 +69,7 @@ _DUPLICATE: Final = "23505"
 class BorrowedPostgreSQL(Borrowed):
     """A `Server`, once it is open."""
 
-    sql = _SQL
+    sql: Mapping[str, str] = _SQL
     views = PostgreSQLViews()
     path: Sequence[str] = ()
     schema: str | None = None

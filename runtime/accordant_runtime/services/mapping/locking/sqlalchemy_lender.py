@@ -125,7 +125,7 @@ class SQLAlchemyLender:
         if session is None or not rows:
             return
         by_name = {table.stored.own_name: table for table in rows}
-        outdated = []
+        outdated: list[tuple[Any, list[str] | None]] = []
         for instance in session.identity_map.values():
             state = _sql.inspect(instance)
             own = (by_name[one.name] for one in state.mapper.tables if one.name in by_name)
