@@ -245,6 +245,7 @@ def test_the_reference_runs_as_shown(tmp_path):
     page = "docs/reference/runtime/operations.md"
     (tmp_path / "generated").mkdir()  # or the shell would link to the repository's
     with shell_in(tmp_path) as shell:
+        shell.environment["PYTHONPATH"] = "."
         shell.write("wallets.accord", block(page, "accord", "protocol Wallets"))
         shell.run("accordant build wallets.accord")
         program = block(page, "python", "operations(")
