@@ -108,7 +108,7 @@ CLAIMS = {
     },
     "tests/services/test_mapping_pages.py": {
         "README.md": "python=1",
-        "docs/backend/own-tables.md": "console python=6",
+        "docs/backend/own-tables.md": "console python=7",
         "docs/reference/runtime/mapped-tables.md": "python=3",
     },
     "tests/services/test_operations.py": {"docs/reference/runtime/operations.md": "python=1"},

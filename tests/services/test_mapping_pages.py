@@ -51,11 +51,22 @@ def test_the_guide_and_the_reference_run_as_shown(tmp_path):
         program = block("docs/reference/runtime/mapped-tables.md", "python", "DeclarativeBase")
         assert shell.run(shlex.join(["python", "-c", program])) == "True\n"
 
-        # The guide says that the proof needs the test in `correct`.
+        # The guide says that the proof needs the test in `deliver`.
         spec = block(GUIDE, "accord", "protocol Stock")
-        shell.write("unchecked.accord", spec.replace("if stock[sku] + change >= 0: ", ""))
+        shell.write("unchecked.accord", spec.replace("if quantity <= 0: return none", ""))
         printed = shell.run("accordant verify unchecked.accord || true")
-        assert re.search("never_oversold +refuted", printed)
+        assert re.search(r"never_oversold +refuted.*deliver\(\w+, -1\)", printed, re.DOTALL)
+
+        locking = block(GUIDE, "python", "select_for_update")
+        imports = "from django.db import transaction; from shop.models import Product"
+        shell.write("locking.py", f"{imports}\nsku = 'lamp'\n{locking}print(product.name)")
+        assert shell.run("python -m django shell -v 0 -c 'import locking'") == "Desk lamp\n"
+        shell.write("tasks.accord", with_tasks())
+        shell.run("accordant verify tasks.accord")
+
+
+def with_tasks():
+    return block(GUIDE, "accord", "protocol Stock") + block(GUIDE, "accord", "role Shop")
 
 
 REFUSALS = f"{GUIDE}#calls-that-the-database-refuses"
@@ -101,7 +112,7 @@ def shop_without_orders(spec, folder):
 
 @pytest.mark.slow
 def test_a_task_that_repeats_a_refused_call_holds_its_key(tmp_path):
-    spec = block(GUIDE, "accord", "protocol Stock")
+    spec = with_tasks()
     with shop_without_orders(spec, tmp_path) as (reserve, create_order):
         with pytest.raises(ClientError, match="once a minute"):
             reserve()
@@ -113,7 +124,7 @@ def test_a_task_that_repeats_a_refused_call_holds_its_key(tmp_path):
 @pytest.mark.slow
 def test_an_operation_that_tests_the_foreign_key_answers(tmp_path):
     first = "        if order in holds: return"
-    spec = block(GUIDE, "accord", "protocol Stock")
+    spec = with_tasks()
     spec = spec.replace(first, block(REFUSALS, "accord", "not in orders") + first)
     declared = "opaque Customer\nservice Store:\n    orders: map Order to option Customer\n"
     spec = spec.replace("service Store:\n", declared)
@@ -126,7 +137,7 @@ def test_an_operation_that_tests_the_foreign_key_answers(tmp_path):
 @pytest.mark.slow
 def test_a_single_attempt_ends_at_a_refusal(tmp_path):
     once = block(REFUSALS, "accord", "await").rstrip()
-    spec = block(GUIDE, "accord", "protocol Stock").replace(f"{once} until answered", once)
+    spec = with_tasks().replace(f"{once} until answered", once)
     with shop_without_orders(spec, tmp_path) as (reserve, create_order):
         with pytest.raises(TaskEnded, match="FOREIGN KEY"):
             reserve()
