@@ -217,6 +217,14 @@ def node_roles(module: Module) -> list[str]:
     return [role for role in module.ROLES if role not in services(module)]
 
 
+def without_roles(module: Module) -> str:
+    """Return why a module that has only services runs on no node."""
+    return (
+        f"{module.PROTOCOL} has no roles, and so no nodes; call its operations with "
+        "`accordant_runtime.operations`"
+    )
+
+
 def buckets(module: Module) -> frozenset[str]:
     """Return the services that are declared as a `Bucket`."""
     return optional_set(module, "BUCKETS")

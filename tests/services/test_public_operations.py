@@ -164,3 +164,25 @@ def test_the_engines_agree_on_random_specs(seed, kind):
     comparison = Comparison(compiled(public_spec(seed, kind)), Outcome(seed))
     for check in ("lockstep", "search", "prover", "code", "validator"):
         getattr(comparison, check)()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["node", "torture"])
+def test_a_spec_without_roles_has_no_nodes(command, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "only.accord").write_text(RIGHT)
+    assert run("build", "only.accord", "--unproved").code == 0
+    result = run(command, "generated/only.py")
+    assert (result.code, "has no roles, and so no nodes" in result.err) == (2, True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("roles", ["", WEB], ids=["alone", "with a role"])
+def test_an_upgrade_is_simulated(roles, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)  # for the file with the violation
+    for name, text in (("old", RIGHT), ("new", HELD)):
+        public = text.replace("    operation", "    public operation")
+        (tmp_path / f"{name}.accord").write_text(public + roles)
+    command = "simulate", tmp_path / "new.accord", "--from", tmp_path / "old.accord", "--jobs", "1"
+    assert run(*command, "--mode", "stop", "--seeds", "10").code == 0
+    assert "property `covered`" in run(*command, "--mode", "rolling").out

@@ -29,7 +29,7 @@ from typing import Any
 
 from accordant_common.files import write_atomically
 
-from accordant_runtime.calls import node_roles
+from accordant_runtime.calls import node_roles, without_roles
 from accordant_runtime.cluster.errors import ClusterFailure, unknown_node
 from accordant_runtime.cluster.services import absolute, urls
 from accordant_runtime.contract import Module, NodeId
@@ -143,6 +143,8 @@ def configure(
     avoid its ports until `reserved` is closed.
     Raises `ClusterFailure` if the cluster cannot be as asked for, or the directory has another.
     """
+    if not node_roles(module):
+        raise ClusterFailure(without_roles(module))
     try:
         cluster = make_cluster(module, sizes(module, asked))
         everyone = nodes(module, cluster)

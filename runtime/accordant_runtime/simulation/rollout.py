@@ -11,8 +11,8 @@ from heapq import heapify
 from random import Random
 from typing import Final
 
-from accordant_runtime.calls import services
-from accordant_runtime.contract import Module, NodeId, links, pausing
+from accordant_runtime.calls import Calls, services
+from accordant_runtime.contract import Message, Module, NodeId, links, pausing
 from accordant_runtime.membership import nodes
 from accordant_runtime.node import Node
 from accordant_runtime.simulation.mixed import Mixture, mixture_of, version_of
@@ -72,7 +72,22 @@ class Rollout:
         first, last = sorted(random.uniform(0.0, 0.85) * steps for _ in range(2))
         self._due = sorted((random.uniform(first, last) for _ in range(moves)), reverse=True)
         world.counts |= {"upgrades": 0, "rollbacks": 0}
-        world.schedule(1, ROLLOUT)
+        self._public = Calls(module).public
+        if self._due:  # without nodes, only a stop is a move
+            world.schedule(1, ROLLOUT)
+
+    def is_stopped(self, request: Message) -> bool:
+        """Whether this calls a public operation of a version on the other side of a full stop."""
+        if (public := self._public.get(type(request))) is None:
+            return False
+        name, mixture = f"{public.service}.{public.operation}", self._mixture
+        first = next(
+            index
+            for index, version in enumerate(mixture.versions)
+            if mixture.plain.REQUESTS.get(version.names("request").get(name, "")) is public.runs
+        )
+        stops = (index for index, change in enumerate(mixture.changes) if change.stop)
+        return any((first <= index) == (index <= self._stopped) for index in stops)
 
     def poll(self, taken: int) -> None:
         """Make the next move if the run has come that far."""
@@ -112,11 +127,14 @@ class Rollout:
         world, request = self._world, self._mixture.control(index, "stop")
         nodes = self._nodes
         able = [n for n in nodes if version_of(n.code) == index and self._can(n, index, "stop")]
+        if not nodes:  # a service takes the step
+            able = [n for n in world.nodes.values() if self._can(n, index, "stop")]
         if any(node.up and not node.healthy for node in nodes) or not any(
             self._take(node, Request(node.id, request)) for node in able if node.up
         ):
             return False
         self._stopped = index
+        world.counts["upgrades"] += not nodes  # only the code that calls has changed
         durable = {class_ for class_, link in links(self._module).items() if link.durable}
         world.heap[:] = [e for e in world.heap if e[2] != DELIVER or type(e[4]) in durable]
         heapify(world.heap)

@@ -254,7 +254,7 @@ class Simulation:
         if self._tuned_timers:
             world.tune = self._tuned
         self._calling: Calling | None = None
-        if (calls := Calls(module)).sites:
+        if (calls := Calls(module)).uses:
             services, random = service_nodes(module, cluster), Random(f"{seed}:calls")
             self._calling = Calling(calls, services, world, faults, random, self._take)
             self._mishaps.before_crash = self._calling.abandon
@@ -317,6 +317,8 @@ class Simulation:
                         continue
                 elif kind == REQUEST and about is None:
                     self._schedule_request()
+                    if self._rollout is not None and self._rollout.is_stopped(content):
+                        continue
                 if not node.healthy:
                     mishaps.miss(node, content, about if kind == DELIVER else None)
                     continue

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from accordant_runtime.calls import needing_cluster, node_roles
+from accordant_runtime.calls import needing_cluster, node_roles, without_roles
 from accordant_runtime.contract import Module, NodeId, shared_fields
 from accordant_runtime.host.config import (
     NOWHERE,
@@ -40,6 +40,8 @@ def alone(
     reasons = needing_cluster(module)
     if reasons is None:
         raise ConfigError(f"{module.PROTOCOL} has no services, so its nodes need a cluster file")
+    if not roles:
+        raise ConfigError(without_roles(module))
     if role is None and len(roles) == 1:
         role = roles[0]
     if role not in roles:
