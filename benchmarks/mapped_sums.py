@@ -2,13 +2,17 @@
 
     python -m benchmarks.mapped_sums [--rounds 9] [--calls 30]
 
-It starts a PostgreSQL, without fsync. Each transfer is a transaction of its own. The two sides take
-turns on one table, and the result has the medians of their times and of the ratios.
+It first builds the spec, and compares the CPU time of that with `accordant check`.
+
+The transfers run on a PostgreSQL without fsync, each in a transaction of its own. The two sides
+take turns on one table, and the result has the medians of their times and of the ratios.
 """
 
 from __future__ import annotations
 
 import argparse
+import os
+import subprocess
 import sys
 from collections.abc import Callable
 from decimal import Decimal
@@ -21,7 +25,6 @@ from time import perf_counter
 from typing import Any, Final, TypeAlias
 from uuid import uuid4
 
-import accordant
 from accordant_runtime import Converted, Rows, Tables, operations
 
 from tests.servers.postgresql import PostgreSQL
@@ -98,6 +101,16 @@ def milliseconds(transfer: Transfer, accounts: int, calls: int, random: Random) 
     return 1000 * (perf_counter() - began) / calls
 
 
+def cpu_seconds(command: str, *options: str) -> float:
+    """Run a command of Accordant on the spec, and return its CPU time."""
+    spec = Path(__file__).with_suffix(".accord")
+    before = os.times()
+    words = [sys.executable, "-m", "accordant", command, str(spec), *options]
+    subprocess.run(words, check=True, capture_output=True)
+    after = os.times()
+    return sum(after[2:4]) - sum(before[2:4])  # the user and system times of children
+
+
 def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__)
@@ -106,7 +119,9 @@ def main() -> None:
     options = parser.parse_args()
     random = Random(0)
     with TemporaryDirectory() as folder, PostgreSQL(fsync="off") as server:
-        accordant.build(Path(__file__).with_suffix(".accord"), output=Path(folder), unproved=True)
+        check = median(cpu_seconds("check") for _ in range(3))
+        build = cpu_seconds("build", "--no-cache", "--jobs", "1", "--output", folder)
+        print(f"check {check:.2f} s, build {build:.2f} s, ratio {build / check:.1f}")
         sys.path.append(folder)
         url = server.database()
         sides = transfers(url, import_module("mapped_sums"))

@@ -15,7 +15,7 @@ from tests.compiling import compile_text
 from tests.services.test_databases import call, of_text, sql, url  # noqa: F401
 
 NAMES = """_outputs outputs __outputs _Outputs _outputs_ identity clock records objects keys id key
-    _loader loader _choose _pick _index _INDEXES _entry_0
+    _loader loader _choose _pick _index _INDEXES _entry_0 _summed_1
     _sets _lists cluster step mro VARIABLES log _log_items __class__"""
 
 STOCK = """protocol Shop

@@ -142,6 +142,8 @@ def _differences(text: str, emitted: str, *, upgrades_known: bool) -> Iterator[_
         if isinstance(role, ast.ClassDef) and not _concerns_indexes(actual[name]):
             # An earlier release has built it, and it always scans.
             role.body = [member for member in role.body if not _concerns_indexes(member)]
+        elif isinstance(role, ast.ClassDef) and not any(map(_is_of_sum, ast.walk(actual[name]))):
+            _drop_sums(role)
     if not upgrades_known:
         unknown = [name for name in actual if _UPGRADE_CODE.fullmatch(name)]
         lines = [_line(actual.pop(name)) for name in unknown if name not in expected]
@@ -175,6 +177,21 @@ def _drop_newer_tables(tree: ast.Module, reference: ast.Module) -> None:
                     dropped.add(name)
     if isinstance(exported := assigned(reference, "__all__"), ast.List):
         exported.elts = [one for one in exported.elts if ast.literal_eval(one) not in dropped]
+
+
+def _drop_sums(role: ast.ClassDef) -> None:
+    """Remove the indexes of sums, which an earlier compiler lacked."""
+    role.body = [member for member in role.body if not _is_of_sum(member)]
+    table = assigned(ast.Module(role.body, []), "_INDEXES")
+    if isinstance(table, ast.Dict) and "sums" in (parts := ast.literal_eval(table)):
+        del table.keys[-1], table.values[-1]
+        if not parts["indexes"]:
+            searcher = assigned(ast.Module(role.body, []), "_index")
+            role.body = [one for one in role.body if getattr(one, "value", role) is not searcher]
+
+
+def _is_of_sum(node: ast.AST) -> bool:
+    return isinstance(node, ast.FunctionDef) and node.name.startswith("_summed_")
 
 
 def _drop_validated_upgrade_code(tree: ast.Module, reference: ast.Module) -> None:
