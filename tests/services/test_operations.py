@@ -29,8 +29,9 @@ from sqlalchemy.orm import Session, scoped_session, selectinload, sessionmaker
 from tests.manual import block, shell_in
 from tests.servers.postgresql import shared
 from tests.services import test_mapping, test_row_numbers
+from tests.services.mapped import comparison
 from tests.services.mapped.bank import ROWS, TABLES, Wallet, bank, filled, store_on
-from tests.services.mapped.support import built, in_own_process, opened, service_in, sql
+from tests.services.mapped.support import ROOT, built, in_own_process, opened, service_in, sql
 from tests.services.mapped.with_sqlalchemy import engine_for
 from tests.services.test_mapping import ITEMS, reflected
 
@@ -151,6 +152,14 @@ def test_asynchronous_sessions_and_connections(driver):
 @pytest.mark.ci
 def test_django(url):
     in_own_process("tests.services.mapped.django_bank.main", url)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("library", ["django", "sqlalchemy"])
+def test_random_calls_with_all_kinds_of_column_agree_with_memory(url, library):
+    [spec] = ROOT.glob("tests/services/*/warehouse.accord")
+    text = spec.read_text("utf-8").replace("    operation ", "    public operation ")
+    in_own_process(comparison.compare_public, library, built(text), url, 400)
 
 
 def test_new_rows_get_the_databases_numbers(url):

@@ -13,6 +13,7 @@ import pytest
 import sqlalchemy as sa
 from accordant_runtime import CallRefused, ServiceError, Tables
 from accordant_runtime.services.mapping.locking import locks, transaction
+from accordant_runtime.services.mapping.locking.habits import Habits
 from accordant_runtime.services.sql.database import QueuedCall
 
 from tests.servers.postgresql import shared
@@ -189,13 +190,22 @@ def test_two_calls_that_need_a_lock_are_kept_apart(rig, kind):
 
 
 @pytest.mark.parametrize("kind", NEEDED_BY)
+def test_a_lock_that_was_not_foreseen_is_taken_when_it_is_needed(rig, kind, monkeypatch):
+    monkeypatch.setattr(Habits, "needs", lambda *_: ())
+    assert set(rig.schedules(*NEEDED_BY[kind])) == {True}
+
+
+@pytest.mark.parametrize("kind", NEEDED_BY)
 def test_a_node_takes_the_same_locks(rig, kind):
     assert set(rig.schedules(*NEEDED_BY[kind], ("node", "direct"))) == {True}
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("ways", WAYS, ids="-".join)
-def test_all_interleavings_have_a_serial_outcome(rig, ways, record_property):
+@pytest.mark.parametrize("foresees", [True, False], ids=["foreseen", "on demand"])
+def test_all_interleavings_have_a_serial_outcome(rig, ways, foresees, record_property, monkeypatch):
+    if not foresees:
+        monkeypatch.setattr(Habits, "needs", lambda *_: ())
     outcomes = {pair: [*rig.schedules(*pair, ways)] for pair in PAIRS}
     record_property("schedules", sum(map(len, outcomes.values())))
     assert [pair for pair, found in outcomes.items() if set(found) != {True}] == []
@@ -277,7 +287,7 @@ def test_a_node_goes_on_with_other_calls_while_a_caller_has_a_lock(rig):
 @pytest.mark.parametrize("way", ["direct", "node"])
 def test_now_is_read_after_the_last_wait(rig, way):
     with application(rig.url) as other, other.transaction():
-        other.execute("UPDATE entry SET amount = 1")
+        other.execute("SELECT FROM entry FOR UPDATE")
         stamping = rig.begin(getattr(rig, way), "stamp", "ann")
         time.sleep(0.005)
         released = int(time.time() * 1000)

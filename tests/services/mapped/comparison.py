@@ -10,7 +10,9 @@ from random import Random
 from uuid import UUID
 
 import pytest
-from accordant_runtime.payloads import pack
+from accordant_runtime import operations
+from accordant_runtime.payload_boundary import converted
+from accordant_runtime.payloads import pack, unpack
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import CallRefused
 from accordant_runtime.services.snapshots import Reading
@@ -49,16 +51,34 @@ def compare(library, file, url, seed, rounds):
         assert created is not None
 
 
+def compare_public(library, file, url, calls):
+    """Make the calls on the application's connection, with a module that offers all operations."""
+    service = service_in(file)
+    models = import_module(f"tests.services.mapped.with_{library}")
+    tables = models.warehouse(url)
+    session = None if library == "django" else models.engine_for(url)
+    store = operations(service.module.StoreOperations, tables, session)
+    memory, random = service.code(), Random(0)
+    for name in random.choices([*sorted(service.operations), "put", "take"], k=int(calls)):
+        operation = service.operations[name]
+        arguments = [random.choice(VALUES[one]) for one in operation.parameters]
+        expected = service.run(memory, name, tuple(map(canonical, arguments))).result
+        expected = converted(operation.result, unpack, expected) if operation.result else None
+        assert getattr(store, name)(*map(unpack, arguments)) == expected, (name, arguments)
+    read = asyncio.run(places.read(Reading(service.module, "Store"), tables))
+    assert entries(service, read) == entries(service, memory)
+
+
 async def _compare(service, tables, random, rounds):
     memory = service.code()
     outputs = []
-    operations = [*sorted(service.operations), "put", "put", "take", "take"]
+    names = [*sorted(service.operations), "put", "put", "take", "take"]
     async with opened(service, tables, keep_outputs=True) as connection:
         for _ in range(rounds):
             # Calls that wait together share a transaction, and run in this order.
             calls = [
                 (name, tuple(random.choice(VALUES[p]) for p in service.operations[name].parameters))
-                for name in random.choices(operations, k=random.choice([1, 1, 3, 10]))
+                for name in random.choices(names, k=random.choice([1, 1, 3, 10]))
             ]
             answers = await asyncio.gather(*(connection.call(*call) for call in calls))
             for (name, arguments), answer in zip(calls, answers, strict=True):
