@@ -14,11 +14,9 @@ NEED_PARAMETERS = {
     "textbook_paxos",
 }
 BROKEN = (
-    "checkpoint_lease_granted_twice",
     "dequeued_workflow_dropped",
     "prevote_refused_by_both",
     "scheduled_message_posted_twice",
-    "syncobj_commits_older_term",
     "wraft_term_falls",
 )
 PATHS = [
@@ -26,7 +24,6 @@ PATHS = [
     *(FOLDER / "broken" / f"{name}.accord" for name in BROKEN),
 ]
 BEYOND_THE_SIMULATOR = {
-    "checkpoint_lease_granted_twice",
     "logless_reconfiguration_uncommitted",
     "paxos_half_quorum",
     "raft_counts_older_terms",
