@@ -93,6 +93,17 @@ def test_a_crash_that_resets_an_answer_sweeps_nothing(tmp_path: Path) -> None:
     assert not swept(model_of(spec))
 
 
+def test_a_name_that_begins_with_skip_is_like_any_other(tmp_path: Path) -> None:
+    spec = tmp_path / "gaps.accord"
+    spec.write_text(
+        "protocol Gaps\nrequest SkipOne\noutput Skipped\n"
+        "service Db:\n    passed: bool\n    operation skip_gap(): passed := true\n"
+        "role Web:\n    async on request SkipOne:\n"
+        "        await Db.skip_gap()\n        output Skipped\n"
+    )
+    assert first_violation(spec, seeds=range(1), sizes={"Web": 1}) is None
+
+
 @pytest.mark.slow
 def test_most_ghosts_speak_of_known_values() -> None:
     for spec in (PAXOS, SPECS / "previous" / "raft_1.accord", SPECS / "lineage.accord"):

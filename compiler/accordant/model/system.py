@@ -432,7 +432,10 @@ class Action(Placed, frozen=True):
     @property
     def skips(self) -> bool:
         """Whether it is the step in which a node consumes an event that no handler accepts."""
-        return self.handler.startswith("skip_")
+        # The steps of a call and of a task have the spec's own names, which may begin like this.
+        if isinstance(self.trigger, TimedOut):
+            return self.handler == f"skip_timeout_{self.trigger.timer}"
+        return self.handler.startswith("skip_") and not isinstance(self.trigger, Requested)
 
 
 class Property(Placed, frozen=True):
