@@ -115,7 +115,7 @@ def test_a_recovered_clone_does_not_succeed_a_stopped_original(apart, unlock, ha
         first.start()
         assert (sweep(bank), bank.moved()) == (0, (2, 2))
         first.stop()
-        assert (confirm(copy), sweep(copy)) == (0, 0)
+        assert (confirm(copy, "--accept-unclear"), sweep(copy)) == (0, 0)
 
 
 @pytest.mark.ci
@@ -189,6 +189,15 @@ def test_one_mismatch_stops_the_sweep_of_all_databases(bank, servers):
 
 
 @pytest.mark.ci
+def test_confirm_asks_about_dumped_decisions_whose_original_cannot_be_checked(apart, servers):
+    _, bank = apart
+    copy = replace(bank, decisions=dumped(bank.decisions, servers["west"]))
+    assert (confirm(copy), sweep(copy)) == (2, 2)
+    make_read_only(bank.decisions)
+    assert (confirm(copy, "--accept-unclear"), sweep(copy)) == (0, 0)
+
+
+@pytest.mark.ci
 def test_confirm_asks_before_it_goes_back_to_a_replaced_database(bank, servers, capsys):
     old = replace(bank, west=dumped(bank.west, servers["west"]))
     transfer(old)
@@ -198,6 +207,8 @@ def test_confirm_asks_before_it_goes_back_to_a_replaced_database(bank, servers, 
     transfer(new)
     make_read_only(new.west)
     make_read_only(old.west, "off")
+    with pytest.raises(UsageError, match="use its successor's URL"):
+        transfer(old)
     assert confirm(old) == 2
     assert "lacks all commits since then" in capsys.readouterr().err
     assert confirm(old, "--accept-unclear") == 0

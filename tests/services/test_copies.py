@@ -19,6 +19,7 @@ from accordant_runtime.services.snapshots import Reading
 
 from tests.atomic.bank import sql
 from tests.compiling import compile_text
+from tests.features.live_upgrades.versions import edited
 from tests.servers import postgresql
 from tests.servers.copying import (
     Clone,
@@ -32,6 +33,8 @@ from tests.servers.copying import (
 from tests.servers.postgresql import PASSWORD, USER, PostgreSQL
 from tests.servers.proxy import Proxy
 from tests.servers.raft import RaftServers, in_thread
+from tests.services.mapped.several_hosts import open_mapped
+from tests.services.mapped.support import built, in_own_process
 from tests.services.test_running_groups import (
     ALONE,
     WITH_DIRECTORY,
@@ -151,7 +154,7 @@ def test_a_copy_stays_one_until_it_is_confirmed(copies):
     refused(WITH_DIRECTORY, **FILES | {"b": "copy"})
     Path("copy.db").replace("one/b.db")
     refused(WITH_DIRECTORY, "copies confirm", **FILES)
-    assert copies("confirm", **FILES) == 0
+    assert copies("confirm", "--accept-unclear", **FILES) == 0
     opens(WITH_DIRECTORY, **FILES)
 
 
@@ -171,6 +174,20 @@ def test_the_originals_vouch_against_a_copy_from_before_the_record(monkeypatch):
     shutil.copytree("one", "two")
     opens(WITH_DIRECTORY, **FILES)
     refused(WITH_DIRECTORY, **FILES | {"directory": COPIES["directory"]})
+
+
+def test_without_records_an_original_is_found_beside_its_partner(copies, doubts, monkeypatch):
+    with monkeypatch.context() as earlier:
+        earlier.setattr(records.Record, "updated", lambda self, news: self)
+        create()
+    Path("two").mkdir()
+    shutil.copy("one/b.db", "two")
+    mixed = FILES | {"b": COPIES["b"]}
+    assert copies("detach", "--accept-unclear", **mixed) == 2
+    opens(WITH_DIRECTORY, **mixed)
+    assert ["has the same state, and no original is recorded" in one for one in doubts] == [True]
+    opens(WITH_DIRECTORY, **FILES)
+    refused(WITH_DIRECTORY, **mixed)
 
 
 def test_copies_are_detached_after_an_interruption_and_originals_never(copies, monkeypatch):
@@ -232,6 +249,41 @@ def test_a_read_only_login_makes_no_copy_the_original(copies, capsys):
 
 
 @pytest.mark.ci
+def test_confirm_asks_about_a_dump_whose_original_cannot_be_checked(copies, capsys):
+    urls = {"directory": postgresql.shared().database(), "a": "a"}
+    opens(WITH_DIRECTORY, **urls)
+    with PostgreSQL() as staging:
+        mixed = urls | {"directory": dumped(urls["directory"], staging)}
+        assert copies("confirm", **mixed) == 2
+        assert "repeat the command with --accept-unclear" in capsys.readouterr().err
+        opens(WITH_DIRECTORY, **urls)
+        make_read_only(urls["directory"])
+        assert copies("confirm", "--accept-unclear", **mixed) == 0
+        opens(WITH_DIRECTORY, **mixed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("library", ["sqlalchemy", "django"])
+def test_an_old_primary_is_refused_if_the_applications_library_chooses_it(library):
+    file = built(edited(WITH_DIRECTORY, ("    n: int\n", "    n: int\n    names: set Key\n")))
+    with PostgreSQL() as first:
+        original = first.database()
+        sql(original, "CREATE TABLE names (id text PRIMARY KEY)")
+
+        def opened(*servers):
+            ports = [server.port for server in servers]
+            return in_own_process(open_mapped, library, file, Path.cwd(), original, *ports)
+
+        assert opened(first) == ""
+        with promoted(first) as second:
+            assert opened(second, first) == ""
+            assert f"use its successor's URL, which leads to 127.0.0.1:{second.port}" in opened(
+                first, second
+            )
+            assert opened(second) == ""
+
+
+@pytest.mark.ci
 def test_an_old_primary_is_refused_while_its_successor_is_down():
     with PostgreSQL() as first:
         urls = {"directory": first.database(), "a": "a"}
@@ -241,7 +293,7 @@ def test_an_old_primary_is_refused_while_its_successor_is_down():
             both = urls | {"directory": first.url("test_0", port=ports)}
             opens(WITH_DIRECTORY, **both)
             second.stop()
-            refused(WITH_DIRECTORY, "has been replaced", **both)
+            refused(WITH_DIRECTORY, "has been replaced; use its successor's URL", **both)
             second.start()
             opens(WITH_DIRECTORY, **both)
 
@@ -288,7 +340,7 @@ def test_a_clone_is_noticed_without_the_originals_password(doubts, copies):
             opens(WITH_DIRECTORY, **urls)
             server.stop()
             refused(WITH_DIRECTORY, "copies confirm", **mixed)
-            assert copies("confirm", **mixed) == 0
+            assert copies("confirm", "--accept-unclear", **mixed) == 0
             opens(WITH_DIRECTORY, **mixed)
             assert not doubts
 

@@ -1,13 +1,14 @@
 """How databases are judged on a machine with another name. No address here is ever contacted."""
 
 import pytest
-from accordant_runtime.services.copies.partners import Partners
+from accordant_runtime.services.copies.partners import Mixed, Partners
 from accordant_runtime.services.copies.records import (
     Address,
     Entry,
     Record,
     Sighting,
     machine_of,
+    parse_record,
     this_machine,
 )
 from accordant_runtime.services.copies.rule import Found, Standing
@@ -93,6 +94,37 @@ def test_a_local_address_vouches_for_no_copy_beside_a_shared_server(case):
     if is_doubted:
         news = partners.take_news("group") or Record()
         assert record.updated(news).entries["hub"] == record.entries["hub"]
+
+
+def test_a_restarted_container_with_a_new_name_needs_no_step_for_a_server_that_comes_late():
+    """Each process reads what the one before has stored, and meets one more site."""
+    before = {"hub": local(), "east": local(), "west": local(5433)}
+    record = Record({label: Entry(on_old_machine(one)) for label, one in before.items()})
+    for site in "east", "west":
+        partners = Partners(lambda _: None)
+        for label in "hub", site:
+            now = changed(before[label])
+            is_hub = label == "hub"
+            view = View(now, record if is_hub else Record())
+            source = Unreachable(now.address)
+            partners.admit(Member(label, label, source, view, is_hub, keeps_record=is_hub))
+        assert not partners.doubts
+        record = parse_record(record.updated(partners.take_news("hub")).text)
+    assert record.text.count('"is_presumed":true') == 3
+    assert not any(entry.original.address.is_foreign for entry in record.entries.values())
+
+
+def test_a_dump_is_refused_beside_a_site_that_may_have_moved_to_its_server():
+    elsewhere = changed(server("other.example", "192.0.2.2"))
+    record = Record({"hub": Entry(REMOTE), "east": Entry(REMOTE)})
+    source = Unreachable(elsewhere.address)
+    partners = Partners(lambda _: None)
+    partners.admit(
+        Member("hub", "hub", source, View(replace(elsewhere, lineage="d"), record), True)
+    )
+    site = Member("east", "east", source, View(elsewhere, Record()), False, keeps_record=False)
+    with pytest.raises(Mixed, match="east may be an original"):
+        partners.admit(site)
 
 
 def test_local_clones_do_not_record_themselves_before_they_meet_a_remote_site():

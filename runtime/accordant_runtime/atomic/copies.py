@@ -17,7 +17,7 @@ from accordant_runtime.atomic.log import DECISIONS, Log
 from accordant_runtime.atomic.sites import Sites, unchecked_member
 from accordant_runtime.atomic.sweeping import Sweeper
 from accordant_runtime.services.copies import decisions
-from accordant_runtime.services.copies.assessment import assess
+from accordant_runtime.services.copies.assessment import Assessment
 from accordant_runtime.services.copies.records import Entry, Origin, Record
 from accordant_runtime.services.copies.rule import Standing
 from accordant_runtime.services.copies.sources import Member
@@ -149,7 +149,7 @@ def _correct(log: Log, hub: Member, sites: Sequence[Member], accept: Accept) -> 
     """Replace dumps that were given by mistake. Once the system is in use, they are originals."""
     members = [hub, *sites]
     record = hub.view.record
-    if mixture := assess(members, Survey(members, (), {})).former_original():
+    if mixture := Assessment(members).former_original():
         raise UsageError(f"{mixture}. Give the URLs of only copies")
     others = [site for site in sites if site.is_created]
 

@@ -232,7 +232,6 @@ class Log:
             # Whoever overwrites another's news has seen the same places.
             record = self._record().updated(Record(entries, news.system))
             self._pool.read((_AT_ONCE, ()), (_STORE_RECORD, [record.text]))
-            self.partners.has_stored(DECISIONS, record)
             self._is_recorded = True
 
     def store(self, record: Record, identities: Mapping[str, str]) -> None:
@@ -314,7 +313,10 @@ class Log:
             head = f"the URL of `{site}` leads to another database than before"
             if known:
                 raise UsageError(f"{head}, which is recorded as {called}; correct it")
-            origin = self._record().origin
+            record = self._record()
+            if identity in record.entries.get(site, Entry()).former:
+                raise Mismatch(f"{head}, which has been replaced; use its successor's URL")
+            origin = record.origin
             if origin is not None and identity in origin.instances:
                 raise Mismatch(
                     f"{_TITLE} has been detached, and not together with the database that is given "
@@ -366,9 +368,9 @@ class _InDecisions:
             records[0][0] if records else None
         )
 
-    def amend(self, run: Run, change: Change) -> None:
-        for (text,) in run([(_RECORD, ())])[0]:
-            run([(_AMEND_RECORD, [change(parse_record(text)).text, text])])
+    def amend(self, database: Database, change: Change) -> None:
+        for (text,) in database.run([(_RECORD, ())])[0]:
+            database.run([(_AMEND_RECORD, [change(parse_record(text)).text, text])])
 
 
 def _storing(record: Record, identities: Mapping[str, str]) -> list[Statement]:

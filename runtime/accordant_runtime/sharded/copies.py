@@ -10,11 +10,15 @@ from time import time
 
 from accordant_runtime.services.connection import ServiceError, Unknown, Unreachable
 from accordant_runtime.services.copies import decisions
-from accordant_runtime.services.copies.operating import Service, carry_out, decide
+from accordant_runtime.services.copies.connections import in_thread
+from accordant_runtime.services.copies.decisions import Decision
+from accordant_runtime.services.copies.operating import carry_out
+from accordant_runtime.services.copies.sources import Member
 from accordant_runtime.services.identity import described
 from accordant_runtime.sharded.checking import left_behind
 from accordant_runtime.sharded.errors import Unavailable, UsageError
 from accordant_runtime.sharded.layout import Layout
+from accordant_runtime.sharded.links import Link
 from accordant_runtime.sharded.membership import instance_at
 from accordant_runtime.sharded.session import Session
 from accordant_runtime.sharded.urls import absolute
@@ -30,13 +34,13 @@ async def detach(
     layout = await session.read()
     places = await _places(session, urls)
     listed = {name: session.urls.public(url) for name, url in places.items()}
-    services = await _services(session, places)
+    links = await _links(session, places)
     with _translating():
-        decision = await decide(services, decisions.detachment)
+        decision = await _decide(links, decisions.detachment)
         if decision.doubts:
             _require_other_urls(session, listed)
         accept(decision.doubts)
-        await carry_out(services, decision)
+        await _carry_out(decision)
     for name in urls:
         session.urls.remember(name, places[name])
     changed = [name for name in listed if layout.groups[name].url != listed[name]]
@@ -56,23 +60,33 @@ async def confirm(session: Session, accept: Callable[[Sequence[str]], None]) -> 
     """Record that the directory and its groups are the originals. `accept` may refuse doubts."""
     groups = (await session.read()).groups
     try:
-        services = await _services(session, {name: member.url for name, member in groups.items()})
+        links = await _links(session, {name: member.url for name, member in groups.items()})
     except UsageError as error:
         advice = filter(None, (left_behind(session, name) for name in groups))
         raise UsageError("\n".join([str(error), *advice])) from None
     with _translating():
-        decision = await decide(services, partial(decisions.confirmation, doubts_copies=True))
+        decision = await _decide(links, decisions.confirmation)
         accept(decision.doubts)
-        await carry_out(services, decision)
+        await _carry_out(decision)
         await session.partners.reconsider()
 
 
 async def note_move(session: Session, group: str, url: str, instance: str | None) -> None:
     """Record that an operator has named a group's new place."""
-    services = [session.new_link(group, url, instance).as_service(), session.directory.as_service()]
-    label = services[0].declaration.label
+    link = session.new_link(group, url, instance)
+    move = partial(decisions.move, label=link.declaration.label)
     with _translating():
-        await carry_out(services, await decide(services, partial(decisions.move, label=label)))
+        await _carry_out(await _decide([link, session.directory], move))
+
+
+async def _decide(
+    links: Sequence[Link], decide: Callable[[Sequence[Member]], Decision]
+) -> Decision:
+    return await in_thread(partial(decide, [await link.look() for link in links]))
+
+
+async def _carry_out(decision: Decision) -> None:
+    await in_thread(partial(carry_out, decision.members, decision))
 
 
 async def _places(session: Session, urls: Mapping[str, object]) -> dict[str, str]:
@@ -95,7 +109,7 @@ async def _places(session: Session, urls: Mapping[str, object]) -> dict[str, str
 async def _is_detached(session: Session) -> bool:
     """Whether the directory has been detached. Raises `UsageError` if it is an original."""
     with _translating():
-        return not (await decide([session.directory.as_service()], decisions.detachment)).records
+        return not (await _decide([session.directory], decisions.detachment)).records
 
 
 def _require_other_urls(session: Session, listed: Mapping[str, str]) -> None:
@@ -107,17 +121,17 @@ def _require_other_urls(session: Session, listed: Mapping[str, str]) -> None:
             )
 
 
-async def _services(session: Session, urls: Mapping[str, str]) -> list[Service]:
+async def _links(session: Session, urls: Mapping[str, str]) -> list[Link]:
     """Return some groups, and then the directory."""
-    services = []
+    links = []
     for name, url in urls.items():
         wanted = session.layout.member(name).instance
         link = session.new_link(name, url, wanted)
         instance = await instance_at(session, link)
         if instance is None or wanted not in (None, instance):
             raise UsageError(f"{link.shown} leads to {described(instance)}, not to {link.title}")
-        services.append(link.as_service())
-    return [*services, session.directory.as_service()]
+        links.append(link)
+    return [*links, session.directory]
 
 
 @contextmanager

@@ -21,8 +21,9 @@ from accordant_runtime.services.connection import (
     Unknown,
     Unreachable,
 )
-from accordant_runtime.services.copies.connections import PartnerConnections
-from accordant_runtime.services.copies.operating import Service
+from accordant_runtime.services.copies.connections import PartnerConnections, in_thread
+from accordant_runtime.services.copies.operating import member_at
+from accordant_runtime.services.copies.sources import Member
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, OtherState, described
 from accordant_runtime.sharded.errors import (
@@ -71,7 +72,6 @@ def new_partners() -> PartnerConnections:
         )
 
     advice = (
-        "If a database has been replaced, as an old primary has, use its successor's URL. "
         f"If the whole store was copied, `{spelled('store detach')}` makes that copy independent. "
         "If a database has moved or failed over, see that the old one takes no writes. Then give "
         f"each group's new URL to `set-url`, and run `{spelled('store confirm')}`"
@@ -114,7 +114,7 @@ class Link:
         self._seen = seen
         self.written: str | None = None
         self.went_back: str | None = None
-        self._caller = Caller(
+        self.caller = Caller(
             "client", _Events(), went_back=self._alarm, is_patient=False, is_probe=is_probe
         )
         self._connection: Connection | None = None
@@ -145,7 +145,7 @@ class Link:
         """Return what the place has, without creating or upgrading anything."""
         try:
             async with asyncio.timeout(3 * CALL_SECONDS):
-                return await places.stored_identity(self.declaration, self._url(), self._caller)
+                return await places.stored_identity(self.declaration, self._url(), self.caller)
         except (ServiceError, Unknown, TimeoutError) as error:
             raise self._refusal(error) from None
 
@@ -164,7 +164,7 @@ class Link:
         return self._connection
 
     async def _connect(self) -> None:
-        caller = replace(self._caller, instance=self.instance, seen=self.seen)
+        caller = replace(self.caller, instance=self.instance, seen=self.seen)
         try:
             connection = await self._partners.connect(self.declaration, self._url(), caller)
         except (ServiceError, Unknown) as error:
@@ -172,11 +172,13 @@ class Link:
         self._connection = connection
         self.instance = connection.instance
         if not self._is_trial:
-            await self._partners.use(self.declaration.label, connection)
+            await self._partners.use(self.declaration.label)
 
-    def as_service(self) -> Service:
-        """Return the place, for an operator's decision about copies."""
-        return Service(self.declaration, self._url(), self._caller, self.title)
+    async def look(self) -> Member:
+        """Look at the place, for an operator's decision about copies. Raises `ServiceError`."""
+        return await in_thread(
+            lambda: member_at(self.declaration, self._url(), self.caller, self.title)
+        )
 
     def _refusal(self, error: Exception) -> StoreError:
         if self.went_back is not None:

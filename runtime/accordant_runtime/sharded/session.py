@@ -227,7 +227,7 @@ class Session:
         link = self._link_through(trial, group, url, instance, seen)
         if listed := self.layout.groups.get(group):
             old = self.urls.private(group, listed.url)
-            trial.expect_move(link.declaration, old, link.as_service().caller)
+            trial.expect_move(link.declaration, old, link.caller)
             if listed.damage is not None and listed.url != self.urls.public(url):
                 trial.partners.confirmed.add(f"Store.{group}")  # no client uses the listed database
         return link

@@ -225,7 +225,7 @@ class ServiceGroups:
         try:
             await warn_of_overrides(wanted.declaration, connection, self._host.logger)
             await self._register(group, connection)
-            await self._partners.use(label, connection)
+            await self._partners.use(label)
         except BaseException:
             self._peers.pop(label, None)
             await connection.close()

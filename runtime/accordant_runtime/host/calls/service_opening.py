@@ -177,7 +177,7 @@ async def open_services(
     instances = {INSTANCE_OF + name: str(one.instance) for name, one in opened.items()}
     for one in wanted:
         if partners is not None:
-            await partners.use(one.name, opened[one.name])
+            await partners.use(one.name)
         # From here on, a rebinding by another node stops this one (`admit`).
         one.declaration.founding = one.declaration.founding | instances
         logger.info("service opened", service=one.name, instance=opened[one.name].instance)

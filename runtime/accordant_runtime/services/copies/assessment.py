@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import product
 
 from accordant_runtime.services.copies.records import Entry
@@ -12,17 +12,42 @@ from accordant_runtime.services.copies.sources import Member
 from accordant_runtime.services.copies.standing import Finding, Survey
 
 
-@dataclass(frozen=True, slots=True)
 class Assessment:
-    """The `findings` by label, and those that each single record gives.
+    """What some `members` are by each other's records. An operator has `confirmed` some.
 
-    `separated` has each detached member with any of its former originals that keep no record.
+    `by_record` has the findings of each member's record by label, and `findings` the worst of them.
     """
 
-    members: Sequence[Member]
-    findings: Mapping[str, Finding]
-    by_record: Sequence[Mapping[str, Finding]]
-    separated: Sequence[tuple[Member, Member]]
+    def __init__(
+        self,
+        members: Sequence[Member],
+        survey: Survey | None = None,
+        confirmed: Collection[str] = (),
+    ) -> None:
+        self.members = members
+        self._survey = survey or Survey(members, (), {})
+        self.by_record: list[dict[str, Finding]] = [{} for _ in members]
+        for holder, findings in zip(members, self.by_record, strict=True):
+            for member in members:
+                entry = member.entry_in(holder.view.record)
+                if entry != Entry() and member.label not in confirmed:
+                    findings[member.label] = self._survey.compare(member, entry)
+        self.findings = {
+            one.label: Finding(Standing.SUCCESSOR) if one.label in confirmed else self._worst(one)
+            for one in members
+        }
+        for member, findings in product(self._presumed(), (self.findings, *self.by_record)):
+            if (finding := findings.get(member.label)) and finding.standing > Standing.PRESUMED:
+                findings[member.label] = replace(finding, standing=Standing.PRESUMED)
+
+    def by_records(self, member: Member) -> list[Finding]:
+        """Return what the single records say of a member."""
+        return [findings[member.label] for findings in self.by_record if member.label in findings]
+
+    def is_vouched_for(self, member: Member) -> bool:
+        """Whether some record has it as the original. Another's doubt may precede a failover."""
+        standings = [finding.standing for finding in self.by_records(member)]
+        return Standing.ORIGINAL in standings and Standing.COPY not in standings
 
     def having(self, *standings: Standing) -> list[Member]:
         """Return the members that have one of some standings."""
@@ -36,20 +61,6 @@ class Assessment:
             len(elsewhere) == len(self.members) and len({m.sighting.server for m in elsewhere}) == 1
         )
 
-    @property
-    def have_all_moved(self) -> bool:
-        """Whether all have left another machine, or a folder that is gone, for this machine.
-
-        Their records may then say so. A partner that has stayed behind contradicts them in its own.
-        """
-        return all(
-            one in self.having(Standing.UNCLEAR, Standing.MOVED)
-            and one.keeps_record
-            and one.sighting.address.machine
-            and _has_left(one, self.findings[one.label])
-            for one in self.members
-        )
-
     def other_system(self) -> str | None:
         """Name two members that `detach` has separated, if there are any."""
         if mixture := self.former_original():
@@ -61,8 +72,11 @@ class Assessment:
         return None
 
     def former_original(self) -> str | None:
-        """Name the first pair that is `separated`, if there is one."""
-        return next((_detached_without(*pair) for pair in self.separated), None)
+        """Name a detached member with a former original that keeps no record, if there are both."""
+        for holder, member in product(self.members, self.members):
+            if self._survey.is_former_original(member, holder.view.record):
+                return _detached_without(holder, member)
+        return None
 
     def stranger(self, copy: Member) -> str | None:
         """Describe a member that seems to be a copy, but may be a former original's successor."""
@@ -81,25 +95,29 @@ class Assessment:
 
         An operator has moved the members in `but`, and `is_asking` about those that are unclear.
         """
-        # Two systems that have each recorded themselves show only in their single records.
-        for findings in (self.findings, *self.by_record):
+        # Two systems that have each recorded themselves show only in their single records. Those of
+        # an old primary call its successor a copy, so any that knows better comes first.
+        by_record = sorted(self.by_record, key=_has_replaced, reverse=True)
+        for findings in (self.findings, *by_record):
             members = [one for one in self.members if one.label in findings]
-            for copy in (one for one in members if findings[one.label].standing.is_copy):
+            for copy in members:
                 finding = findings[copy.label]
-                if copy.label in but and finding.twin is None:
+                is_one_of_two = finding.standing is Standing.UNCLEAR and finding.twin is not None
+                is_copy = finding.standing.is_copy or (is_asking and is_one_of_two)
+                if not is_copy or (copy.label in but and finding.twin is None):
                     continue
                 if mixture := self.stranger(copy):
                     return mixture
-                for other in members:
+                for other in (one for one in members if one is not copy):
                     standing = findings[other.label].standing
                     if standing.is_original:
                         return f"{_described(copy, finding)}, but {other.title} is an original"
                     # Without a record of its own, an original that has moved looks like a copy.
-                    is_open = standing is Standing.UNCLEAR or (
-                        standing is Standing.MOVED and not other.keeps_record
-                    )
-                    is_open = standing is Standing.UNRECORDED or (is_open and not is_asking)
-                    if is_open and other is not copy and _may_be_original(other, copy, findings):
+                    has_moved = standing is Standing.MOVED and not other.keeps_record
+                    is_open = not is_asking and (has_moved or standing is Standing.UNCLEAR)
+                    if standing is Standing.UNRECORDED:
+                        is_open = not _has_come_along(other, copy, finding)
+                    if is_open and not other.is_created:
                         return f"{_described(copy, finding)}, and {other.title} may be an original"
         return None
 
@@ -115,13 +133,41 @@ class Assessment:
         head = f"it is unclear whether {member.title} at {member.sighting.address} is a copy"
         if address is None:
             return f"{head}: no original is recorded"
-        if not any(member.label in findings for findings in self.by_record):
+        if not self.by_records(member):
             return f"{head}: {address} has the same state, and no original is recorded"
         if finding.mark is Mark.DOUBTED:
             return (
                 f"{head}: it was promoted while a server ran at {address}, where its original was"
             )
         return f"{head}: its original was at {address}, and that cannot be checked from here"
+
+    def _worst(self, member: Member) -> Finding:
+        if found := self.by_records(member):
+            return max(found, key=lambda finding: (finding.standing, not finding.is_in_place))
+        if member.is_created:
+            return Finding(Standing.UNRECORDED)
+        return self._survey.search(member, (one for one in self.members if one is not member))
+
+    def _presumed(self) -> list[Member]:
+        """Return the members that count as moved without evidence, since all addresses are local.
+
+        A container may get a new name at each start. But a copy on a staging machine looks alike,
+        so none counts beside a server that the old machine may still use.
+        """
+        places = [one.sighting for one in self.members]
+        if not all(one.keeps_record for one in self.members):  # absent ones could not object later
+            entries = (entry for one in self.members for entry in one.view.record.entries.values())
+            places += (entry.original for entry in entries if entry.original)
+        if not all(place.address.machine for place in places):
+            return []
+        doubtful = self.having(Standing.UNCLEAR, Standing.MOVED)
+        in_place = [one for one in doubtful if self.findings[one.label].is_in_place]
+        left = [one for one in doubtful if _has_left(one, self.findings[one.label])]
+        if len(left) == len(self.members) and not in_place and not self.copy_with_original():
+            return left  # a partner that has stayed behind will contradict them in its own record
+        servers = [one for one in self.members if one.sighting.kind == "postgresql"]
+        may_share = any(self.is_vouched_for(s) or not s.sighting.is_on_machine for s in servers)
+        return [one for one in in_place if not (may_share and one.sighting.is_on_machine)]
 
 
 def _detached_without(holder: Member, other: Member) -> str:
@@ -134,7 +180,8 @@ def _detached_without(holder: Member, other: Member) -> str:
 def _described(member: Member, finding: Finding) -> str:
     head = f"{member.title} at {member.sighting.address}"
     if finding.kin is Kin.EARLIER:
-        return f"{head} has been replaced by the one at {finding.address}, so it is a copy"
+        advice = f"use its successor's URL, which leads to {finding.address}"
+        return f"{head} is a copy (it has been replaced; {advice})"
     if finding.twin:
         return f"{head} is a copy (its original still takes writes, at {finding.address})"
     if finding.standing is Standing.MOVED:
@@ -142,81 +189,20 @@ def _described(member: Member, finding: Finding) -> str:
     return f"{head} is a copy (it was seen while its original took writes)"
 
 
-def _may_be_original(member: Member, copy: Member, findings: Mapping[str, Finding]) -> bool:
-    """A doubtful member is a copy too if it came with one to another server.
-
-    But a failover also takes along any dump that was kept beside the original.
-    """
-    recorded = findings[copy.label].recorded
-    has_left = recorded is not None and recorded.server != copy.sighting.server
-    is_along = has_left and member.sighting.server == copy.sighting.server
-    is_beside_dump = _has_lineage(member, findings) and not _has_lineage(copy, findings)
-    return not member.is_created and (is_beside_dump or not is_along)
+def _has_replaced(findings: Mapping[str, Finding]) -> bool:
+    return any(finding.kin is Kin.EARLIER for finding in findings.values())
 
 
-def _has_lineage(member: Member, findings: Mapping[str, Finding]) -> bool:
-    """Whether it is the recorded original, or a physical clone or standby of that."""
-    recorded = findings[member.label].recorded
-    return recorded is not None and recorded.lineage == member.sighting.lineage != ""
-
-
-def _without_refuted_moves(
-    members: Sequence[Member], findings: Mapping[str, Finding]
-) -> dict[str, Finding]:
-    """Presume no move to this machine if a partner's server may still be the old machine's too.
-
-    A copy at the same path on a staging machine looks like such a move.
-    """
-    compared = [(one, findings[one.label]) for one in members if one.label in findings]
-    may_share = any(
-        one.sighting.kind == "postgresql"
-        and finding.standing.is_original
-        and (finding.standing is Standing.ORIGINAL or not one.sighting.is_on_machine)
-        for one, finding in compared
+def _has_come_along(member: Member, copy: Member, finding: Finding) -> bool:
+    """Whether a member is on the server of a copy, and the original of that was on another."""
+    recorded = finding.recorded
+    return (
+        recorded is not None and recorded.server != copy.sighting.server == member.sighting.server
     )
-    result = dict(findings)
-    for member, finding in compared:
-        has_moved = finding.standing is Standing.PRESUMED and _has_left_machine(finding)
-        if may_share and has_moved and member.sighting.is_on_machine:
-            result[member.label] = replace(finding, standing=Standing.UNCLEAR)
-    return result
-
-
-def assess(
-    members: Sequence[Member], survey: Survey, confirmed: Collection[str] = ()
-) -> Assessment:
-    """Compare members with each other's records. An operator has `confirmed` some as originals."""
-    by_record = []
-    for holder in members:
-        compared = {}
-        for member in members:
-            entry = member.entry_in(holder.view.record)
-            if entry != Entry() and member.label not in confirmed:
-                compared[member.label] = survey.compare(member, entry)
-        by_record.append(_without_refuted_moves(members, compared))
-    findings = {}
-    for member in members:
-        found = [compared[member.label] for compared in by_record if member.label in compared]
-        if member.label in confirmed:
-            findings[member.label] = Finding(Standing.SUCCESSOR)
-        elif found:
-            findings[member.label] = max(found, key=lambda finding: finding.standing)
-        elif member.is_created:
-            findings[member.label] = Finding(Standing.UNRECORDED)
-        else:
-            findings[member.label] = survey.search(member, (m for m in members if m is not member))
-    separated = [
-        (holder, member)
-        for holder, member in product(members, members)
-        if survey.is_former_original(member, holder.view.record)
-    ]
-    return Assessment(members, findings, by_record, separated)
 
 
 def _has_left(member: Member, finding: Finding) -> bool:
-    """Whether the original was on another machine, or was a file that is gone."""
-    return _has_left_machine(finding) or (member.sighting.is_file and finding.found is Found.ABSENT)
-
-
-def _has_left_machine(finding: Finding) -> bool:
-    return finding.recorded is not None and all(a.is_foreign for a in finding.recorded.addresses)
+    """Whether it keeps a record, and its original was on another machine or is a deleted file."""
+    addresses = finding.recorded.addresses if finding.recorded and member.keeps_record else ()
+    is_gone = member.sighting.is_file and finding.found is Found.ABSENT
+    return bool(addresses) and (is_gone or all(address.is_foreign for address in addresses))

@@ -6,7 +6,9 @@ import asyncio
 import json
 import sys
 from argparse import Namespace
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
+
+import structlog
 
 from accordant_runtime.calls import services
 from accordant_runtime.contract import Module
@@ -15,23 +17,17 @@ from accordant_runtime.load import load
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import ADAPTED, Caller, ServiceError
 from accordant_runtime.services.copies import decisions
-from accordant_runtime.services.copies.operating import Service, carry_out, decide
+from accordant_runtime.services.copies.operating import carry_out, member_at
+from accordant_runtime.services.copies.sources import Member
 from accordant_runtime.services.identity import INSTANCE_OF, Identity, described
 from accordant_runtime.services.snapshots import Reading
-
-
-class _Quiet:
-    """Drops the events of a connection, which concern nodes."""
-
-    def __getattr__(self, level: str) -> Callable[..., None]:
-        return lambda event, **fields: None
 
 
 def run(options: Namespace) -> int:
     """Run a parsed command line, and return its exit code."""
     module = load(options.module)
     urls = _urls(module, options.service)
-    found, missing = asyncio.run(_services(module, urls))
+    found, missing = _members(module, urls)
     for label in sorted(missing):
         print(f"warning: {label} is not given; add it if it is still in use", file=sys.stderr)
     is_alone = len(found) == 1 and not missing and not grouped_services(module)
@@ -44,14 +40,11 @@ def run(options: Namespace) -> int:
         )
         print(json.dumps({"detached": []}) if options.json else "nothing to detach")
         return 0
-    if options.command == "detach":
-        decision = asyncio.run(decide(found, decisions.detachment))
-        decisions.require_acceptance(decision.doubts, "detach", is_accepted=options.accept_unclear)
-    else:
-        decision = asyncio.run(decide(found, decisions.confirmation))
-        for doubt in decision.doubts:
-            print(f"warning: {doubt}", file=sys.stderr)
-    asyncio.run(carry_out(found, decision))
+    decide = decisions.detachment if options.command == "detach" else decisions.confirmation
+    decision = decide(found)
+    is_accepted = options.accept_unclear
+    decisions.require_acceptance(decision.doubts, options.command, is_accepted=is_accepted)
+    carry_out(found, decision)
     done = "detached" if options.command == "detach" else "confirmed"
     if options.json:
         print(json.dumps({done: list(decision.records)}))
@@ -77,18 +70,20 @@ def _urls(module: Module, arguments: Sequence[str]) -> dict[str, str]:
     return urls
 
 
-async def _services(module: Module, urls: Mapping[str, str]) -> tuple[list[Service], set[str]]:
+def _members(module: Module, urls: Mapping[str, str]) -> tuple[list[Member], set[str]]:
     """Return the services, if they belong together, and the labels of their missing partners."""
-    caller = Caller("copies", _Quiet())
+    caller = Caller(
+        "copies", structlog.wrap_logger(structlog.ReturnLogger())
+    )  # events concern nodes
     found = []
     identities: dict[str, Identity] = {}
     for label, url in urls.items():
         reading = Reading(module, label)
-        stored = await places.stored_identity(reading.provisional, url, caller)
+        stored = asyncio.run(places.stored_identity(reading.provisional, url, caller))
         declaration, identities[label] = reading.declared(stored.text if stored else None)
         declaration.label = label
         declaration.group = reading.provisional.group
-        found.append(Service(declaration, url, caller, label))
+        found.append(member_at(declaration, url, caller, label))
     missing = set()
     for witness, identity in identities.items():
         for key, instance in identity.founding.items():

@@ -9,7 +9,7 @@ from uuid import uuid4
 
 from accordant_common.errors import AccordantError
 
-from accordant_runtime.services.copies.assessment import Assessment, assess
+from accordant_runtime.services.copies.assessment import Assessment
 from accordant_runtime.services.copies.options import FLAG
 from accordant_runtime.services.copies.records import Entry, Record
 from accordant_runtime.services.copies.rule import Found, Kin, Standing
@@ -36,16 +36,16 @@ def detachment(members: Sequence[Member]) -> Decision:
     Each record is complete, so any one of them shows what an interrupted run was doing.
     """
     survey = Survey(members, (), {})
-    whole = assess(members, survey)
+    whole = Assessment(members, survey)
     if mixture := whole.former_original():
         raise Refused(f"{mixture}. Give the URLs of only copies")
     detached = _detached(whole)
     system = detached[0].view.record.system if detached else uuid4().hex
     rest = [one for one in members if not detached or (one.keeps_record and one not in detached)]
-    assessment = assess(rest, survey)
-    if mixture := assessment.copy_with_original(is_asking=True) or _beside_twin(assessment):
+    assessment = Assessment(rest, survey)
+    if mixture := assessment.copy_with_original(is_asking=True):
         raise Refused(f"{mixture}. Give the URLs of only copies")
-    for member in _vouched_for(assessment):
+    for member in filter(assessment.is_vouched_for, rest):
         raise Refused(
             f"{member.title} at {member.sighting.address} is an original. Give the URLs of only "
             "copies"
@@ -60,14 +60,13 @@ def detachment(members: Sequence[Member]) -> Decision:
     return Decision(members, {one.label: record for one in rest if one.keeps_record}, doubts)
 
 
-def confirmation(members: Sequence[Member], *, doubts_copies: bool = False) -> Decision:
+def confirmation(members: Sequence[Member]) -> Decision:
     """Return the records that make members the originals. Raises `Refused`.
 
     There is a doubt about a member that has been replaced. Unless the original is seen to take no
-    writes, there is also one if it `is_created`, or may have succeeded a former original. With
-    `doubts_copies`, any other copy counts too.
+    writes, there is also one about a copy, and about what may have succeeded a former original.
     """
-    assessment = assess(members, Survey(members, (), {}))
+    assessment = Assessment(members)
     if mixture := assessment.other_system():
         raise Refused(mixture)
     for member in assessment.having(Standing.COPY):
@@ -88,21 +87,19 @@ def confirmation(members: Sequence[Member], *, doubts_copies: bool = False) -> D
             doubts.append(f"{assessment.doubt(member)}, and lacks all commits since then")
         elif finding.standing.is_original or finding.found in (Found.READ_ONLY, Found.ABSENT):
             continue
-        elif member.is_created:
+        elif member.is_created or finding.standing.is_copy:
             doubts.append(assessment.doubt(member))
         elif member.sighting.instance in left:
             doubts.append(
                 f"{member.title} at {member.sighting.address} may belong to the system from which "
                 "this one was detached"
             )
-        elif doubts_copies and finding.standing.is_copy:
-            doubts.append(assessment.doubt(member))
     return replace(_with_originals(members, members), doubts=doubts)
 
 
 def move(members: Sequence[Member], label: str) -> Decision:
     """Return the records that make one member an original, if its partners are originals."""
-    assessment = assess(members, Survey(members, (), {}), [label])
+    assessment = Assessment(members, confirmed=[label])
     if assessment.having(Standing.UNCLEAR, Standing.MOVED, Standing.COPY):
         return Decision(members, {})
     return _with_originals(members, [one for one in members if one.label == label])
@@ -151,31 +148,3 @@ def _detached(assessment: Assessment) -> list[Member]:
     # A system that was detached long ago is an original to its own copies.
     has_own_copy = any(one.view.record.system in systems for one in members if one not in detached)
     return [] if has_own_copy or len(systems) > 1 else detached
-
-
-def _vouched_for(assessment: Assessment) -> list[Member]:
-    """Return the members that some record has as originals, and that none shows to be copies.
-
-    A copy's record may be older than a failover, so its doubt does not count against that.
-    """
-    vouched = {
-        label
-        for findings in assessment.by_record
-        for label, finding in findings.items()
-        if finding.standing is Standing.ORIGINAL
-    }
-    vouched -= {one.label for one in assessment.having(Standing.COPY)}
-    return [one for one in assessment.members if one.label in vouched]
-
-
-def _beside_twin(assessment: Assessment) -> str | None:
-    """Name a member that shares a server with another's twin, which that other has left."""
-    for member in assessment.members:
-        twin = assessment.findings[member.label].twin
-        for other in assessment.having(Standing.UNRECORDED):
-            if twin and other.sighting.server == twin.server != member.sighting.server:
-                return (
-                    f"{other.title} at {other.sighting.address} is beside {twin.address}, which "
-                    f"has the same state as {member.title}, so it seems to be an original"
-                )
-    return None

@@ -35,5 +35,4 @@ def add_options(parser: ArgumentParser) -> None:
             help="once for each service and group, such as Store.a, other than adapters",
         )
         command.add_argument("--json", action="store_true", help="print the result as JSON")
-        if name == "detach":
-            add_flag(command)
+        add_flag(command)

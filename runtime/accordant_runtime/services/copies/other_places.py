@@ -5,9 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import Final
 from urllib.parse import parse_qs, unquote, urlsplit
@@ -20,7 +18,14 @@ from accordant_runtime.services import places
 from accordant_runtime.services.connection import Caller
 from accordant_runtime.services.copies.records import Address, Sighting
 from accordant_runtime.services.copies.rule import Found
-from accordant_runtime.services.copies.sources import Change, Source, View, amended, record_in
+from accordant_runtime.services.copies.sources import (
+    Change,
+    Source,
+    View,
+    amended,
+    record_in,
+    require_same,
+)
 from accordant_runtime.services.copies.sqlite import view_of_path
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity
@@ -30,7 +35,7 @@ _PROBE: Final = "probe"
 """The entry of `Identity.founding` for a random value."""
 
 
-class OtherSource:
+class OtherSource(Source):
     """A service at a URL with the scheme `raft`, `s3` or `file`."""
 
     def __init__(self, declaration: Declaration, url: str, caller: Caller) -> None:
@@ -70,16 +75,12 @@ class OtherSource:
 
     def amend(self, own: Sighting, change: Change) -> None:
         """Store a change to the record; see `Source`."""
-        with suppress(AccordantError, OSError):
-            asyncio.run(self._update(own.instance, partial(amended, change=change)))
 
-    def names(self, address: Address) -> bool:
-        """A URL has only one place."""
-        return False
+        def checked(identity: Identity) -> Identity:
+            require_same(own, self.view(identity))
+            return amended(identity, change)
 
-    def guesses(self, own: Sighting, partner: Sighting) -> list[Address]:
-        """No partner's place says where this one would be."""
-        return []
+        asyncio.run(self._update(own.instance, checked))
 
     async def _identity(self, url: str) -> Identity | None:
         return await places.stored_identity(self._declaration, url, self._caller)

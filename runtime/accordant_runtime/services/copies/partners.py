@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 import threading
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from itertools import product
@@ -18,11 +19,12 @@ import msgspec
 from accordant_common.errors import AccordantError
 
 from accordant_runtime import threads
-from accordant_runtime.services.copies.assessment import Assessment, assess
+from accordant_runtime.services.copies.assessment import Assessment
 from accordant_runtime.services.copies.records import Address, Entry, Record
 from accordant_runtime.services.copies.rule import Found, Mark, Standing
-from accordant_runtime.services.copies.sources import Member, Source, View
+from accordant_runtime.services.copies.sources import Change, Member, Source, View
 from accordant_runtime.services.copies.standing import Survey, at_once
+from accordant_runtime.services.sql.transaction import Failure
 
 
 class Mixed(AccordantError):
@@ -96,13 +98,12 @@ class Partners:
             self._news[holder] = Record(entries, news.system)
 
     def take_news(self, label: str) -> Record | None:
-        """Return the entries that a member's record lacks, for `Record.updated`."""
-        return self._news.pop(label, None)
-
-    def has_stored(self, label: str, record: Record) -> None:
-        """Learn what a member's record has become."""
-        if (member := self._members.get(label)) is not None:
-            self._members[label] = replace(member, view=replace(member.view, record=record))
+        """Return the entries that a member's record lacks. The caller stores them, by `updated`."""
+        news = self._news.pop(label, None)
+        if news is not None and (member := self._members.get(label)) is not None:
+            view = replace(member.view, record=member.view.record.updated(news))
+            self._members[label] = replace(member, view=view)
+        return news
 
     @property
     def _lock(self) -> threading.RLock:
@@ -119,7 +120,7 @@ class Partners:
 
     def _settle(self, members: Sequence[Member]) -> Assessment:
         sources = [*(one.source for one in self._members.copy().values()), *self.logins]
-        assessment = assess(members, Survey(members, sources, self._silent), self.confirmed)
+        assessment = Assessment(members, Survey(members, sources, self._silent), self.confirmed)
         mixture = assessment.other_system() or assessment.copy_with_original(but=self.moved)
         if self._tried_for is None:
             _store_marks(assessment, is_refused=mixture is not None)
@@ -131,7 +132,6 @@ class Partners:
     def _accept(self, assessment: Assessment) -> None:
         """The first member is the new one. A hub's doubt may come from a partner that is absent."""
         members = assessment.members
-        is_harmless = assessment.have_all_moved or assessment.are_all_on_one_copy
         for member in members:
             self._members[member.label] = member
             finding = assessment.findings[member.label]
@@ -139,7 +139,7 @@ class Partners:
             is_moved = member.label in self.moved
             if is_moved:  # only its old server is in question
                 is_doubted = finding.standing >= Standing.UNCLEAR and finding.found is Found.LOCKED
-            if is_doubted and not is_harmless:
+            if is_doubted and not assessment.are_all_on_one_copy:
                 doubt = assessment.doubt(member)
                 self._note_doubt(member.label, doubt)
                 if (member.is_hub or is_moved) and self._tried_for is not None:
@@ -161,7 +161,7 @@ class Partners:
         entries = {}
         for member in members:
             standing = assessment.findings[member.label].standing
-            if assessment.have_all_moved or standing is Standing.PRESUMED:
+            if standing is Standing.PRESUMED:
                 sighting = msgspec.structs.replace(member.sighting, is_presumed=True)
                 entries[member.label] = Entry(sighting)
             elif not (has_copy or standing is Standing.UNCLEAR or member.label in self.doubts):
@@ -171,6 +171,12 @@ class Partners:
             news = Record({**planned.entries, **entries}, system)
             if holder.view.record.updated(news) != holder.view.record:
                 self._news[holder.label] = news
+
+
+def try_to_amend(holder: Member, change: Change) -> None:
+    """Change a member's record. After a failure, a later process will see the same need."""
+    with suppress(AccordantError, Failure):
+        holder.source.amend(holder.sighting, change)
 
 
 def _store_marks(assessment: Assessment, *, is_refused: bool) -> None:
@@ -184,7 +190,7 @@ def _store_marks(assessment: Assessment, *, is_refused: bool) -> None:
             if member.is_created and is_with_copy:
                 mark = Mark.COPIED
             if mark > member.entry_in(holder.view.record).mark_of(member.sighting):
-                holder.source.amend(holder.sighting, partial(_marked, holder, member, mark))
+                try_to_amend(holder, partial(_marked, holder, member, mark))
 
 
 def _marked(holder: Member, member: Member, mark: Mark, record: Record) -> Record:

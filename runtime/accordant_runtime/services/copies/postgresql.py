@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Sequence
-from contextlib import closing, suppress
-from typing import Any, Final, Protocol
+from contextlib import closing
+from typing import Any, Final, Protocol, cast
 
 import psycopg
 from msgspec.structs import replace
 from psycopg.pq import Conninfo
 
-from accordant_runtime.services.connection import ServiceError
+from accordant_runtime.services.connection import Reconnects
 from accordant_runtime.services.copies.records import (
     Address,
     Record,
@@ -25,7 +25,7 @@ from accordant_runtime.services.copies.records import (
     this_machine,
 )
 from accordant_runtime.services.copies.rule import Found
-from accordant_runtime.services.copies.sources import Change, Source, View
+from accordant_runtime.services.copies.sources import Change, Source, View, require_same
 from accordant_runtime.services.engines.postgresql import (
     Server,
     libpq_options,
@@ -35,7 +35,7 @@ from accordant_runtime.services.engines.postgresql import (
 from accordant_runtime.services.engines.postgresql_link import Link
 from accordant_runtime.services.engines.postgresql_session import Run
 from accordant_runtime.services.sql.database_urls import opener_of
-from accordant_runtime.services.sql.transaction import Failure
+from accordant_runtime.services.sql.transaction import Database, Failure
 
 _KNOCK_SECONDS: Final = 1.5
 _CONNECT_SECONDS: Final = 3
@@ -80,8 +80,8 @@ class Keeper(Protocol):
     def read(self, run: Run) -> tuple[str, Record]:
         """Return the instance and the record."""
 
-    def amend(self, run: Run, change: Change) -> None:
-        """Change the record, unless another process changes it meanwhile."""
+    def amend(self, database: Database, change: Change) -> None:
+        """Change the record, and undo no change of another process."""
 
 
 class PostgreSQLSource:
@@ -128,12 +128,12 @@ class PostgreSQLSource:
 
     def amend(self, own: Sighting, change: Change) -> None:
         """Store a change to the record; see `Source`."""
-        with (
-            suppress(Failure, ServiceError),
-            closing(open_database(self._url, [self._table])) as server,
-        ):
-            if self._keeper and self.look_through(server).sighting.incarnation == own.incarnation:
-                self._keeper.amend(server.run, change)
+        assert self._keeper is not None
+        with closing(open_database(self._url, [self._table])) as server:
+            cast(Reconnects, server).on_connect = lambda _: require_same(
+                own, self.look_through(server)
+            )
+            self._keeper.amend(server, change)
 
     def names(self, address: Address) -> bool:
         """Whether the URL lists the server of an address, or has led to it."""
@@ -144,13 +144,6 @@ class PostgreSQLSource:
             ports *= len(hosts)
         listed = {(h, int(p or _DEFAULT_PORT)) for h, p in zip(hosts, ports, strict=False)}
         return (address.host.lower(), address.port) in listed | self._peers
-
-    def guesses(self, own: Sighting, partner: Sighting) -> list[Address]:
-        """Return the partner's database, and the one with our name on its server."""
-        if partner.kind != "postgresql" or self._keeper is None:
-            return []
-        beside = replace(partner.address, schema=own.address.schema)
-        return [beside, replace(beside, database=own.address.database)]
 
     def _logins(self, address: Address, others: Sequence[Source]) -> list[dict[str, Any]]:
         """Return libpq's options for each way to log in that the user has given for a server."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ipaddress
 import socket
 from collections.abc import Mapping
-from typing import Final, Literal, TypeAlias
+from typing import Annotated, Final, Literal, TypeAlias
 
 import msgspec
 from msgspec.structs import replace
@@ -70,7 +70,7 @@ class Sighting(msgspec.Struct, frozen=True, omit_defaults=True):
     instance: str
     incarnation: str
     server: str
-    addresses: tuple[Address, ...]
+    addresses: Annotated[tuple[Address, ...], msgspec.Meta(min_length=1)]
     endpoint: Address | None = None
     port: int = 0
     lineage: str = ""
@@ -141,11 +141,6 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     former: tuple[str, ...] = ()
     mark: Mark = Mark.UNMARKED
     marked: tuple[tuple[Sighting, Mark], ...] = ()
-
-    @property
-    def sightings(self) -> list[Sighting]:
-        """The original, and the databases that are `marked`."""
-        return [*filter(None, [self.original]), *(seen for seen, _ in self.marked)]
 
     def of(self, instance: str) -> Entry:
         """Return the entry, unless it is about a state that has been replaced since."""
@@ -229,13 +224,9 @@ class Record(msgspec.Struct, frozen=True, omit_defaults=True):
 def parse_record(text: str | None) -> Record:
     """Return the record in a text. A damaged one is as good as none, and is written again."""
     try:
-        record = msgspec.json.decode(text or "{}", type=Record)
+        return msgspec.json.decode(text or "{}", type=Record)
     except msgspec.MsgspecError:
         return Record()
-    sightings = [one for entry in record.entries.values() for one in entry.sightings]
-    if record.origin is not None:
-        sightings += record.origin.sightings
-    return record if all(one.addresses for one in sightings) else Record()
 
 
 def this_machine() -> str:

@@ -54,7 +54,7 @@ class Standing(IntEnum):
     ORIGINAL = auto()
     SUCCESSOR = auto()
     PRESUMED = auto()
-    """It is at its recorded address, but on a machine with another name, like all its partners."""
+    """It counts as having moved with its machine or folder, like all its partners."""
     UNCLEAR = auto()
     MOVED = auto()
     """It is a copy, unless an operator confirms that the original has moved there."""

@@ -1,13 +1,15 @@
-"""What the comparison needs of each kind of database."""
+"""What the comparison needs of each kind of database, and how a service keeps its record."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Protocol, TypeAlias
 
 from msgspec.structs import replace
 
+from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.copies.records import (
     KEY,
     Address,
@@ -17,7 +19,11 @@ from accordant_runtime.services.copies.records import (
     parse_record,
 )
 from accordant_runtime.services.copies.rule import Found
-from accordant_runtime.services.stored_identity import Identity
+from accordant_runtime.services.engines.postgresql_session import Run
+from accordant_runtime.services.identity import Identity, parse_identity
+from accordant_runtime.services.sql.database import PATIENCE
+from accordant_runtime.services.sql.outcomes import Committed, Draft, commit
+from accordant_runtime.services.sql.transaction import Database, Statement, statement
 
 Change: TypeAlias = Callable[[Record], Record]
 
@@ -36,10 +42,10 @@ class View:
 
 
 class Source(Protocol):
-    """The URL that a process was given for a database. Its methods may block, and never raise."""
+    """The URL that a process was given for a database. Its methods may block."""
 
     def look(self) -> View | Found:
-        """Return what the URL leads to now."""
+        """Return what the URL leads to now. Like `look_at`, it never raises."""
 
     def look_at(self, address: Address, others: Sequence[Source]) -> View | Found:
         """Look for the same state elsewhere, and change nothing there.
@@ -48,13 +54,14 @@ class Source(Protocol):
         """
 
     def amend(self, own: Sighting, change: Change) -> None:
-        """Try to change the record at the URL, if that still leads to a database that was seen."""
+        """Change the record at the URL, if that still leads to a database that was seen.
+
+        Raises `ServiceError`, `Unknown` and `Failure`.
+        """
 
     def names(self, address: Address) -> bool:
         """Whether the URL lists the server of an address."""
-
-    def guesses(self, own: Sighting, partner: Sighting) -> list[Address]:
-        """Return where the state would be if it were kept beside a partner."""
+        return False
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +91,47 @@ class Member:
         if self.keeps_record:
             return record.entry(self.label, self.sighting.instance)
         return record.entries.get(self.label, Entry())
+
+
+def require_same(own: Sighting, now: View | Found) -> None:
+    """Raise `ServiceError` if a URL has come to lead elsewhere, as while a question was open."""
+    seen = (now.sighting.instance, now.sighting.incarnation) if isinstance(now, View) else None
+    if seen != (own.instance, own.incarnation):
+        raise ServiceError(f"{own.address} has moved or restarted; repeat the command")
+
+
+class InIdentity:
+    """How a service in SQL keeps its record, in its own `table`.
+
+    It does not open the service, since that would upgrade the state of one that is refused.
+    """
+
+    def __init__(self, table: str) -> None:
+        self._table = table
+
+    def read(self, run: Run) -> tuple[str, Record]:
+        """Return the instance and the record, in PostgreSQL."""
+        select = f"SELECT value FROM $schema.\"{self._table}\" WHERE id = 'identity'"
+        with suppress(ServiceError):  # the connection itself reports that
+            for (text,) in run([(select, ())])[0]:
+                identity = parse_identity(self._table, text)
+                return identity.instance, record_in(identity)
+        return "", Record()
+
+    def amend(self, database: Database, change: Change) -> None:
+        """Change the record, under the lock that anybody holds who changes the identity."""
+
+        def sql(kind: str, *values: list[str]) -> Statement:
+            return statement(database, kind, self._table, *values)
+
+        def draft(_: bool) -> Draft[None]:
+            database.run([sql("setup"), sql("alone")])
+            [rows] = database.run([sql("rows", ["identity"])])
+            new = amended(parse_identity(self._table, rows[0][1] if rows else ""), change)
+            return Draft(None, [sql("put", ["identity"], ["null"], [new.text])])
+
+        if not isinstance(outcome := commit(database, draft, PATIENCE), Committed):
+            raise outcome.cause
 
 
 def record_in(identity: Identity | None) -> Record:

@@ -6,87 +6,70 @@ import os
 import sqlite3
 import stat
 from collections.abc import Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 from typing import Final
 
 from accordant_runtime.services.connection import ServiceError
 from accordant_runtime.services.copies.records import Address, Kind, Sighting, this_machine
 from accordant_runtime.services.copies.rule import Found
-from accordant_runtime.services.copies.sources import Change, Source, View, amended, record_in
+from accordant_runtime.services.copies.sources import (
+    Change,
+    InIdentity,
+    Source,
+    View,
+    record_in,
+    require_same,
+)
 from accordant_runtime.services.engines.fork_guard import ForkGuard
+from accordant_runtime.services.engines.sqlite import open_database
 from accordant_runtime.services.identity import Identity, parse_identity
+from accordant_runtime.services.sql.database_urls import sqlite_file
 
 _WRITABLE: Final = stat.S_IWUSR | stat.S_IWGRP | stat.S_IWOTH
 
 
-class SQLiteSource:
-    """The service whose own `table` is in a file."""
+class SQLiteSource(Source):
+    """The service whose own `table` is in the file at a URL. Raises `Unusable` for a wrong URL."""
 
-    def __init__(self, path: Path, table: str) -> None:
-        self._path = path
+    def __init__(self, url: str, directory: Path, table: str) -> None:
+        self._url = url
+        self._directory = directory.absolute()
+        self._path = sqlite_file(url, directory)
         self._table = table
 
     def look(self) -> View | Found:
         """Return what the path leads to now."""
-        return self._view(self._path)
+        return self.look_at(Address(str(self._path)), ())
 
     def look_at(self, address: Address, others: Sequence[Source]) -> View | Found:
-        """Look for the same state in another file."""
-        return self._view(Path(address.host))
-
-    def amend(self, own: Sighting, change: Change) -> None:
-        """Store a change to the record; see `Source`."""
-        with (
-            suppress(OSError, sqlite3.Error, ServiceError),
-            ForkGuard(lambda: True, lambda: None).using(),
-            closing(_open(Path(own.address.host), "mode=rw")) as file,
-            file,
-        ):
-            for text in self._texts(file):
-                new = amended(parse_identity(self._table, text), change).text
-                update = (
-                    f"UPDATE \"{self._table}\" SET value = ? WHERE id = 'identity' AND value = ?"
-                )
-                file.execute(update, [new, text])
-
-    def names(self, address: Address) -> bool:
-        """A URL has only one file."""
-        return False
-
-    def guesses(self, own: Sighting, partner: Sighting) -> list[Address]:
-        """Return the partner's file, and the one with our name in its folder."""
-        if partner.kind != "sqlite":
-            return []
-        beside = Path(partner.address.host).with_name(Path(own.address.host).name)
-        return [partner.address, Address(str(beside), machine=this_machine())]
-
-    def _view(self, path: Path) -> View | Found:
+        """Look for the same state in any file."""
         try:
-            path = path.resolve(strict=True)
+            path = Path(address.host).resolve(strict=True)
             return view_of_path("sqlite", path, self._identity(path))
         except (FileNotFoundError, NotADirectoryError):
             return Found.ABSENT
         except (OSError, RuntimeError, ValueError, sqlite3.Error, ServiceError):
             return Found.LOCKED
 
+    def amend(self, own: Sighting, change: Change) -> None:
+        """Store a change to the record; see `Source`."""
+        require_same(own, self.look())
+        with closing(open_database(self._url, self._directory)) as database:
+            InIdentity(self._table).amend(database, change)
+
     def _identity(self, path: Path) -> Identity | None:
         # Without a log the file is complete, and any other mode would create a log beside it.
         mode = "mode=ro" if os.path.exists(f"{path}-wal") else "immutable=1"
-        with ForkGuard(lambda: True, lambda: None).using(), closing(_open(path, mode)) as file:
-            texts = self._texts(file)
-        return parse_identity(self._table, texts[0]) if texts else None
-
-    def _texts(self, file: sqlite3.Connection) -> list[str]:
-        """Return the text of the identity, if there is one."""
-        if not file.execute("SELECT 1 FROM sqlite_master WHERE name = ?", [self._table]).fetchall():
-            return []
-        query = f"SELECT value FROM \"{self._table}\" WHERE id = 'identity'"
-        return [text for (text,) in file.execute(query)]
-
-
-def _open(path: Path, mode: str) -> sqlite3.Connection:
-    return sqlite3.connect(f"{path.as_uri()}?{mode}", timeout=1, uri=True)
+        with (
+            ForkGuard(lambda: True, lambda: None).using(),
+            closing(sqlite3.connect(f"{path.as_uri()}?{mode}", timeout=1, uri=True)) as file,
+        ):
+            if file.execute("SELECT 1 FROM sqlite_master WHERE name = ?", [self._table]).fetchall():
+                query = f"SELECT value FROM \"{self._table}\" WHERE id = 'identity'"
+                for (text,) in file.execute(query).fetchall():
+                    return parse_identity(self._table, text)
+        return None
 
 
 def view_of_path(kind: Kind, path: Path, identity: Identity | None) -> View:

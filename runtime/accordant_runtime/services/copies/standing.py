@@ -8,10 +8,13 @@ writes.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
 from typing import Final, TypeAlias, TypeVar
+
+from msgspec.structs import replace
 
 from accordant_runtime import threads
 from accordant_runtime.services.copies.records import Address, Entry, Record, Sighting, is_loopback
@@ -19,6 +22,7 @@ from accordant_runtime.services.copies.rule import Found, Kin, Mark, Standing, m
 from accordant_runtime.services.copies.sources import Member, Source, View
 
 K = TypeVar("K")
+T = TypeVar("T")
 
 LOOK_SECONDS = 4.0
 """The limit for all looks that are made at once."""
@@ -33,7 +37,8 @@ Answers: TypeAlias = Mapping[Address, View | Found]
 class Finding:
     """A `standing`, with what the rule has decided it from, and the `mark` that results.
 
-    `recorded` says where the original was, and `twin` is one that a look has shown.
+    `recorded` says where the original was, and `twin` is one that a look has shown. A database
+    `is_in_place` if only the name of this machine keeps it from counting as restarted.
     """
 
     standing: Standing
@@ -42,6 +47,7 @@ class Finding:
     kin: Kin = Kin.HIDDEN
     found: Found = Found.SILENT
     mark: Mark = Mark.UNMARKED
+    is_in_place: bool = False
 
     @property
     def address(self) -> Address | None:
@@ -58,12 +64,14 @@ class Finding:
         return f". The login at {self.address} failed; an entry in ~/.pgpass lets it be checked"
 
 
-def at_once(looks: Mapping[K, Callable[[], View | Found]]) -> dict[K, View | Found]:
+def at_once(
+    looks: Mapping[K, Callable[[], T]], seconds: float = LOOK_SECONDS
+) -> dict[K, T | Found]:
     """Make some looks in threads. One that takes too long is left to end by itself."""
-    results = {key: threads.Future[View | Found]() for key in looks}
+    results = {key: threads.Future[T]() for key in looks}
     for key, look in looks.items():
         threads.start(partial(threads.settle, results[key], look), "accordant look")
-    deadline = time.monotonic() + LOOK_SECONDS
+    deadline = time.monotonic() + seconds
     for result in results.values():
         result.wait(max(deadline - time.monotonic(), 0))
     return {key: one.result() if one.done() else Found.SILENT for key, one in results.items()}
@@ -77,14 +85,9 @@ class Survey:
     """
 
     def __init__(
-        self, members: Collection[Member], known: Iterable[Source], silent: dict[Address, float]
+        self, members: Iterable[Member], known: Iterable[Source], silent: dict[Address, float]
     ) -> None:
         self._sources = [*(member.source for member in members), *known]
-        places = [member.sighting for member in members]
-        if not all(member.keeps_record for member in members):  # absent ones could not object later
-            entries = (entry for member in members for entry in member.view.record.entries.values())
-            places += (entry.original for entry in entries if entry.original)
-        self._are_local = all(place.address.machine for place in places)
         self._silent = silent
         self._answers: dict[str, dict[Address, View | Found]] = {}
 
@@ -99,8 +102,8 @@ class Survey:
         ours = [address for address in everywhere if _leads_to(address, member.view)]
         # A path is tried on any machine, since a container may have the same files.
         elsewhere = [a for a in everywhere if a not in ours and not (a.is_foreign and a.port)]
-        is_in_place = own.incarnation == recorded.incarnation and (ours or own.is_remote)
-        answers = self._look(member, [] if is_in_place or own.kind != recorded.kind else elsewhere)
+        is_unchanged = own.incarnation == recorded.incarnation and (ours or own.is_remote)
+        answers = self._look(member, [] if is_unchanged or own.kind != recorded.kind else elsewhere)
         ours += [a for a, answer in answers.items() if _shows(answer, own)]
         twin = self._twin(
             member, recorded.instance, _without_dumps(answers, member, recorded, ours)
@@ -112,16 +115,18 @@ class Survey:
         kin = _kin(own, recorded, ours, found, is_listed=is_listed)
         if own.lineage in entry.former:
             kin = Kin.EARLIER
-        is_presumed = recorded.is_presumed
         has_only_foreign = bool(ours) and all(address.is_foreign for address in ours)
-        if kin is Kin.SAME and has_only_foreign and own.incarnation != recorded.incarnation:
-            is_presumed = True
-            kin = Kin.SAME if self._are_local else Kin.HIDDEN
+        is_in_place = (
+            kin is Kin.SAME and has_only_foreign and own.incarnation != recorded.incarnation
+        )
+        if is_in_place:
+            kin = Kin.HIDDEN
         result = standing(kin, found, mark, is_listed=is_listed)
-        if result is Standing.ORIGINAL and is_presumed:
+        if result is Standing.ORIGINAL and recorded.is_presumed:
             result = Standing.PRESUMED
         mark = marked(kin, found, mark, is_listed=is_listed)
-        return Finding(result, recorded, twin.sighting if twin else None, kin, found, mark)
+        seen = twin.sighting if twin else None
+        return Finding(result, recorded, seen, kin, found, mark, is_in_place)
 
     def is_former_original(self, member: Member, record: Record) -> bool:
         """Whether a member is one of the databases that a detached record has left behind."""
@@ -143,12 +148,8 @@ class Survey:
         A twin without a record may be the original, or what a move has left behind.
         """
         own = member.sighting
-        guesses = [
-            address
-            for partner in partners
-            for address in member.source.guesses(own, partner.sighting)
-            if not address.reads_like(own.address)
-        ]
+        beside = [address for one in partners for address in _beside(member, one.sighting)]
+        guesses = [address for address in beside if not address.reads_like(own.address)]
         if (twin := self._twin(member, own.instance, self._look(member, guesses))) is None:
             return Finding(Standing.UNRECORDED)
         is_recorded = twin.record.entry(member.label, own.instance).original is not None
@@ -184,6 +185,17 @@ class Survey:
             [now] = at_once({member.label: member.source.look}).values()
             twins = [twin for twin in twins if not _shows(now, twin.sighting)]
         return next(iter(twins), None)
+
+
+def _beside(member: Member, partner: Sighting) -> list[Address]:
+    """Return a partner's database, and the one beside it that has a member's name."""
+    own = member.sighting.address
+    if member.sighting.kind == partner.kind == "sqlite":
+        return [partner.address, replace(own, host=str(Path(partner.server, Path(own.host).name)))]
+    if member.sighting.kind == partner.kind == "postgresql" and member.keeps_record:
+        there = replace(partner.address, schema=own.schema)
+        return [there, replace(there, database=own.database)]
+    return []
 
 
 def _leads_to(address: Address, view: View) -> bool:
