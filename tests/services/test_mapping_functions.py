@@ -52,7 +52,7 @@ def test_a_function_must_return_the_type_of_the_spec(url):
 
 def test_no_search_relies_on_the_order_of_the_column(url):
     tables = mapped(url, "price", "int", "'a', -1", "'b', -5", "'c', -7", **NEGATED)
-    assert answers(tables, ("up_to", 4), ("exactly", 5), ("exactly", -5)) == [1, True, False]
+    assert answers(tables, ("up_to", 5), ("exactly", 5), ("exactly", -5)) == [2, True, False]
 
 
 def test_no_sum_adds_up_the_column(url):
