@@ -4,6 +4,7 @@ import shutil
 import socket
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import psycopg
 import pytest
@@ -154,7 +155,7 @@ def test_a_copy_stays_one_until_it_is_confirmed(copies):
     refused(WITH_DIRECTORY, **FILES | {"b": "copy"})
     Path("copy.db").replace("one/b.db")
     refused(WITH_DIRECTORY, "copies confirm", **FILES)
-    assert copies("confirm", "--accept-unclear", **FILES) == 0
+    assert copies("confirm", **FILES) == 0
     opens(WITH_DIRECTORY, **FILES)
 
 
@@ -249,16 +250,19 @@ def test_a_read_only_login_makes_no_copy_the_original(copies, capsys):
 
 
 @pytest.mark.ci
-def test_confirm_asks_about_a_dump_whose_original_cannot_be_checked(copies, capsys):
+def test_confirm_asks_about_a_dump_whose_original_cannot_be_checked(copies, capsys, monkeypatch):
     urls = {"directory": postgresql.shared().database(), "a": "a"}
     opens(WITH_DIRECTORY, **urls)
     with PostgreSQL() as staging:
         mixed = urls | {"directory": dumped(urls["directory"], staging)}
-        assert copies("confirm", **mixed) == 2
-        assert "repeat the command with --accept-unclear" in capsys.readouterr().err
+        with monkeypatch.context() as patch:
+            patch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: True, readline=lambda: "n"))
+            assert copies("confirm", **mixed) == 2
+        assert "Do you want to confirm anyway?" in capsys.readouterr().err
         opens(WITH_DIRECTORY, **urls)
         make_read_only(urls["directory"])
-        assert copies("confirm", "--accept-unclear", **mixed) == 0
+        assert copies("confirm", **mixed) == 0  # without a terminal
+        assert "warning: " in capsys.readouterr().err
         opens(WITH_DIRECTORY, **mixed)
 
 
@@ -340,7 +344,7 @@ def test_a_clone_is_noticed_without_the_originals_password(doubts, copies):
             opens(WITH_DIRECTORY, **urls)
             server.stop()
             refused(WITH_DIRECTORY, "copies confirm", **mixed)
-            assert copies("confirm", "--accept-unclear", **mixed) == 0
+            assert copies("confirm", **mixed) == 0
             opens(WITH_DIRECTORY, **mixed)
             assert not doubts
 

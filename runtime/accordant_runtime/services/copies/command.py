@@ -42,8 +42,12 @@ def run(options: Namespace) -> int:
         return 0
     decide = decisions.detachment if options.command == "detach" else decisions.confirmation
     decision = decide(found)
-    is_accepted = options.accept_unclear
-    decisions.require_acceptance(decision.doubts, options.command, is_accepted=is_accepted)
+    decisions.require_acceptance(
+        decision.doubts,
+        options.command,
+        is_accepted=options.accept_unclear,
+        warns=options.command == "confirm",  # scripts may run that without the flag
+    )
     carry_out(found, decision)
     done = "detached" if options.command == "detach" else "confirmed"
     if options.json:

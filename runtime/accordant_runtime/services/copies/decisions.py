@@ -105,13 +105,21 @@ def move(members: Sequence[Member], label: str) -> Decision:
     return _with_originals(members, [one for one in members if one.label == label])
 
 
-def require_acceptance(doubts: Sequence[str], action: str, *, is_accepted: bool) -> None:
-    """Ask at the terminal whether to do an `action` despite some doubts. Raises `Refused`."""
+def require_acceptance(
+    doubts: Sequence[str], action: str, *, is_accepted: bool, warns: bool = False
+) -> None:
+    """Ask at the terminal whether to do an `action` despite some doubts. Raises `Refused`.
+
+    Without a terminal it refuses, unless it only `warns`.
+    """
     if is_accepted or not doubts:
         return
     text = "\n".join(doubts)
     if sys.stdin is None or not sys.stdin.isatty():
-        raise Refused(f"{text}\nTo {action} anyway, repeat the command with {FLAG}")
+        if not warns:
+            raise Refused(f"{text}\nTo {action} anyway, repeat the command with {FLAG}")
+        sys.stderr.writelines(f"warning: {doubt}\n" for doubt in doubts)
+        return
     sys.stderr.write(f"{text}\nDo you want to {action} anyway? [y/N] ")
     sys.stderr.flush()
     if sys.stdin.readline().strip().lower() not in ("y", "yes"):
