@@ -6,6 +6,7 @@ import accordant
 import pytest
 import sqlalchemy as sa
 from accordant.emit.indexing import searches
+from accordant_runtime import Rows, Tables
 from accordant_runtime.cluster.faults.steered_calls import _Scanning
 from accordant_runtime.services.connection import CallRefused
 from accordant_runtime.services.indexing.index_names import stored_name
@@ -16,6 +17,7 @@ from tests.features.data.tools import validation
 from tests.services import test_mapping
 from tests.services.mapped import ledger
 from tests.services.mapped.support import built, in_own_process, service_in, sql
+from tests.services.mapped.with_sqlalchemy import engine_for
 from tests.services.test_indexes import with_operation
 from tests.services.test_mapping import together
 
@@ -153,3 +155,16 @@ def test_an_edit_that_only_a_query_sees_is_not_validated(old, new, status, tmp_p
     assert old in module.read_text()
     module.write_text(module.read_text().replace(old, new))
     assert accordant.validate(module).status == status
+
+
+def test_a_summand_that_compares_a_whole_collection_reads_the_rows(url):
+    text = """\
+protocol Tags
+service Store:
+    tags: set int
+    operation only(n: int): int = sum(k if tags = {n} else 0 for k in tags)
+"""
+    table = test_mapping.reflected(url, "CREATE TABLE tag (id integer PRIMARY KEY)")["tag"]
+    sql(url, "INSERT INTO tag VALUES (7)")
+    tables = Tables(engine_for(url), tags=Rows(table))
+    assert together(tables, ("only", 7), ("only", 8), service=service_in(built(text))) == [7, 0]

@@ -149,6 +149,10 @@ class StandIn:
     def _refuse(self, *_: object) -> NoReturn:
         raise TypeError("SQL has no exact form of this")
 
+    def __eq__(self, other: object) -> bool:
+        """Python's default would call it unequal to everything."""
+        self._refuse()
+
     __hash__ = __bool__ = __repr__ = _refuse
 
 
