@@ -29,7 +29,7 @@ underscore if the spec declares that name.
 - `CALLS`: For each `await` of an operation: its `role`, `task`, `label`, `service` and `operation`,
   the number of `keys`, whether it `picks` or reads the `clock`, and its classes.
 - `BUCKETS`, `NEEDS_CLUSTER`: The services that are buckets; the roles that cannot run without a
-  cluster, with the reason.
+  cluster, and the services whose public operations cannot, with the reason.
 - `GROUPS`: For each service that has an instance for each group, the name of the group's type.
 - `TASKS`: For each task that a `request` starts: its `role`, the variable that says what it
   `awaits`, and the positions of the fields after `by`. Only this task makes its `outputs`, while

@@ -349,3 +349,14 @@ def test_a_call_to_a_node_warns_inside_a_transaction(shop, recwarn):
         assert caught[0].filename == __file__
         front.call(module.Add("a"), module.Level, timeout=30)
     assert not [one for one in recwarn if one.category is RuntimeWarning]
+
+
+def test_an_operation_that_counts_nodes_is_refused_where_they_are_unknown():
+    def store(text):
+        kind = service_in(built(text)).module.StoreOperations
+        return operations(kind, TABLES, Session(), constants={"most": 2})
+
+    with pytest.raises(ConfigError, match="line 9 of the spec depends on which nodes"):
+        store(PUBLIC.replace("< most", "< size(Front)"))
+    private = PUBLIC.replace(":= 0", ":= size(Front)") + "        await Store.clear(key)\n"
+    assert hasattr(store(private), "add")

@@ -8,7 +8,7 @@ from functools import partial
 from importlib import import_module
 from typing import Any, Final, TypeVar
 
-from accordant_runtime.calls import Values
+from accordant_runtime.calls import Values, needing_cluster
 from accordant_runtime.contract import Module
 from accordant_runtime.groups import grouped_services
 from accordant_runtime.host.config import ConfigError
@@ -132,6 +132,8 @@ class _Service:
     ) -> None:
         if name in grouped_services(module):
             raise ConfigError(f"{name} is split into groups, so only nodes can call it")
+        if reason := (needing_cluster(module) or {}).get(name):
+            raise ConfigError(f"only the nodes of a cluster can call {name}: {reason}")
         declaration = Declaration(module, name, without_nodes(module, constants).cluster(module))
         self.name = name
         self.tables = tables

@@ -21,7 +21,7 @@ over the role. Properties, facts and ghost code do not matter: they speak of the
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import PurePath
 from typing import TypeAlias
 
@@ -58,6 +58,8 @@ def needing_cluster(protocol: checked.Protocol, names: Names) -> dict[str, str]:
     A node of another role is open and has no messages. Neither its code nor that of a service that
     it calls reads which nodes there are, and no setting that it checks or shares depends on that.
     Nor can an answer tell its name to a node that needs a cluster, and would not know it.
+
+    A service is among them if the same reasons keep code that is no node from calling it.
     """
     found = fixed_roles(protocol, names)
     shared = [c.span for c in protocol.constants if any(_roles(c.type))]
@@ -67,13 +69,7 @@ def needing_cluster(protocol: checked.Protocol, names: Names) -> dict[str, str]:
     ]
     shared += _naming(protocol, (node for one in assumed if one for node in everything(one)))
     shared += [bound.span for bound in protocol.byzantine]
-    naming = {}
-    for role in protocol.roles:
-        roots = [v.initial for v in role.variables if v.kind != "ghost"]
-        roots += [handler.guard for handler in role.handlers]
-        code = [node for root in roots if root is not None for node in everything(root)]
-        code += [node for h in role.handlers for node in expressions_in(executable(h.body))]
-        naming[role.type.name] = _naming(protocol, code)
+    naming = {r.type.name: _naming(protocol, _code(r, r.handlers)) for r in protocol.roles}
     for role in protocol.roles:
         name = role.type.name
         for message in protocol.messages:
@@ -88,8 +84,26 @@ def needing_cluster(protocol: checked.Protocol, names: Names) -> dict[str, str]:
             for named in _roles(result.type):
                 why = f"tells its name to the role {call.role}, which knows only its cluster"
                 found.setdefault(named.name, f"{line_of(protocol, call.span)} {why}")
-    services = {role.type.name for role in protocol.roles if role.service}
-    return {name: why for name, why in sorted(found.items()) if name not in services}
+    public = {one.request for one in protocol.public}
+    for role in (role for role in protocol.roles if role.service):
+        name = role.type.name
+        found.pop(name, None)
+        offered = [
+            one
+            for one in role.handlers
+            if isinstance(one.event, checked.RequestEvent) and one.event.request.name in public
+        ]
+        for span in (*_naming(protocol, _code(role, offered)), *shared) if offered else ():
+            found.setdefault(name, f"{line_of(protocol, span)} depends on which nodes there are")
+    return dict(sorted(found.items()))
+
+
+def _code(role: checked.Role, handlers: Sequence[checked.Handler]) -> Iterator[checked.Expression]:
+    """Yield all expressions that a node evaluates when it starts, and in some handlers."""
+    roots = [v.initial for v in role.variables if v.kind != "ghost"]
+    roots += [handler.guard for handler in handlers]
+    yield from (node for root in roots if root is not None for node in everything(root))
+    yield from (node for one in handlers for node in expressions_in(executable(one.body)))
 
 
 def anonymous_roles(protocol: checked.Protocol) -> list[str]:
