@@ -25,10 +25,11 @@ from accordant.deadline import Deadline, allowance, spend
 from accordant.finite.domains.clock_taint import has_ticks
 from accordant.finite.domains.integers import has_computed_values, with_own_integers
 from accordant.heuristics import heuristic
+from accordant.model.sorts import ListSort
 from accordant.model.system import Model, Ticked
 from accordant.model.term import INT
 from accordant.modelcheck.armed import preferring_armed, with_armed_timers
-from accordant.modelcheck.explicit.deep import DeepSearch, deep_work
+from accordant.modelcheck.explicit.deep import DeepSearch, deep_work, outgrows_instances
 from accordant.modelcheck.explicit.reachability import Sweep
 from accordant.modelcheck.handlers import marked
 from accordant.modelcheck.instances.enumeration import (
@@ -77,6 +78,9 @@ _LEAST = 0.01
 
 _EVALUATED, _SWEEP, _NOVELTY, _SOLVER = 0.12, 0.2, 0.55, 0.13
 """The engines' shares of the work."""
+
+_BOUNDED = 0.4
+"""The factor on the shares of the exhaustive engines, if small instances hide most bugs."""
 
 _SOLVER_START = 5.0
 """When the solver begins; see `Share`."""
@@ -258,6 +262,8 @@ class Search:
                     break
                 if found := self._unroll(name, deadline.after_work(share * _BRIEF)):
                     met[name] = found
+        if self.model.sorts_of(ListSort):  # one instance would take longer than the whole turn
+            deadline = allowance(0.0)
         while left := [name for name in names if name not in met]:
             if not invariants.issuperset(met):
                 deadline = deadline.after_work(_OTHERS)
@@ -329,6 +335,9 @@ class Search:
         done = scale * _FIRST if looked or self._looked >= _FIRST else 0.0
         early = has_computed_values(self.model)
         own = _WITH_SERVICES / (1 - _WITH_SERVICES) if self.model.calls else _EVALUATED
+        factor = _BOUNDED if outgrows_instances(self.model) else 1.0
+        # They take seconds to begin, which a short question cannot wait for.
+        later = _LONGEST_TURN if factor < 1 and work > 2 * _LONGEST_TURN else 0.0
         shares = (
             Share(
                 _guarded("the search on the evaluator", evaluated()),
@@ -337,10 +346,10 @@ class Search:
             ),
             Share(
                 _guarded("bounded model checking", solver()),
-                _SOLVER,
-                0.0 if early else scale * _SOLVER_START,
+                factor * _SOLVER,
+                later if early else scale * _SOLVER_START,
             ),
-            Share(_guarded("the search of small instances", sweep()), _SWEEP),
+            Share(_guarded("the search of small instances", sweep()), factor * _SWEEP, later),
             Share(_guarded("the deep search", novelty()), _NOVELTY),
         )
         with closing(interleave(shares)) as results:

@@ -32,7 +32,7 @@ from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.replay import ReplayError, is_broken, replay, violations
 from accordant.modelcheck.shortening import shortened
-from accordant.modelcheck.untimed import claims, retimed, simplified
+from accordant.modelcheck.untimed import claims, retimed, simplified, untimed
 from accordant.native.build import NoCompiler, TooLarge
 from accordant.turns import Share, Turns, interleave
 from accordant.verdict import DeepBound, Reachable, Trace
@@ -74,13 +74,19 @@ _TURN, _COMPILED_TURN = 0.25, 2.0
 _FIRST = 0.3
 """The work on concrete states before C is compiled. With integers or lists it is a whole turn."""
 
-_FINITE, _COMPUTED = 0.15, 1.0
-"""The work on concrete states in relation to that in C, without and with integers or lists."""
+_FINITE, _COMPUTED, _UNBOUNDED = 0.15, 1.0, 4.0
+"""The work on concrete states in relation to that in C: without integers, with them, with lists."""
+
+
+def outgrows_instances(model: Model) -> bool:
+    """Whether a model has lists, or times that matter. Small instances hide most of its bugs."""
+    return bool(model.sorts_of(ListSort)) or untimed(model, claims(model)) is None
 
 
 def deep_work(model: Model) -> float:
     """Return the work of the first turn of a deep search."""
-    return min(_MOST_WORK, max(_LEAST_WORK, _PER_ACTION * len(model.actions)))
+    least = _LEAST_WORK * (2 if outgrows_instances(model) else 1)
+    return min(_MOST_WORK, max(least, _PER_ACTION * len(model.actions)))
 
 
 class DeepSearch:
@@ -107,9 +113,10 @@ class DeepSearch:
     @cached_property
     def _share(self) -> tuple[float, float]:
         """The work on concrete states before any in C, and afterwards in relation to that."""
-        model = self._compiled.model
-        is_computed = needs_range(model) or model.sorts_of(ListSort)
-        return (deep_work(model) + _FIRST, _COMPUTED) if is_computed else (_FIRST, _FINITE)
+        first = deep_work(self.model) + _FIRST
+        if outgrows_instances(self.model):
+            return 2 * first, _UNBOUNDED
+        return (first, _COMPUTED) if needs_range(self._compiled.model) else (_FIRST, _FINITE)
 
     @property
     def idle(self) -> bool:

@@ -11,7 +11,7 @@ from typing import Final
 
 from accordant.deadline import time_left
 from accordant.model.system import Model
-from accordant.modelcheck.explicit.deep import deep_work
+from accordant.modelcheck.explicit.deep import deep_work, outgrows_instances
 from accordant.modelcheck.shallow import usual_work
 from accordant.options.stages import Stage
 from accordant.prove.options import VerifyOptions
@@ -34,6 +34,9 @@ _RESERVE: Final = 0.1
 
 _FIRST_SEARCH: Final = 0.4
 """The most work for a search before lemmas are derived. It is all that a small spec gets."""
+
+_BEFORE_SEARCH, _EARLY_SEARCH = 0.25, 0.1
+"""After so much work of the solver, the search gets its first work, whatever the stage."""
 
 _HEAD_START: Final = 1.0
 _HEAD_START_PER_ACTION: Final = 0.05
@@ -98,6 +101,16 @@ class Budget:
         """Return how long a stage may take from now on."""
         return _SHARES.get(stage, 1.0) * min(self.options.timeout, time_left())
 
+    @property
+    def before_search(self) -> float:
+        """The work after which the search begins at the latest."""
+        return _BEFORE_SEARCH
+
+    @property
+    def early_search(self) -> float:
+        """The work that it has then."""
+        return _EARLY_SEARCH
+
     def has_first_searches(self, model: Model) -> bool:
         """Whether the options allow the work of the first and the second search."""
         return usual_work(model) <= self.options.search_seconds
@@ -126,10 +139,10 @@ class Budget:
         """Return how long the first pass may take from now on."""
         return _FIRST_PASS * min(self.options.timeout, time_left())
 
-    @property
-    def small_instances(self) -> float:
-        """The work of the exhaustive search before inference."""
-        return min(_SMALL_INSTANCES, self.options.search_seconds)
+    def small_instances(self, model: Model) -> float:
+        """Return the work of the exhaustive search before inference."""
+        work = _SMALL_INSTANCES / 2 if outgrows_instances(model) else _SMALL_INSTANCES
+        return min(work, self.options.search_seconds)
 
     def claim_search(self, model: Model) -> float:
         """Return the work of the search for each open claim, before inference."""

@@ -9,7 +9,7 @@ several jobs it continues, while another process runs the compiled searches.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -27,16 +27,12 @@ if TYPE_CHECKING:
     from accordant.modelcheck.background import Beside
 
 
-class _Refuted(Exception):
-    """Unwinds the selection, since the search has found a violation."""
-
-
 @contextmanager
 def beside_selection(state: SpecState) -> Iterator[FirstPass]:
     """Yield the pass for a body that selects lemmas. A violation ends the body."""
     with ExitStack() as processes:
         first = FirstPass(state, processes)
-        with suppress(_Refuted):
+        with searches.with_early_search(state):
             yield first
         first.finish()
 
@@ -63,7 +59,7 @@ class FirstPass:
             with uncounted(), budget(state.budget.first_pass_seconds()) as self._end:
                 self._begin()
         if state.findings.has_violation or (self._aside is not None and self._aside.has_found):
-            raise _Refuted
+            raise searches.Refuted
 
     def finish(self) -> None:
         """Wait for the other process and take its answers, unless the lemmas suffice."""

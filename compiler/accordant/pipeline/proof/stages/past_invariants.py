@@ -79,7 +79,7 @@ def _answers(
     search = Search(model, SearchOptions(shorter=SHORTER, seed=options.seed), hints)
     found = [*search.shallow_violations(names, limits.shallow_search(model))]
     found = found or [*search.deep_violations(names, limits.deep_search(model))]
-    found = found or [*search.small_violations(names, limits.small_instances)]
+    found = found or [*search.small_violations(names, limits.small_instances(search.model))]
     if not (found or options.endless) and state.uses_inferred:  # otherwise the verdicts had it
         with closing(search.turns(names, options.search_seconds)) as turns:
             found = [*filter(None, turns)]

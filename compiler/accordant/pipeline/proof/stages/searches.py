@@ -1,6 +1,7 @@
 """The stages that look for a bug before anything slow.
 
-Scenarios come first, then a search on the evaluator in two parts. The first is short, since it
+If the solver is busy for more than a moment, the search begins in the middle of its work. Otherwise
+scenarios come first, then a search on the evaluator in two parts. The first is short, since it
 delays the proof of every right spec that needs a derived lemma. The second continues it only if
 these lemmas do not suffice. A quick run has only the second, after its answer. If inference is
 next, novelty search and the exhaustive search of small instances come before it, and the search
@@ -14,21 +15,53 @@ verdicts then leave open are left to `past_invariants`.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 
 from msgspec import structs
 
-from accordant.deadline import budget, meter
+from accordant.deadline import budget, meter, uncounted
+from accordant.heuristics import heuristic
 from accordant.model.claims import assertions_of, selects_all
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.instances.needs import Needs, counterexample_sizes
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.portfolio import Engine, Search, SearchOptions
 from accordant.modelcheck.shallow import SHORTER, first_look
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import FIRST_CHECK
 from accordant.pipeline.proof.stages.state import SpecState
+from accordant.stopwatch import timed
 from accordant.verdict import NotReached, Reachable, Report, ScenarioResult
+
+
+class Refuted(BaseException):
+    """Unwinds a proof or a selection of lemmas, since the search has found a violation."""
+
+
+@contextmanager
+def with_early_search(state: SpecState) -> Iterator[None]:
+    """Begin the search in the body, if that is still at work after a moment. A bug ends it."""
+    own = meter()
+    earlier = own.due, own.pause
+
+    def search() -> None:
+        own.due, own.pause = earlier
+        with uncounted(), timed(Stage.FIRST_SEARCH), heuristic("the first search"):
+            _search(state, names, state.budget.early_search)
+        if state.findings.has_violation:
+            raise Refuted
+
+    names = searched_claims(state) if state.options.search else []
+    if names and state.findings.search is None and own.due == math.inf:
+        own.due, own.pause = state.began + state.budget.before_search, search
+    try:
+        with suppress(Refuted):
+            yield
+    finally:
+        own.due, own.pause = earlier
 
 
 def first_search(state: SpecState) -> None:
@@ -36,7 +69,7 @@ def first_search(state: SpecState) -> None:
     if names := searched_claims(state):
         with budget(state.budget.seconds(Stage.FIRST_SEARCH)):
             state.findings.scenarios = tuple(_scenarios(state, names))
-            _search(state, names, Stage.FIRST_SEARCH)
+            _search(state, names, state.budget.search(Stage.FIRST_SEARCH, state.one.model))
 
 
 def later_search(stage: Stage, state: SpecState) -> None:
@@ -72,7 +105,9 @@ def take_turn(state: SpecState, stage: Stage) -> None:
     if not (names := searched_claims(state)):
         return
     if stage is Stage.SECOND_SEARCH:
-        _search(state, names, stage)
+        if state.budget.has_first_searches(model := state.one.model):
+            _begun(state)  # even without work, since a report says how far it has looked
+        _search(state, names, state.budget.search(stage, model))
     elif may_compile(state):
         _compiled(state, names, stage)
 
@@ -86,7 +121,7 @@ def compiled_turn(state: SpecState, stage: Stage) -> tuple[Engine, float]:
     """Return the engine of the deep search or of the small instances, and its work."""
     if stage is Stage.DEEP_SEARCH:
         return Engine.DEEP, state.budget.deep_search(state.one.model)
-    return Engine.SMALL, state.budget.small_instances
+    return Engine.SMALL, state.budget.small_instances(state.one.model)
 
 
 def with_answers(report: Report, answers: Mapping[str, Reachable | NotReached]) -> Report:
@@ -136,23 +171,20 @@ def searched_claims(state: SpecState) -> list[str]:
     return names if selects_all(model, options.only) else [n for n in names if n in options.only]
 
 
-def _search(state: SpecState, names: list[str], stage: Stage) -> None:
+def _search(state: SpecState, names: list[str], work: float) -> None:
     """Add the executions that are found to the findings."""
-    from accordant.modelcheck.novelty.search import NoveltySearch
-
-    model = state.one.model
-    findings = state.findings
-    seed = state.options.seed
-    if findings.has_violation or not state.budget.has_first_searches(model):
-        return
-    sizes = hints(state)
-    work = state.budget.search(stage, model)
-    if work > 0 or stage is Stage.SECOND_SEARCH:  # a report says how far it has looked
-        findings.search = findings.search or NoveltySearch(model, sizes, seed)
-    if work > 0:
+    model, findings = state.one.model, state.findings
+    if work > 0 and not findings.has_violation and state.budget.has_first_searches(model):
         state.progress(0, 1, "searching the smallest instances for a counterexample")
-        found = first_look(model, names, sizes, work, seed, findings.search)
+        found = first_look(model, names, hints(state), work, state.options.seed, _begun(state))
         findings.executions = tuple(found.values())
+
+
+def _begun(state: SpecState) -> NoveltySearch | Search:
+    """Return the search that all stages continue."""
+    if state.findings.search is None:
+        state.findings.search = NoveltySearch(state.one.model, hints(state), state.options.seed)
+    return state.findings.search
 
 
 def _scenarios(state: SpecState, names: list[str]) -> Iterator[ScenarioResult]:

@@ -1,7 +1,7 @@
 """The state of a proof, and the one loop that takes it through the stages.
 
 A stage is a function that changes the state. It does nothing if it does not apply, and only
-`first_pass` runs one out of turn. So each one can be timed, tested and skipped alone. Skipping one
+searches run out of turn. So each one can be timed, tested and skipped alone. Skipping one
 can only leave a claim undecided: whatever a stage finds is a hint, and every verdict comes from
 `decide_claims` or from `Houdini` on the whole model.
 """
@@ -13,6 +13,7 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
+from accordant.deadline import meter
 from accordant.frontend import Compiled
 from accordant.heuristics import heuristic
 from accordant.options.stages import Stage
@@ -134,6 +135,8 @@ class SpecState(ProofState):
     derived: Inferred = field(default_factory=Inferred)
     """What the stage of the verdicts has to say about derived lemmas."""
     report: Report | None = None
+    began: float = field(default_factory=lambda: meter().done)
+    """The work that was done before this proof."""
 
     @property
     def first_options(self) -> VerifyOptions:

@@ -10,7 +10,7 @@ from accordant.model.claims import selects_all
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.declarations import DERIVED, compiled_with, keep, remembered, terms_of
 from accordant.pipeline.proof.extended_proof import decide_with_derived, is_proved, try_with_derived
-from accordant.pipeline.proof.stages import guesses, last_run
+from accordant.pipeline.proof.stages import guesses, last_run, searches
 from accordant.pipeline.proof.stages.state import SpecState
 from accordant.prove.effort.policy import Until
 from accordant.prove.lemmas.declaration import Declaration
@@ -35,10 +35,12 @@ def written_proof(state: SpecState) -> None:
     until = Until.FAILURE if lemmas else options.policy.written_proof_until
     if until is Until.OPEN and Stage.DERIVED in options.skipped:
         until = Until.HARD  # nothing follows that could prove what the first attempts leave open
-    found = try_with_derived(spec, lemmas, options, state.reporting, state.findings, until)
+    found = None
+    with searches.with_early_search(state):
+        found = try_with_derived(spec, lemmas, options, state.reporting, state.findings, until)
     if isinstance(found, Report):
         _conclude(state, found, lemmas, is_inferred=False)
-    elif found.step is not None:
+    elif found is not None and found.step is not None:
         state.failure = found.step
         state.findings.suspects |= {found.step.obligation.key}
         state.observer.step(spec.model, found.step)
