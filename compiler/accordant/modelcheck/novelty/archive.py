@@ -9,7 +9,7 @@ variables supply the states on the way from one group to the next.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from heapq import heappush, heapreplace
 from itertools import count
@@ -96,7 +96,7 @@ class Archive:
         is_free: bool,
         line: Symbol | None = None,
     ) -> None:
-        """`points`: to begin with, the initial one first. `line`: that of a scenario.
+        """`points`: to begin with; limits count from the first. `line`: that of a scenario.
 
         `is_free`: whether walks are long, and leave out no kind of step.
         """
@@ -104,7 +104,7 @@ class Archive:
         self.steps = self.depth = self.stale = 0
         late = delayed_calls(stepper.model) if rng.random() < _DELAYING else []
         late = rng.sample(late, min(len(late), 2))
-        self._walker = Walker(stepper, start, rng, late, is_free)
+        self._walker = Walker(stepper, points[0], rng, late, is_free)
         self._abstraction = Abstraction(stepper, start, rng)
         self._length, self._base = (
             _FREE_LENGTH if is_free else rng.choice(_LENGTHS),
@@ -131,8 +131,8 @@ class Archive:
         best += self._rng.sample(others, min(len(others), number - len(best)))
         return [*dict.fromkeys(entry.point for entry in best)]
 
-    def walk(self) -> Point | None:
-        """Take one walk. Return the point at which it violates a claim, if it does."""
+    def walk(self, note: Callable[[Point], None]) -> Point | None:
+        """Take one walk, and `note` its points. Return the one that violates a claim, if any."""
         entry, stepper, found = self._chosen(), self._stepper, None
         columns, last, changed = entry.columns, entry.point, set[int]()
         left, total = float(self._length), float(_LONGER * self._length)
@@ -141,6 +141,7 @@ class Archive:
             if point.broken is not None:
                 found = point
                 break
+            note(point)
             is_later = point.move is stepper.tick or point.before is not last
             columns, last = self._columns(point, columns, changed, is_later), point
             is_call = point.move is not None and point.move.kind in _OF_CALLS

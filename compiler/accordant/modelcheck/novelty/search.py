@@ -3,7 +3,7 @@
 Only the numbers of nodes and of opaque values are chosen. Integers, lists and links can be large,
 and an ordered sort gets more values once a search has used its last one. Most depends on the random
 choices of a search, so many short ones beat a long one. Often a search begins with some points of
-the one before, so that a rare state of one view is varied in another.
+the one before, so that a rare state of one view is varied in another. Others begin at a rare step.
 
 It is a heuristic. An execution counts only after it has been replayed in the model, and no verdict
 depends on what it does not find. Limits count work, so the seed determines the result.
@@ -14,7 +14,7 @@ Needed by benchmarks/broken/wraft_term_falls.accord.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import count, islice
 from random import Random
 from typing import Final, NamedTuple
@@ -33,6 +33,7 @@ from accordant.modelcheck.instances.scope import Scope
 from accordant.modelcheck.novelty.archive import Archive
 from accordant.modelcheck.novelty.executions import execution, is_certain, shortest
 from accordant.modelcheck.novelty.instances import Instance, initial_states, with_drawn_constants
+from accordant.modelcheck.novelty.rare_steps import RareSteps
 from accordant.modelcheck.novelty.stepper import Point, Stepper
 from accordant.modelcheck.shortening import shortened
 from accordant.modelcheck.untimed import Retiming, claims, retimed, untimed
@@ -46,6 +47,12 @@ _PATIENCE: Final = 200
 
 _INHERITS: Final = 0.6
 """The probability that a search begins with points of the one before."""
+
+_AT_RARE, _BEFORE_RARE = 0.7, 2000
+"""The share of the searches that begin at a rare step, once so many steps have shown which are."""
+
+_RARE_LENGTHS, _LEADING = (150, 300, 300, 900), (1, 2, 6, 16)
+"""The steps of such a search, and how many of the last points of the path it begins with."""
 
 _INVARIANTS: Final = 4
 """One of so many searches also checks the invariants, which are there for other claims."""
@@ -121,6 +128,10 @@ class NoveltySearch:
         if self._script is not None:
             return Stepper(self.model, self._rng, self._script.priority)
         return Stepper(untimed(self.model, claims(self.model)) or self.model, self._rng)
+
+    @cached_property
+    def _rare(self) -> RareSteps:
+        return RareSteps(self._stepper)
 
     @cached_property
     def _instances(self) -> list[Instance]:
@@ -274,21 +285,30 @@ class NoveltySearch:
     ) -> Iterator[tuple[Instance, Point] | None]:
         """Run one search. It yields after each walk."""
         stepper, rng, before = self._stepper, self._rng, meter().done
+        is_rare = self.steps > _BEFORE_RARE and not instance.exhausted and rng.random() < _AT_RARE
+        rare = self._rare.chosen(rng) if is_rare else None
+        instance = instance if rare is None else rare.instance
         names = _open(instance, names)
         if self._number % _INVARIANTS and self._number > 1:
             names = [name for name in names if name not in self.invariants] or names
         self._number += 1
         stepper.watch(names)
         first = self._first(instance)
-        known = [first, *stepper.follow(first, instance.path), *instance.points]
+        if rare is None:
+            known = [first, *stepper.follow(first, instance.path), *instance.points]
+            limit = min(rng.choice(_LENGTHS), max(_LEAST, self.steps // 4))
+        else:
+            instance.start, known = rare.start, rare.point.path()[-rng.choice(_LEADING) :]
+            limit = rng.choice(_RARE_LENGTHS)
+        assert instance.start is not None
+        note = partial(self._rare.note, instance, instance.start)
         is_free = self._script is not None or rng.random() < _FREE[self.steps > _EARLY]
         archive = Archive(stepper, known, names, rng, is_free, self._script and self._script.line)
         spend(_SEARCH)
-        limit = min(rng.choice(_LENGTHS), max(_LEAST, self.steps // 4))
         found = next((point for point in known if point.broken), None)
         while found is None and archive.steps < limit:
             counted = archive.steps
-            found = archive.walk()
+            found = archive.walk(note)
             self.steps += archive.steps - counted
             instance.steps += archive.steps - counted
             instance.work += meter().done - before
@@ -298,7 +318,8 @@ class NoveltySearch:
             if found is None:
                 yield None
             before = meter().done
-        instance.exhausted = max(0, instance.exhausted + (1 if archive.steps < limit else -3))
+        if rare is None:
+            instance.exhausted = max(0, instance.exhausted + (1 if archive.steps < limit else -3))
         instance.points = archive.sample(archive.steps // 10)
         self._grow(instance)
         if found is not None and found.broken is not None:

@@ -14,7 +14,7 @@ from itertools import accumulate
 from random import Random
 from typing import Final, NamedTuple
 
-from accordant.finite.structure import Structure, Value
+from accordant.finite.structure import Value
 from accordant.model.sorts import OpaqueSort, RoleSort
 from accordant.model.system import Requested
 from accordant.model.term import Symbol
@@ -84,13 +84,13 @@ class Limits(NamedTuple):
 
 
 class Walker:
-    """The walks of one search from a `start`.
+    """The walks of one search from its `first` point, to whose faults and ticks they may add.
 
     `late`: the relations of the calls that it delays. `is_free`: whether it has no limits.
     """
 
     def __init__(
-        self, stepper: Stepper, start: Structure, rng: Random, late: Sequence[Symbol], is_free: bool
+        self, stepper: Stepper, first: Point, rng: Random, late: Sequence[Symbol], is_free: bool
     ) -> None:
         self._stepper, self._rng, model, moves = stepper, rng, stepper.model, stepper.moves
         delays = bool(late)
@@ -106,6 +106,8 @@ class Walker:
         if is_free:
             rates = {kind: rate or _FREE.get(kind, 0) for kind, rate in rates.items()}
             self.limits, omitted = Limits(_MANY, rng.choice((ticks, _MANY)), _MANY), 0
+        faults, ticks, tasks = self.limits
+        self.limits = Limits(first.faults + faults, first.ticks + ticks, max(first.tasks, tasks))
         rates[Kind.UNKNOWN] *= rates[Kind.CALL]
         rates[Kind.DELAY] *= rates[Kind.CALL]
         self._rates = [
@@ -119,7 +121,7 @@ class Walker:
         self._recent = rng.choice((0.0, 0.5, 0.8))
         self._pausing = rng.choice((0.0, 0.2, 0.5))
         sorts = (d.sort for d in model.sorts if isinstance(d, RoleSort | OpaqueSort))
-        several = (start.carriers[sort] for sort in sorts if sort not in stepper.consumed)
+        several = (first.state.carriers[sort] for sort in sorts if sort not in stepper.consumed)
         self._pausable: list[Value] = [
             value for values in several if values[1:] for value in values
         ]
