@@ -68,6 +68,7 @@ TUNED = {
     "checkpoint_lease_granted_twice": Case("Node=3"),
     "scheduled_message_posted_twice": Case("Web=1,Deliverer=1,Failures=1,Id=1,Text=1"),
     "syncobj_commits_older_term": Case("Server=2,Command=1"),
+    "rescuer_retries_completed_job": Case("Client=1,Maintainer=1,JobId=1"),
     "wraft_term_falls": Case("Server=2,Command=1"),
     "dead_member_gossiped_for_ever": Case(
         "Node=3,Version=1,Metadata=1", "dead_members_are_forgotten"

@@ -18,7 +18,14 @@ from accordant.options.settings import VerifySettings
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.claims import VerifyOptions
 from accordant.pipeline.proof.finishing import infer_seconds
-from accordant.pipeline.proof.stages import budget, guesses, inference, last_run, selection
+from accordant.pipeline.proof.stages import (
+    budget,
+    guesses,
+    inference,
+    last_run,
+    searches,
+    selection,
+)
 from accordant.pipeline.proof.stages.of_spec import STAGES
 from accordant.prove.lemmas.declaration import Declaration
 
@@ -288,3 +295,11 @@ def test_the_edits_of_the_benchmark_apply(script, tmp_path):
         text = text.replace(edit["old"], edit["new"])
     (path := tmp_path / "spec.accord").write_text(text)
     compile_file(path)
+
+
+@pytest.mark.parametrize("quick", [False, True])
+def test_the_search_does_not_wait_for_a_busy_solver(verify, monkeypatch, quick):
+    monkeypatch.setattr(budget, "_BEFORE_SEARCH", 1e-6)
+    monkeypatch.setattr(searches, "hints", lambda state: forbidden() if state.failure else ())
+    monkeypatch.setattr(selection, "select", forbidden)
+    assert verify(ELECTION.replace("durable ", ""), quick=quick).status == "refuted"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from collections import Counter
 from random import Random
 
 import pytest
@@ -126,6 +127,7 @@ def test_a_step_that_the_model_lacks_is_not_believed(monkeypatch: pytest.MonkeyP
     [
         ("checkpoint_lease_granted_twice", "one_at_a_time"),
         ("late_call_frees_locker", "one_parcel_per_door"),
+        ("rescuer_retries_completed_job", "finished_once"),
         ("scheduled_message_posted_twice", "posted_once"),
         ("syncobj_commits_older_term", "commits_only_its_own_term"),
         ("wraft_term_falls", "term_never_falls"),
@@ -135,6 +137,29 @@ def test_bugs_with_times_and_logs(name: str, claim: str) -> None:
     model = compile_spec(f"benchmarks/broken/{name}.accord").model
     found = NoveltySearch(model).violation(claim, work=120)
     assert confirmed(model, found).name == claim
+
+
+JOB = """protocol Job
+enum Status: Open, Done
+request Poll
+request Finish
+request Retry
+role Queue single never crashes:
+    status: Status = Open
+    polls: int
+    on request Poll: polls += 1
+    on request Finish: status := Done
+    on request Retry when polls = 9: status := Open
+safety counts: Queue.polls >= 0
+"""
+
+
+def test_later_searches_begin_at_the_rare_steps() -> None:
+    search = NoveltySearch(model_of(JOB))
+    assert search.violation("counts", work=0.1) is None
+    rng = Random(0)
+    chosen = Counter(search._rare.chosen(rng).point.move.origin.name for _ in range(10))
+    assert chosen["Queue.on_request_retry"] > chosen["Queue.on_request_poll"]
 
 
 @pytest.mark.slow
