@@ -3,6 +3,7 @@
 import accordant
 import pytest
 from accordant.deadline import meter, spend
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.options.stages import Stage
 from accordant.pipeline.proof.stages import budget, first_pass, searches
 from accordant.pipeline.proof.stages.of_spec import first_state
@@ -47,6 +48,7 @@ def no_head_start(monkeypatch):
 def state_after_a_failed_proof(**options):
     state = first_state(compile_text(RIGHT), VerifyOptions(**options), infer_seconds=60)
     state.failure = object()
+    state.findings.search = NoveltySearch(state.one.model)  # the first search has begun
     return state
 
 

@@ -150,7 +150,7 @@ role Queue single never crashes:
     on request Poll: polls += 1
     on request Finish: status := Done
     on request Retry when polls = 9: status := Open
-safety counts: Queue.polls >= 0
+safety counts: Queue.polls >= 0 or Queue.status = Open
 """
 
 
