@@ -186,3 +186,14 @@ def test_an_upgrade_is_simulated(roles, tmp_path, monkeypatch):
     command = "simulate", tmp_path / "new.accord", "--from", tmp_path / "old.accord", "--jobs", "1"
     assert run(*command, "--mode", "stop", "--seeds", "10").code == 0
     assert "property `covered`" in run(*command, "--mode", "rolling").out
+
+
+def test_an_assertion_is_one_claim_for_other_code_and_one_for_late_calls():
+    text = (ALONE + WEB).replace("operation deposit", "public operation deposit")
+    model = compile_text(text.replace("balance[a] += n", "assert n > 0")).model
+    names = [one.name for action in model.actions for one in action.assertions]
+    assert sorted(name.partition(", ")[2] for name in names) == [
+        "called at line 10",
+        "called at line 15",
+        "called late",
+    ]

@@ -165,7 +165,8 @@ class Services:
         doc = f"Other code calls {name}."
         locals_ = build.bound(self.symbols, called.fields, span)
         request = checked.Request(name, called.fields, (called.service,), doc, span)
-        self.add(f"on_{called.name}", request, locals_, self.run(body, locals_))
+        # With a place of its own, an assertion here is another claim than the one in a late call.
+        self.add(f"on_{called.name}", request, locals_, self.run(body, locals_, body.name))
         returns, grouped = self.result(called).name, service in self.symbols.groups
         return checked.PublicOperation(
             service, called.name, name, returns, body.writes, grouped, span
