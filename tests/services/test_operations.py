@@ -360,3 +360,56 @@ def test_an_operation_that_counts_nodes_is_refused_where_they_are_unknown():
         store(PUBLIC.replace("< most", "< size(Front)"))
     private = PUBLIC.replace(":= 0", ":= size(Front)") + "        await Store.clear(key)\n"
     assert hasattr(store(private), "add")
+
+
+def test_a_call_takes_over_from_nodes_that_have_indexes(url, shop):
+    searching = "    seen: set Key\n    operation count(): int = size(seen)\nrole Front"
+    old = PRIVATE.replace("role Front", searching) + "        let n = await Store.count()\n"
+    new = built(old.replace("operation add", "public operation add"), old)
+    nodes = service_in(built(old))
+    assert test_mapping.together(shop, ("count",), service=nodes) == [0]
+    assert '"seen"]}' in sql(url, "SELECT value FROM shop__store WHERE id = 'identity'")[0][0]
+    assert adding(shop, new, most=nodes.cluster.most).add("a") == min(nodes.cluster.most, 1)
+
+
+# --- deletions ---
+
+FAMILY = """\
+protocol Family
+service Store:
+    parents: set int
+    operation drop(id: int): parents -= id
+service Other:
+    children: set int
+    operation has(id: int): bool = id in children
+"""
+
+
+def family(tmp_path, *, enforced):
+    url = f"sqlite:///{tmp_path}/app.db"
+    tables = reflected(
+        url,
+        "CREATE TABLE parent (id integer PRIMARY KEY)",
+        "CREATE TABLE child (id integer PRIMARY KEY REFERENCES parent ON DELETE CASCADE)",
+        *(f"INSERT INTO {name} VALUES (1), (2)" for name in ("parent", "child")),
+    )
+    engine = sa.create_engine(url, poolclass=sa.NullPool)
+    sa.event.listen(engine, "connect", lambda c, _: c.execute(f"PRAGMA foreign_keys = {enforced}"))
+    module = service_in(built(FAMILY.replace("Family", f"Family{enforced}"))).module
+    store = operations(module.StoreOperations, Tables(parents=Rows(tables["parent"])), engine)
+    other = Tables(children=Rows(tables["child"]))
+    return store, lambda: operations(module.OtherOperations, other, engine)
+
+
+def test_a_deletion_must_not_cascade_to_another_service(tmp_path):
+    store, other = family(tmp_path, enforced=True)
+    store.drop(1)
+    assert other().has(2)
+    with pytest.raises(ServiceError, match=r"would also change `Other\.children`"):
+        store.drop(2)
+
+
+def test_a_deletion_needs_foreign_keys_to_be_enforced(tmp_path):
+    store, _ = family(tmp_path, enforced=False)
+    with pytest.raises(CallRefused, match="PRAGMA foreign_keys = ON"):
+        store.drop(1)

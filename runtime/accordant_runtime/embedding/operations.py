@@ -32,6 +32,8 @@ T = TypeVar("T")
 _KEPT_SERVICES: Final = 256
 _services: Final[dict[tuple[object, ...], _Service]] = {}
 """So that `operations` is cheap enough for each request."""
+_places: Final[dict[Module, dict[str, Tables]]] = {}
+"""The latest tables of each module's services. No deletion may cascade from one to another."""
 
 
 def operations(
@@ -137,7 +139,9 @@ class _Service:
         declaration = Declaration(module, name, without_nodes(module, constants).cluster(module))
         self.name = name
         self.tables = tables
-        self._calls = DirectCalls(declaration, tables, node_logger(name, "warning"))
+        places = _places.setdefault(module, {})
+        places[name] = tables
+        self._calls = DirectCalls(declaration, tables, places, node_logger(name, "warning"))
         self._signatures = {
             one: _Signature(name, declaration.operations[one]) for one in offered(declaration)
         }

@@ -106,6 +106,14 @@ def main(url):
             connection.close()
             assert balances() == {"ann": 3}
 
+        def test_without_autocommit_a_call_waits_for_the_commit(self):
+            wallets.create(name="bob", balance=10)
+            transaction.set_autocommit(False)
+            assert store.pay("bob", 7)
+            transaction.rollback()
+            transaction.set_autocommit(True)
+            assert balances()["bob"] == 10
+
         def test_a_call_to_a_node_warns_inside_a_transaction(self):
             front = service_in(built(NODE)).module
             tables = Tables(balance=Rows(every[0], key="name"))
@@ -122,4 +130,4 @@ def main(url):
     suite = unittest.TestSuite(map(unittest.TestLoader().loadTestsFromTestCase, (Inside, Outside)))
     result = unittest.TextTestRunner().run(suite)
     teardown_databases(made, verbosity=0)
-    assert (result.wasSuccessful(), result.testsRun) == (True, 6)
+    assert (result.wasSuccessful(), result.testsRun) == (True, 7)

@@ -63,7 +63,7 @@ async def connect(declaration: Declaration, place: str | Tables, caller: Caller)
         if declaration.is_bucket:
             raise Misfit("a bucket has no variables to map; give it a URL")
         url = _url(tables, library)
-        neighbours = [*_neighbours(declaration, library, caller)]
+        neighbours = [*neighbours_of(declaration, library, caller.places)]
         locks = bool(offered(declaration))
         kind = LockingTransactions if locks else MappedTransactions
         if scheme(url) == "sqlite":
@@ -85,8 +85,11 @@ async def connect(declaration: Declaration, place: str | Tables, caller: Caller)
         return opening
 
 
-def _neighbours(declaration: Declaration, library: Library, caller: Caller) -> Iterator[Neighbour]:
-    for label, place in caller.places.items():
+def neighbours_of(
+    declaration: Declaration, library: Library, places: Mapping[str, object]
+) -> Iterator[Neighbour]:
+    """Yield the other mapped services among some `places` that are in the same database."""
+    for label, place in places.items():
         name = service_of(label)
         if name != declaration.name and isinstance(place, str | Tables) and is_mapped(place):
             with suppress(Misfit):  # that service reports it

@@ -41,7 +41,8 @@ SQL: Final = {
     "some": 'SELECT id, key, value FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id '
     "LIMIT CAST($3 AS bigint)",
     "page": 'SELECT id, key, value FROM "{0}" WHERE key >= $1 AND key < $2 ORDER BY key LIMIT $3',
-    "beyond": 'SELECT id FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id LIMIT 1 OFFSET $3',
+    "beyond": 'SELECT id FROM "{0}" WHERE id >= $1 AND id < $2 ORDER BY id LIMIT 1 '
+    "OFFSET CAST($3 AS bigint)",
     "delete_range": 'DELETE FROM "{0}" WHERE id >= $1 AND id < $2',
     "create_positions": 'CREATE INDEX IF NOT EXISTS "key${1}" ON "{0}" (key)',
 }

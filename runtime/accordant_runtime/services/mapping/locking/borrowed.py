@@ -93,7 +93,10 @@ class Borrowed(ABC):
 
     @abstractmethod
     def check(self, tables: Collection[MappedTable]) -> None:
-        """Raise `Misfit` if the connection may not see all rows of some tables."""
+        """Raise `Misfit` if the connection may not see all rows of some tables.
+
+        Also note there what it must not write.
+        """
 
     def follow(self, entered: Borrowed) -> None:
         """Serve the call that another one has entered."""

@@ -49,7 +49,15 @@ class BorrowedSQLite(Borrowed):
         return SQLite(self.run)
 
     def check(self, tables: Collection[MappedTable]) -> None:
-        """Accept all, since SQLite hides no row."""
+        """SQLite hides no row. But a deletion relies on foreign keys, which may be turned off."""
+        if self.run([("PRAGMA foreign_keys", ())]) == [[(0,)]]:
+            dialect = SQLite(self.run)
+            targets = {one.target for one in dialect.references(())}
+            for table in (t for t in tables if targets & dialect.partitions(t.stored.location)):
+                table.no_delete = table.no_delete or (
+                    f"other rows may refer to a row of {table.stored.name}, and this connection "
+                    "would leave them behind; let each connection run PRAGMA foreign_keys = ON"
+                )
 
     def _commands(self, text: str, values: Sequence[Any]) -> list[Command]:
         pieces, order = split(text, "?", "")

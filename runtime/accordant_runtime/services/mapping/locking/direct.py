@@ -9,7 +9,7 @@ first call in a test creates the service's tables, and they go with the test.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from copy import copy
 from typing import Any, Final, cast
@@ -29,7 +29,7 @@ from accordant_runtime.services.mapping.locking.borrowed import Borrowed, Duplic
 from accordant_runtime.services.mapping.locking.borrowed_sqlite import BorrowedSQLite
 from accordant_runtime.services.mapping.locking.service import LockingTransactions
 from accordant_runtime.services.mapping.locking.transaction import LockingTransaction
-from accordant_runtime.services.mapping.place import refusing, resolved
+from accordant_runtime.services.mapping.place import neighbours_of, refusing, resolved
 from accordant_runtime.services.sql.database import Begun, Effects, QueuedCall
 from accordant_runtime.services.sql.tables import table_name
 from accordant_runtime.services.sql.transaction import (
@@ -53,11 +53,17 @@ class _Restart(Failure):
 
 
 class DirectCalls:
-    """The calls of a service on some `tables`, from any threads and connections."""
+    """The calls of a service on some `tables`, from any threads and connections.
 
-    def __init__(self, declaration: Declaration, tables: Tables, logger: Any) -> None:
+    `places` has the tables of the module's services, and may get more of them at any time.
+    """
+
+    def __init__(
+        self, declaration: Declaration, tables: Tables, places: Mapping[str, Tables], logger: Any
+    ) -> None:
         self._declaration = declaration
         self._tables = tables
+        self._places = places
         self._caller = Caller(declaration.name, logger, is_probe=True)
         self._idle: dict[Hashable, list[_Worker]] = {}
         self._instances: set[str] = set()
@@ -90,21 +96,27 @@ class DirectCalls:
     def _attempt(self, lender: Lender, operation: str, arguments: Values) -> object:
         lender.error = None
         entered = _borrowed(lender)
-        key = lender.key, entered.enter()
+        key = lender.key, entered.enter(), len(self._places)
         if key not in self._idle and len(self._idle) >= _KEPT_PLACES:
             self._idle.clear()
         idle = self._idle.setdefault(key, [])
         try:
             worker = idle.pop()
         except IndexError:
-            tables = copy(self._tables)
-            tables.database = lender.database
-            worker = _Worker(self._declaration, tables, entered, self._caller, self._instances)
+            places = {**self._places, self._declaration.name: self._tables}
+            lent = {name: _through(lender, tables) for name, tables in places.items()}
+            worker = _Worker(self._declaration, lent, entered, self._caller, self._instances)
         try:
             return worker.run(entered, operation, arguments)
         finally:
             worker.borrowed.give_back()
             idle.append(worker)
+
+
+def _through(lender: Lender, tables: Tables) -> Tables:
+    lent = copy(tables)
+    lent.database = lender.database
+    return lent
 
 
 def _borrowed(lender: Lender) -> Borrowed:
@@ -121,18 +133,19 @@ class _Worker(LockingTransactions):
     def __init__(
         self,
         declaration: Declaration,
-        tables: Tables,
+        places: Mapping[str, Tables],
         database: Borrowed,
         caller: Caller,
         instances: set[str],
     ) -> None:
-        _, library = resolved(tables)
+        tables, library = resolved(places[declaration.name])
+        neighbours = [*neighbours_of(declaration, library, places)]
         dialect = database.open(table_name(declaration), tables, library)
         self.borrowed = database
         self._views = database.views
         self._instances = instances
         self._written: dict[MappedTable, dict[RowId, bool]] = defaultdict(dict)
-        super().__init__(declaration, tables, library, database, dialect, caller)
+        super().__init__(declaration, tables, library, database, dialect, caller, neighbours)
 
     def _start_thread(self) -> None:
         """The caller's thread does the work."""

@@ -39,6 +39,11 @@ class DjangoLender:
 
     def atomic(self) -> AbstractContextManager[object]:
         """Return a savepoint, or a transaction if there is none."""
+        connection = self._connection
+        if self.is_sqlite and not (connection.get_autocommit() or self.driver.in_transaction):
+            # Python's sqlite3 begins only at a write. Until then, releasing a savepoint commits.
+            with connection.cursor() as cursor:
+                cursor.execute("BEGIN IMMEDIATE")
         block: AbstractContextManager[object] = _db.transaction.atomic(self.database)
         return block
 
