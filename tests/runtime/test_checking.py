@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 from accordant.conformance import CheckingError, Monitor, Violation
+from accordant.conformance.abstraction import Abstraction
 from accordant.finite.runs.sweeps import swept
 from accordant_runtime.contract import Effects, Role
 from accordant_runtime.membership import make_cluster
@@ -258,3 +259,18 @@ def test_what_is_equal_in_its_changes_is_equal(spec: Path, sizes: dict[str, int]
         cluster = make_cluster(module, sizes)
         simulate(module, cluster, seed, steps=150, observer=monitor)
         assert monitor.violations == []
+
+
+def test_a_long_run_is_replayed_ever_more_rarely(tmp_path: Path, monkeypatch) -> None:
+    spec = tmp_path / "rising.accord"
+    spec.write_text(
+        "protocol Rising\ncounter Round\nrequest Step\nghost later: set Round\n"
+        "role Node single never crashes:\n    round: Round\n    on request Step:\n"
+        "        round += 1\n        later := {r: Round where r > round}\n"
+        "safety passed: Node.round not in later\n"
+    )
+    grown, grow = [], Abstraction._grow
+    monkeypatch.setattr(Abstraction, "_grow", lambda *given: (grown.append(given), grow(*given)))
+    assert first_violation(spec, seeds=range(1)) is None
+    assert max(given[-1] for given in grown) > 100
+    assert len(grown) < 20

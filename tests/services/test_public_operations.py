@@ -89,6 +89,14 @@ def test_a_spec_with_only_a_service_offers_all_operations(verify):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("name", ["ignore_fee", "skip_fee"])
+def test_no_name_makes_a_call_look_ignored(verify, name):
+    result = verify(ALONE.replace("deposit", name))
+    assert f"other code calls Bank.{name}(a0, -1)" in result.out
+    assert "ignored" not in result.out
+
+
+@pytest.mark.slow
 def test_beside_a_role_only_public_operations_get_any_arguments(verify):
     assert verify(ALONE + WEB).code == 0
     assert (

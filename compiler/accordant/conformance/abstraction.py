@@ -481,17 +481,32 @@ class Abstraction:
         """Have the values of a counter up to `value`, and those that a step may count on to."""
         if not isinstance(value, int) or value < 0:
             raise Foreign(f"{value!r} is not a value of {sort}")
-        for number in range(len(self.members[sort]), value + self._spare[sort] + 1):
-            self._grow(sort, number)
+        size, wanted = len(self.members[sort]), value + self._spare[sort] + 1
+        if wanted > size:
+            # Each growth of a swept sort replays the run, so it must become ever rarer.
+            ahead = size // 2 if sort in self._swept else 0
+            self._grow(sort, *range(size, max(wanted, size + ahead)))
 
-    def _grow(self, sort: Sort, element: Any) -> None:
-        declaration = self._kinds[sort]
-        if not declaration.grows:
-            raise Foreign(f"{element!r} is not a value of {sort}")
+    def _grow(self, sort: Sort, *elements: Any) -> None:
+        if not self._kinds[sort].grows:
+            raise Foreign(f"{elements[0]!r} is not a value of {sort}")
         if not self._begun:
-            self.members[sort].add(element)
+            self.members[sort].update(elements)
             return
-        position, owner = None, None
+        steps = self.rewind(0) if sort in self._swept else []
+        try:
+            for element in elements:
+                self._add(sort, element)
+        finally:
+            for step in steps:
+                if step.action is None:
+                    self.set_clocks(step.arguments)
+                    continue
+                change = self._machine.changes(step.action, self.state.structure, step.arguments)
+                self.move(step.action, step.arguments, change)
+
+    def _add(self, sort: Sort, element: Any) -> None:
+        declaration, position, owner = self._kinds[sort], None, None
         if isinstance(declaration, OrderedSort):
             position = bisect_left(cast(Any, self.state.structure.carriers[sort]), element)
         if isinstance(declaration, OrderedSort) and declaration.owner is not None:
@@ -499,7 +514,6 @@ class Abstraction:
             if owner not in self.members[declaration.owner.result]:
                 raise Foreign(f"{element!r} belongs to no {declaration.owner.result}")
         self._size += 1
-        steps = self.rewind(0) if sort in self._swept else []
         self.state.grow(sort, element, position, owner=owner)
         self._list_quorums(sort, element)
         for symbol in self._tables:
@@ -508,12 +522,6 @@ class Abstraction:
                     self._complete(symbol, {column: element})
         for shared in self._shared:
             shared.grown(sort, element)
-        for step in steps:
-            if step.action is None:
-                self.set_clocks(step.arguments)
-                continue
-            change = self._machine.changes(step.action, self.state.structure, step.arguments)
-            self.move(step.action, step.arguments, change)
 
     def _list_quorums(self, sort: Sort, element: Hashable) -> None:
         """List the quorums that have a new thing in them, where formulas speak of the sets."""

@@ -275,9 +275,7 @@ def describe_step(painter: Painter, step: Step, before: Structure | None = None)
         case _:
             assert_never(trigger)
     choices = []
-    if (action.skips or action.handler.startswith("ignore_")) and isinstance(
-        trigger, Received | Requested | TimedOut
-    ):
+    if _is_ignored(action):
         choices.append("ignored")
     for choice in action.choices:
         if before is not None and not _is_made(choice, step, before):
@@ -536,8 +534,19 @@ def trace_data(model: Model, trace: Trace, found: Reachable | None = None) -> Da
 
 def _is_periodic(model: Model, action: Action) -> bool:
     """Whether an action begins a round of an `every`."""
-    ignored = action.skips or action.handler.startswith("ignore_")
-    return isinstance(action.trigger, TimedOut) and not (ignored or model.resumes(action))
+    is_handled = not (_is_ignored(action) or model.resumes(action))
+    return isinstance(action.trigger, TimedOut) and is_handled
+
+
+def _is_ignored(action: Action) -> bool:
+    """Whether a step consumes an event unhandled. An operation's name may begin like its name."""
+    match action.trigger:
+        case Requested(request=name) | TimedOut(timer=name):
+            return action.skips or action.handler == f"ignore_{name}"
+        case Received():
+            return action.skips or action.handler.startswith("ignore_")
+        case _:
+            return False
 
 
 def _instance(
