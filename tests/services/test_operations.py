@@ -24,7 +24,7 @@ from accordant_runtime import (
 from accordant_runtime.services import places
 from accordant_runtime.services.snapshots import Reading
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
-from sqlalchemy.orm import Session, scoped_session, selectinload, sessionmaker
+from sqlalchemy.orm import DeclarativeBase, Session, scoped_session, selectinload, sessionmaker
 
 from tests.manual import block, shell_in
 from tests.servers.postgresql import shared
@@ -119,6 +119,49 @@ def test_a_session_is_flushed_before_and_expired_afterwards(engine):
     assert store.post("e1", "ann", 1)
     assert len(ann.entries) == 2
     session.remove()
+
+
+def test_a_session_forgets_a_call_whose_savepoint_is_rolled_back(engine):
+    with Session(engine) as session:
+        ann = session.get(Wallet, "ann")
+        savepoint = session.begin_nested()
+        assert store_on(session).move("r", "ann", "bob", 7)
+        bob = session.get(Wallet, "bob")
+        assert (ann.balance, bob.balance) == (3, 12)
+        savepoint.rollback()
+        assert (ann.balance, bob.balance) == (10, 5)
+
+
+def test_an_object_is_expired_if_its_subclass_has_a_column_named_like_the_key(tmp_path):
+    class Base(DeclarativeBase):
+        pass
+
+    class Item(Base):
+        __tablename__ = "item"
+        id = sa.Column(sa.Integer, primary_key=True)
+        code = sa.Column(sa.Text, unique=True, nullable=False)
+        stock = sa.Column(sa.Integer, nullable=False)
+
+    class Book(Item):
+        __tablename__ = "book"
+        id = sa.Column(sa.ForeignKey("item.id"), primary_key=True)
+        isbn = sa.Column("code", sa.Text)
+
+    engine = engine_for(f"sqlite:///{tmp_path}/app.db")
+    Base.metadata.create_all(engine)
+    with Session(engine) as session:
+        session.add(book := Book(code="a", isbn="b", stock=0))
+        adding(Tables(stock=Rows(Item, key="code")), built(PUBLIC), session).add("a")
+        assert book.stock == 1
+
+
+def test_a_call_does_not_commit_a_transaction_that_was_begun_with_sql(place):
+    url, engine = place
+    with engine.connect().execution_options(isolation_level="AUTOCOMMIT") as connection:
+        connection.exec_driver_sql("BEGIN")
+        assert store_on(connection).move("r", "ann", "bob", 7)
+        assert sql(url, BALANCES) == UNCHANGED
+        connection.exec_driver_sql("ROLLBACK")
 
 
 @pytest.mark.ci

@@ -5,7 +5,7 @@ An asynchronous one is used through its `run_sync`, which gives the synchronous 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import lru_cache
 from importlib import import_module
@@ -23,6 +23,8 @@ _sql: Final[Any] = import_module("sqlalchemy")
 _orm: Final[Any] = import_module("sqlalchemy.orm")
 _SYNCHRONOUS: Final = (_orm.Session, _orm.scoped_session, _sql.Connection, _sql.Engine)
 _ASYNCHRONOUS: Final = ("AsyncSession", "async_scoped_session", "AsyncConnection", "AsyncEngine")
+_IN_SAVEPOINTS: Final = "accordant.in_savepoints"
+"""The key in a session's `info` of the tables that calls have written inside its savepoints."""
 
 
 def is_async(source: object) -> bool | None:
@@ -96,7 +98,7 @@ class SQLAlchemyLender:
             commits_itself |= adapter.isolation_level is None
             is_open = self.driver.in_transaction
         else:
-            is_open = not commits_itself
+            is_open = not commits_itself or _has_begun(connection)
         if not is_open:
             # Python's sqlite3 begins only at a write. Until then, releasing a savepoint commits.
             connection.exec_driver_sql("BEGIN IMMEDIATE" if self.is_sqlite else "BEGIN")
@@ -124,15 +126,18 @@ class SQLAlchemyLender:
         session = self._session
         if session is None or not rows:
             return
-        by_name = {table.stored.own_name: table for table in rows}
+        tables = {table.stored.own_name for table in rows}
+        if session.in_nested_transaction():
+            if _IN_SAVEPOINTS not in session.info:
+                _sql.event.listen(session, "after_soft_rollback", _expire_undone)
+            session.info.setdefault(_IN_SAVEPOINTS, set()).update(tables)
         outdated: list[tuple[Any, list[str] | None]] = []
         for instance in session.identity_map.values():
             state = _sql.inspect(instance)
-            own = (by_name[one.name] for one in state.mapper.tables if one.name in by_name)
-            exists = [found for table in own for found in _written(state, table, rows[table])]
+            exists = [found for table in rows for found in _written(state, table, rows[table])]
             if exists and not all(exists):
                 outdated.append((instance, None))
-            elif names := [*(_loaded(state) if exists else _related(state, by_name))]:
+            elif names := [*(_loaded(state) if exists else _related(state, tables))]:
                 outdated.append((instance, names))
         for instance, stale in outdated:
             if self._eager and stale:
@@ -141,11 +146,34 @@ class SQLAlchemyLender:
                 session.expire(instance, stale)
 
 
+def _has_begun(connection: Any) -> bool:
+    """Whether the caller has sent BEGIN itself. Only then does a local setting last."""
+    connection.exec_driver_sql("SELECT set_config('accordant.begun', 'on', true)")
+    found = connection.exec_driver_sql("SELECT current_setting('accordant.begun', true)")
+    return bool(found.scalar() == "on")
+
+
+def _expire_undone(session: Any, _: object) -> None:
+    """When a savepoint is rolled back, a session expires only what it has written itself."""
+    tables = session.info.get(_IN_SAVEPOINTS, ())
+    for instance in session.identity_map.values():
+        state = _sql.inspect(instance)
+        if any(one.name in tables for one in state.mapper.tables):
+            session.expire(instance)
+        elif names := [*_related(state, tables)]:
+            session.expire(instance, names)
+
+
 def _written(state: Any, table: MappedTable, rows: Mapping[RowId, bool]) -> list[bool]:
     """Return whether an object's row still exists, if it may have been written."""
-    attributes = {one.name: name for name, one in state.mapper.columns.items()}
+    mapper = state.mapper
+    own = [one for one in mapper.tables if one.name == table.stored.own_name]
+    if not own:
+        return []
     try:
-        values = [state.dict[attributes[column.stored.name]] for column in table.key]
+        columns = {one.name: one for one in own[0].columns}
+        attributes = (mapper.get_property_by_column(columns[c.stored.name]) for c in table.key)
+        values = [state.dict[one.key] for one in attributes]
         wires = [
             table.dialect.wire(c.field.to_driver(v)) for c, v in zip(table.key, values, strict=True)
         ]
@@ -159,7 +187,7 @@ def _loaded(state: Any) -> Iterator[str]:
     return (one.key for one in state.mapper.attrs if one.key in state.dict)
 
 
-def _related(state: Any, tables: Mapping[str, MappedTable]) -> Iterator[str]:
+def _related(state: Any, tables: Collection[str]) -> Iterator[str]:
     """Yield the loaded collections and references whose members some tables decide."""
     for one in state.mapper.relationships:
         deciding = () if one.direction is _orm.MANYTOONE else (*one.mapper.tables, one.secondary)
