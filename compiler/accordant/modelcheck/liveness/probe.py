@@ -37,7 +37,7 @@ from accordant.model.term import INT, TRUE
 from accordant.modelcheck.explicit.deep import joined
 from accordant.modelcheck.instances.enumeration import paired_scopes, probe_scopes
 from accordant.modelcheck.instances.initial_states import starts
-from accordant.modelcheck.instances.scope import BUDGETS, Scope
+from accordant.modelcheck.instances.scope import BUDGETS, Scope, with_parameters
 from accordant.modelcheck.liveness.concrete.following import SimulatedStep
 from accordant.modelcheck.liveness.concrete.lassos import Lassos
 from accordant.modelcheck.liveness.instances import Survey, with_sets
@@ -168,7 +168,10 @@ class _Search:
                 return None
             if (graph := self._graph(scope)) is None:
                 continue
-            own = scope
+            # A graph with zones leaves some parameters open, but concrete states need them all.
+            valued = with_parameters(self._model, scope.sizes, given=dict(scope.parameters))
+            if (own := next(valued, None)) is None:
+                continue
             for sort in self._model.orders if survey.claim and survey.claim.stable else ():
                 own = own.resized(sort.name, scope.size(sort.name) + _WHEN_STABLE)
             if initial := initial_states(self._model, own, deadline):

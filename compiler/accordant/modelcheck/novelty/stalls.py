@@ -86,6 +86,7 @@ class Stalls(NoveltySearch):
         sure = {link.message for link in model.links if link.reliable or link.order == "fifo"}
         self._sure = {s for s in model.symbols if s.declared in sure} | self._read
         self.was_due = False
+        self._present: Instance
         self._ended: list[Instance] = []
         self._alike = Counter[Hashable]()
 
@@ -117,10 +118,11 @@ class Stalls(NoveltySearch):
         self, instance: Instance, names: Sequence[str]
     ) -> Iterator[tuple[Instance, Point] | None]:
         yield from super()._search(instance, names)
-        self._ended.append(instance)
+        self._ended.append(self._present)
         yield None
 
     def _first(self, instance: Instance) -> Point:
+        self._present = instance  # a search that begins at a rare step may have changed it
         self._stepper.watch(())  # the claim only guides the choice of views
         return super()._first(instance)
 
