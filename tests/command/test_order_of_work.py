@@ -303,3 +303,10 @@ def test_the_search_does_not_wait_for_a_busy_solver(verify, monkeypatch, quick):
     monkeypatch.setattr(searches, "hints", lambda state: forbidden() if state.failure else ())
     monkeypatch.setattr(selection, "select", forbidden)
     assert verify(ELECTION.replace("durable ", ""), quick=quick).status == "refuted"
+
+
+def test_a_skipped_first_search_does_not_begin_early_either(verify, monkeypatch):
+    monkeypatch.setattr(budget, "_BEFORE_SEARCH", 1e-6)
+    monkeypatch.setattr(searches, "first_look", forbidden)
+    text = "protocol P\nrole N:\n    on_duty: bool = false\nsafety s: forall n: N: not n.on_duty\n"
+    assert verify(text, skip=["first-search"]).status == "proved"

@@ -54,7 +54,8 @@ def with_early_search(state: SpecState) -> Iterator[None]:
         if state.findings.has_violation:
             raise Refuted
 
-    names = searched_claims(state) if state.options.search else []
+    is_wanted = state.options.search and Stage.FIRST_SEARCH not in state.options.skipped
+    names = searched_claims(state) if is_wanted else []
     if names and state.findings.search is None and own.due == math.inf:
         own.due, own.pause = state.began + state.budget.before_search, search
     try:
