@@ -249,6 +249,11 @@ def row_numbers(module: Module, service: str) -> dict[str, list[str]]:
     }
 
 
+def numbered_types(module: Module) -> dict[str, str]:
+    """Return the `draws` that stand for the numbers of new rows, in any service."""
+    return {name: draws(module)[name] for name in optional_table(module, "ROW_NUMBERS") or ()}
+
+
 def application_questions(module: Module) -> list[str]:
     """Return the names of the questions that the application has to answer."""
     of_driver = {*draws(module), *declared_settings(module)}

@@ -58,6 +58,8 @@ class Pool:
 
     `landmarks` are integers that matter in this run besides the spec's literals: its parameters.
     Each opaque value ends in `suffix`, unless `fixed` has all values of its type, by its name.
+    `learned` has, by the name of their type, values that clients cannot guess, such as the numbers
+    of rows. Most draws of such a type take one of the latest `size`.
     """
 
     suffix = ""
@@ -67,6 +69,7 @@ class Pool:
             raise ValueError("a pool has at least one value")
         self.size = size
         self.fixed: Mapping[str, Sequence[object]] = {}
+        self.learned: dict[str, list[object]] = {}
         self._drift = drift
         self._first = 0
         self.landmarks = tuple(landmarks)
@@ -81,6 +84,13 @@ class Pool:
     def opaque(self, random: Random, initial: str) -> object:
         """Return a value of an opaque type, whose name has this initial."""
         return f"{initial}{self.draw(random)}{self.suffix}"
+
+    def recalled(self, random: Random, name: str) -> object:
+        """Return mostly a recently `learned` value of a type, else an old or an unknown one."""
+        known, kind = self.learned[name], random.random()
+        if not known or kind < 0.1:
+            return self.opaque(random, name[0].lower())
+        return random.choice(known if kind < 0.25 else known[-self.size :])
 
     def integer(self, random: Random, near: Sequence[int], small: bool = False) -> int:
         """Return an integer: mostly a small one, else one of `near`, or a large one.
@@ -121,6 +131,8 @@ def drawer(shape: ConstantShape, nodes: Mapping[str, Sequence[NodeId]], pool: Po
             return chooser([node for role in roles for node in nodes[role]])
         case OpaqueShape(name=name) if name in pool.fixed:
             return chooser(pool.fixed[name])
+        case OpaqueShape(name=name) if name in pool.learned:
+            return lambda random: pool.recalled(random, name)
         case OpaqueShape(name=name):
             initial = name[0].lower()
             return lambda random: pool.opaque(random, initial)

@@ -67,6 +67,7 @@ class PossibleRequests:
     def __init__(self, module: Module, cluster: Any, model: Model, **options: Any) -> None:
         self._requests = RandomWorkload(module, cluster, **options)
         self._possible = Possible(module, cluster, model)
+        self.learn = self._requests.learn
 
     def next(self, random: Random) -> Arrival | None:
         """Return the next request."""

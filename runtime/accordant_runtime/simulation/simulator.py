@@ -20,7 +20,7 @@ from heapq import heappop
 from random import Random
 from typing import Any, Final
 
-from accordant_runtime.calls import Calls, draws
+from accordant_runtime.calls import Calls, draws, numbered_types
 from accordant_runtime.constants import draw_constants
 from accordant_runtime.contract import (
     Arm,
@@ -248,6 +248,7 @@ class Simulation:
             stopping(module),
         )
         self._draws, self._fresh = draws(module), Fresh()
+        self._numbered = numbered_types(module) if hasattr(self._workload, "learn") else {}
         self._settings = RandomSettings(module, seed)
         self._restarts = Counter[NodeId]()
         self._tuned_timers = TunedTimers(module)
@@ -511,9 +512,19 @@ class Simulation:
             self._fail(node, error)
             witness.record(self._world.now, answered(step, answers), None)
             return None
+        if self._numbered and effects:
+            self._teach(answers, effects)
         if witness.watching:
             witness.after(self._world.now, answered(step, answers), node.code, effects)
         return effects
+
+    def _teach(self, answers: Mapping[str, object], effects: Effects) -> None:
+        """Tell the workload the numbers that a step has used. It draws some that it never uses."""
+        workload: Any = self._workload
+        for name, type_ in self._numbered.items():
+            # No other value contains the text of a fresh one, with its quotes.
+            if name in answers and repr(answers[name]) in repr(effects):
+                workload.learn(type_, answers[name])
 
     def _fail(self, node: Node, error: Exception) -> None:
         """End the run with a step in which the code's own `assert` has failed."""

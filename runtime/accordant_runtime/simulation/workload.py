@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any, Protocol
 
-from accordant_runtime.calls import client_requests
+from accordant_runtime.calls import client_requests, numbered_types
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.membership import by_role, nodes, parameters
 from accordant_runtime.random_values import Draw, Pool, chooser, drawer
@@ -29,7 +29,7 @@ class Arrival:
 
 
 class Workload(Protocol):
-    """Where requests come from."""
+    """Where requests come from. It may also have a method `learn`, as `RandomWorkload` has."""
 
     def next(self, random: Random) -> Arrival | None:
         """Return the next request, or None if there will be no more.
@@ -72,6 +72,7 @@ class RandomWorkload:
         values = Pool(pool, drift, parameters(module, cluster).values())
         values.suffix = suffix
         values.fixed = fixed or {}
+        self._learned = values.learned = {name: [] for name in numbered_types(module).values()}
         targets: list[tuple[Draw, Draw]] = []
         mixture = mixture_of(module)
         for request in client_requests(module).values() if members else ():
@@ -94,6 +95,10 @@ class RandomWorkload:
         delay = 1 + int(random.expovariate(1.0) * self._interval)
         node, request = self._choose(random)
         return Arrival(delay, node(random), request(random))
+
+    def learn(self, type_: str, number: object) -> None:
+        """Let later requests name the number of a new row, which a call has stored or returned."""
+        self._learned[type_].append(number)
 
 
 class RandomApplication:
