@@ -366,6 +366,15 @@ def test_a_version_that_takes_no_locks_is_kept_out(url, shop):
     asyncio.run(main())
 
 
+def test_a_version_that_takes_locks_is_kept_out_by_one_that_does_not(url, shop):
+    new = service_in(built(PRIVATE, PUBLIC))
+    store = adding(shop, built(PUBLIC), most=new.cluster.most)
+    store.add("a")
+    test_mapping.together(shop, ("add", ("a",)), service=new)
+    with pytest.raises(ServiceError, match="use the newer module"):
+        store.add("a")
+
+
 @pytest.mark.ci
 def test_equal_keys_have_one_lock():
     url = shared().database()

@@ -166,6 +166,22 @@ def test_old_code_calls_its_own_operations_until_a_stop():
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    ("old", "new", "change"), [(0, 1, "gets its first"), (2, 0, "loses its last"), (1, 2, None)]
+)
+def test_the_report_says_what_does_not_roll_on_mapped_tables(old, new, change, tmp_path):
+    for name, count in ("old", old), ("new", new):
+        text = RIGHT.replace("    operation", "    public operation", count)
+        (tmp_path / f"{name}.accord").write_text(text + WEB)
+    specs = tmp_path / "new.accord", "--from", tmp_path / "old.accord", "--jobs", "1"
+    for result in run("verify", *specs), run("build", *specs, "--output", tmp_path):
+        words = " ".join(result.out.split())
+        assert result.code == 0
+        assert ("this upgrade does not roll" in words) == (change is not None)
+        assert change is None or f"since Bank {change} public operation" in words
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [ServiceSpec, GroupSpec])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_engines_agree_on_random_specs(seed, kind):

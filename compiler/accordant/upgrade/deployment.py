@@ -33,6 +33,12 @@ def limits(composed: Composed) -> Iterator[str]:
             f"on the application's own tables, the change of {', '.join(changed)} may need a full "
             "stop, also to roll back; see docs/reference/runtime/mapped-tables.md#upgrades"
         )
+    for service, change in _changed_locking(composed) if composed.steps[-1].mode != "stop" else ():
+        yield (
+            f"on the application's own tables, this upgrade does not roll, since {service} "
+            f"{change} public operation: stop all nodes and callers of the old version first, "
+            "or they are locked out; see docs/reference/runtime/operations.md#versions"
+        )
     # The argument of `open_roles` has to hold for the whole run: old code and migrations too.
     still = _fixed(new)
     for role, why in _fixed(composed.protocol).items():
@@ -41,6 +47,15 @@ def limits(composed: Composed) -> Iterator[str]:
                 f"the proof does not cover nodes of {role} that join the cluster, although the new "
                 f"version admits them: {why}"
             )
+
+
+def _changed_locking(composed: Composed) -> Iterator[tuple[str, str]]:
+    """Yield the services that take locks in only one version, each with its change in words."""
+    old, new = (version.compiled for version in composed.versions[-2:])
+    before, after = ({public.service for public in one.protocol.public} for one in (old, new))
+    for service in shared_services(old, new):
+        if (service in before) != (service in after):
+            yield service, "gets its first" if service in after else "loses its last"
 
 
 def _changed_rows(old: checked.Protocol, new: checked.Protocol) -> list[str]:
