@@ -116,6 +116,7 @@ FEATURES = (
     "tests/specs/all_data.accord",
     "tests/specs/all_systems.accord",
     "tests/features/time_bounds/specs/heartbeat.accord",
+    "tests/lower/lowering/public_operations.accord",
 )
 """Specs for the constructs that `all_constructs.accord` leaves out."""
 
