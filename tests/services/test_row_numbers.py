@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+from pathlib import Path
 from uuid import UUID
 
 import pytest
 import sqlalchemy as sa
+from accordant.modelcheck.liveness import eventually
+from accordant.verdict import Unknown
 from accordant_runtime import Rows, Tables
 from accordant_runtime.services.connection import CallRefused
 
+from tests.command.running import run
 from tests.features.data.tools import error_of
 from tests.fuzz.cases import compiled
 from tests.fuzz.services import Comparison, Outcome
@@ -190,6 +194,77 @@ def test_a_number_is_in_no_row_but_may_have_been(verify):
     assert verify(ORDERS + once + kept).code == 0
     deleting = ORDERS.replace("some Order(none)", "none").partition("safety")[0]
     assert verify(deleting + once).code == 1
+
+
+ROWS = """\
+protocol Rows
+opaque Id
+service Store:
+    rows: set Id
+    public operation add():
+        let id = fresh Id
+        rows += id
+"""
+THREE = "(exists a, b, c in Store.rows: a != b and b != c and a != c)"
+ADDING = """\
+output Done
+role Worker single never crashes:
+    async on start:
+        await Store.add() until answered
+        output Done
+"""
+
+
+def test_the_end_of_the_numbers_refutes_no_possibility(verify):
+    assert verify(f"{ROWS}possible three: {THREE}\n", "--size", "Id=2").code == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("guard", "goal"), [("", "not Store.shut"), ("        if shut: return\n", THREE)]
+)
+def test_a_state_that_no_number_helps_is_stuck(verify, guard, goal):
+    text = ROWS.replace("        let id", f"{guard}        let id")
+    text += f"    shut: bool\n    public operation close(): shut := true\npossible goal: {goal}\n"
+    assert verify(text).code == 1
+
+
+def test_a_call_that_lacks_a_number_lets_no_claim_pass():
+    """The goal is missed only by a second row, for which this instance has no number."""
+    text = ROWS.replace("add():", "add(): bool:") + "        return size(rows) < 2\n"
+    text += ADDING.replace("await", "let first = await").replace("  output", "  if first: output")
+    model = compiled(text + "eventually done: true leads to output Done\n").model
+    verdict = eventually.decide(model, model.eventualities[0], 10, sizes={"Id": 1}).verdict
+    assert isinstance(verdict, Unknown)
+    assert "needs another Id" in verdict.reason
+
+
+@pytest.mark.slow
+def test_a_pass_says_that_the_numbers_were_bounded(verify):
+    claim = "eventually done when stable: true leads to output Done\n"
+    result = verify(ROWS + ADDING + claim)
+    assert (result.code, "sizes bound the values of Id" in result.out) == (0, True)
+
+
+@pytest.mark.parametrize("steps", ["    Store: request add()\n" * 3, "    ...\n"], ids=["3", "any"])
+def test_a_scenario_has_the_numbers_that_it_needs(verify, steps):
+    assert "happens (3 steps)" in verify(f"{ROWS}scenario s:\n{steps}    expect {THREE}\n").out
+
+
+@pytest.mark.slow
+def test_simulated_callers_name_the_rows_that_were_inserted(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    text = (Path(__file__).parent / "mapped/oauth.accord").read_text()
+    Path("right.accord").write_text(text)
+    Path("rotating.accord").write_text(
+        text + "safety never: forall r: RefreshId: not output Rotated(r)\n"
+    )
+    options = "--seeds", "10", "--jobs", "1"
+    assert run("simulate", "right.accord", *options).code == 0
+    result = run("simulate", "rotating.accord", *options)
+    assert (result.code, "property `never`" in result.out) == (1, True)
+    [schedule] = tmp_path.rglob("*.json")
+    assert "property `never`" in run("simulate", "rotating.accord", "--replay", schedule).out
 
 
 def test_a_type_is_not_drawn_in_both_ways():

@@ -143,7 +143,7 @@ class Monitor:
         for action in actions:
             key = (action.role, type(action.trigger), trigger_name(action))
             self._actions[key].append(action)
-        driven = bool(model.calls or model.draws or model.row_numbers)
+        driven = bool(model.calls or model.fresh_questions)
         assuming = {a.name: assumed(a, driven) for a in actions if a.assumption != TRUE}
         self._assuming = {name: one for name, one in assuming.items() if one.parts or not driven}
         self._written = {name: one.written for name, one in assuming.items() if driven}

@@ -223,7 +223,7 @@ def _questions(model: Model) -> Iterator[Assumed]:
 
 def _of_application(model: Model) -> list[tuple[str, Span]]:
     """Return the questions that the application answers."""
-    of_driver = {*model.draws, *model.row_numbers, *dict(model.settings)}
+    of_driver = {*model.fresh_questions, *dict(model.settings)}
     return [(name, span) for name, span in model.questions if name not in of_driver]
 
 

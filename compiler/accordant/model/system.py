@@ -621,9 +621,7 @@ class Model(Struct, frozen=True):
     settings: tuple[tuple[str, tuple[int, int]], ...] = ()
     setting_defaults: tuple[tuple[str, int], ...] = ()  # no proof uses them; instances try them
     public: tuple[PublicOperation, ...] = ()
-    row_numbers: tuple[
-        str, ...
-    ] = ()  # the questions for `fresh T` whose answers may have been used
+    row_numbers: tuple[str, ...] = ()  # like `draws`, but the answers may have been used
 
     @property
     def assumed(self) -> tuple[Span, ...]:
@@ -639,6 +637,11 @@ class Model(Struct, frozen=True):
         """`Call`, whose values tell equal delayed calls apart; None if no call can be delayed."""
         late = {site.lands for site in self.calls}
         return next((leaves(r.fields[0].shape)[0] for r in self.requests if r.name in late), None)
+
+    @property
+    def fresh_questions(self) -> tuple[str, ...]:
+        """The questions for `fresh T`. Code always gets an answer; an instance may lack one."""
+        return (*self.draws, *self.row_numbers)
 
     @property
     def uses(self) -> tuple[CallSite | PublicOperation, ...]:

@@ -146,7 +146,7 @@ class Context:
         return f"{handler} has an `assume`"
 
     def _written(self, action: Action, question: str) -> str:
-        if question not in self.model.draws:
+        if question not in self.model.fresh_questions:
             return f"the answer to `ask {question}`"
         choice = next(one for one in action.choices if one.name == question)
         return f"the value of `fresh {choice.variables[0].sort}`"

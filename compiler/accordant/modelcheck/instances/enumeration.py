@@ -94,7 +94,7 @@ def search_scopes(model: Model, needs: Iterable[Needs] = ()) -> Iterator[tuple[i
     If none of them meets one of the `needs`, they follow once more, enlarged to meet it.
     """
     voters = voters_of(model)
-    ordered = bool(model.orders or model.draws)
+    ordered = bool(model.orders or model.fresh_questions)
 
     def sizes(voting: int, others: int, ranks: int) -> _Named:
         roles = (d.sort.name for d in model.sorts_of(RoleSort) if d.the is None)

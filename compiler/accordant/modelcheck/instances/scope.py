@@ -175,8 +175,9 @@ def _row_numbers(model: Model) -> Counter[Sort]:
 def drawn_sorts(model: Model) -> Counter[Sort]:
     """Return the types of `fresh`, each with the number of places in actions that draw a value."""
     found = Counter[Sort]()
-    for action in (one for one in model.actions if model.draws and not (one.skips or one.raises)):
-        found.update(v.sort for c in action.choices if c.name in model.draws for v in c.variables)
+    questions = model.fresh_questions
+    for action in (one for one in model.actions if questions and not (one.skips or one.raises)):
+        found.update(v.sort for c in action.choices if c.name in questions for v in c.variables)
         found.update(
             v.sort for v in action.fresh if isinstance(model.sort(v.sort.name), OpaqueSort)
         )
@@ -292,7 +293,7 @@ class Sizes(NamedTuple):
         for sort, places in drawn_sorts(model).items() if self.fresh else ():
             sizes[sort.name] = given.get(sort.name, self.fresh + min(places - 1, _DRAWS))
         for sort, draws in _row_numbers(model).items():  # each call needs so many that no row has
-            sizes[sort.name] = given.get(sort.name, draws * sizes.get(sort.name, 1))
+            sizes[sort.name] = given.get(sort.name, draws * max(1, self.opaque, self.fresh))
         if self.call and (late := model.call_sort) is not None:
             sizes[late.name] = given.get(late.name, self.call)
         if self.ticks and has_ticks(model):

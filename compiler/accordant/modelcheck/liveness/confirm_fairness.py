@@ -199,13 +199,13 @@ class _Lasso:
         model = self._model
         terms = action.unfolded(action.guard)
         neighbours = (neighbour_count(model, terms, sort) for sort in model.counters)
-        draws = sum(choice.name in model.draws for choice in action.choices)
+        draws = sum(choice.name in model.fresh_questions for choice in action.choices)
         larger = self._with_values(state, max(len(action.fresh), draws, *neighbours))
         return bool(evaluate(_closed(action, parts, known), larger, known))
 
     def _is_enabled(self, action: Action, state: int, known: _Known) -> bool:
         """Whether a step is possible, and needs no answer that the application may withhold."""
-        awaited = answers_in(action, action.assumption).difference(self._model.draws)
+        awaited = answers_in(action, action.assumption).difference(self._model.fresh_questions)
         if not awaited.issubset(self._claim.fair):
             return False
         return self._holds(action, conjuncts(action.enabling), state, known)

@@ -8,6 +8,9 @@ relevant symbol has it. Steps can only compare it with the values in the state, 
 like a new one, and the two models have the same executions up to names. `renewed` gives each
 draw of a counterexample a value of its own again. This needs that nothing outside the state can
 remember a value: no constant, no variable of the claim, no fair request or question.
+
+The number of a new row runs out in the same way. It only has to be no key of a row, so there is no
+set of used values, and nothing to recycle.
 """
 
 from __future__ import annotations
@@ -29,6 +32,7 @@ from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Model, Update
 from accordant.model.term import (
     BOOL,
+    TRUE,
     Apply,
     Sort,
     Symbol,
@@ -53,41 +57,46 @@ from accordant.verdict import Step
 @leaves_out_executions("an instance `lacks` the values that run out")
 def with_draws(model: Model) -> Model:
     """Return the model in which fresh values are no answers, but what an instance may lack."""
+    questions = model.fresh_questions
 
     def drawing(action: Action) -> Action:
-        drawn = [
-            v for choice in action.choices if choice.name in model.draws for v in choice.variables
-        ]
+        drawn = [v for c in action.choices if c.name in questions for v in c.variables]
         written, assumed = dict(action.conditions), conjuncts(action.assumption)
         unused = [part for part in assumed if part not in written and free_among(drawn, part)]
         if not unused:
             return action
         return replace(
             action,
-            choices=tuple(choice for choice in action.choices if choice.name not in model.draws),
+            choices=tuple(choice for choice in action.choices if choice.name not in questions),
             assumption=conjunction(part for part in assumed if part not in unused),
             fresh=(*action.fresh, *drawn),
             above=conjunction((action.above, *unused)),
         )
 
-    return replace(model, actions=tuple(map(drawing, model.actions))) if model.draws else model
+    return replace(model, actions=tuple(map(drawing, model.actions))) if questions else model
 
 
 def used_symbols(model: Model) -> dict[Sort, Symbol]:
     """Return `T.used` for each `T` that a model `with_draws` draws."""
     read = (s for action in model.actions for s in symbols_of(action.above) if s.mutable)
     rows = {(sort,) for sort in drawn_sorts(model)}
-    return {s.arguments[0]: s for s in read if s.arguments in rows and s.result == BOOL}
+    used = (s for s in read if s.arguments in rows and s.result == BOOL and not s.holder)
+    return {symbol.arguments[0]: symbol for symbol in used}
+
+
+def _hiding(model: Model) -> set[Sort]:
+    """Return the sorts of which a state can have a value where `occurs` does not look."""
+    found = {sort for s in constants(model) for sort in (*s.arguments, s.result)}
+    found.update(*(leaves(d.element) for d in model.sorts_of(SetSort)))
+    found.update(sorts_inside(model, *collection_sorts(model)), (q.of for q in model.quorums))
+    return found | {d.sort for d in model.sorts if d.blank is not None}
 
 
 def recyclable(model: Model, formulas: Iterable[Term], named: Iterable[Sort]) -> list[Symbol]:
     """Return the `used_symbols` of the sorts that can be recycled; those `named` cannot."""
     if not (used := used_symbols(model)):
         return []
-    fixed = {*named, *(sort for s in constants(model) for sort in (*s.arguments, s.result))}
-    fixed.update(*(leaves(d.element) for d in model.sorts_of(SetSort)))
-    fixed.update(sorts_inside(model, *collection_sorts(model)), (q.of for q in model.quorums))
-    fixed.update(d.sort for d in model.sorts if d.blank is not None)
+    fixed = {*named, *_hiding(model)}
     terms = list(formulas)
     for action in model.actions:
         terms += (part for part in conjuncts(action.guard) if part not in conjuncts(action.above))
@@ -115,6 +124,17 @@ def occurs(model: Model, symbols: Collection[Symbol], value: Term) -> Term:
     return disjunction(cases)
 
 
+def in_use(model: Model, kept: Collection[Symbol]) -> dict[Var, Term]:
+    """Return for each type of `fresh` a variable, and that its value may differ from a new one.
+
+    `kept` are the `holders` in a model `with_draws`. A set of used values has those that `occurs`
+    misses. Numbers of rows have no such set, so where they can hide, each counts as in use.
+    """
+    hidden = _hiding(model).difference(used_symbols(model))
+    values = (Var("drawn", sort) for sort in drawn_sorts(model))
+    return {value: TRUE if value.sort in hidden else occurs(model, kept, value) for value in values}
+
+
 def holders(model: Model, asked: Iterable[Symbol], used: Collection[Symbol]) -> frozenset[Symbol]:
     """Return the symbols that keep a value from being recycled."""
     return relevant(model, asked).difference(used)
@@ -124,11 +144,11 @@ def holders(model: Model, asked: Iterable[Symbol], used: Collection[Symbol]) -> 
 def recycled(model: Model, used: Collection[Symbol], kept: Collection[Symbol]) -> Model:
     """Return the model in which only the values that `kept` symbols have count as `used`."""
 
-    def in_use(atom: Apply) -> Term:
+    def held(atom: Apply) -> Term:
         return occurs(model, kept, atom.arguments[0]) if atom.symbol in used else atom
 
     def changed(term: Term) -> Term:
-        return term if symbols_of(term).isdisjoint(used) else transform(term, in_use)
+        return term if symbols_of(term).isdisjoint(used) else transform(term, held)
 
     actions = (
         replace(

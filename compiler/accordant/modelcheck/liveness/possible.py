@@ -49,7 +49,7 @@ from accordant.model.formulas.substitute import bound_variables
 from accordant.model.layout import leaves
 from accordant.model.sorts import SetSort
 from accordant.model.system import Action, Crashed, Forged, Model, Possibility
-from accordant.model.term import INT, Sort, Symbol, Term, Var, symbols_of
+from accordant.model.term import INT, Sort, Symbol, Term, symbols_of
 from accordant.modelcheck import LIVENESS_STATES
 from accordant.modelcheck.code_parts import Branch
 from accordant.modelcheck.instances.cutoff import NOTHING, SpareValues
@@ -60,10 +60,9 @@ from accordant.modelcheck.liveness.calls import delays, named
 from accordant.modelcheck.liveness.clocks.refusals import timed_possibility
 from accordant.modelcheck.liveness.draws import (
     holders,
-    occurs,
+    in_use,
     recyclable,
     recycled,
-    used_symbols,
     with_any_late_values,
     with_draws,
 )
@@ -196,8 +195,7 @@ class _Reachability(Survey):
         self._plain = self.shown = model  # of which counterexamples are executions
         used = recyclable(model, (claim.formula,), ())
         kept = holders(model, symbols_of(claim.formula), (*used, *loose))
-        values = (Var("drawn", sort) for sort in used_symbols(model))
-        self._in_use = {value: occurs(model, kept, value) for value in values}
+        self._in_use = in_use(model, kept)
         model = recycled(model, used, kept)
         super().__init__(model, looked_at(model, claim.formula, lasts), deadline, states, sizes)
         self.possibility = claim
@@ -371,9 +369,9 @@ class _Reachability(Survey):
 
     def _can_draw(self, state: Structure) -> bool:
         """Whether a state has unused values for any step. More of them would change nothing."""
-        for value, in_use in self._in_use.items():
-            free = sum(not evaluate(in_use, state, {value: x}) for x in state.carriers[value.sort])
-            for action in self.helping:
+        for value, taken in self._in_use.items():
+            free = sum(not evaluate(taken, state, {value: x}) for x in state.carriers[value.sort])
+            for action in self.contributing:
                 count = sum(v.sort == value.sort for v in action.fresh)
                 given = sum(v.sort == value.sort for v in event_inputs(action))
                 if (count or not action.changed.isdisjoint(self._loose)) and free < count + given:
@@ -413,6 +411,17 @@ class _Reachability(Survey):
         """The actions by which the formula may be reached."""
         actions = self.model.actions
         return tuple(after_questions(actions, a) for a in actions if counts(a, self.possibility))
+
+    @cached_property
+    def contributing(self) -> list[Action]:
+        """The helping actions that change what the formula depends on. A path needs no others."""
+        read, found = set(symbols_of(self.possibility.formula)), list[Action]()
+        while more := [a for a in self.helping if a not in found and a.changed & read]:
+            found += more
+            for one in (*more, *(rival for a in more for rival in self.priority.earlier[a.name])):
+                terms = (*(c.formula for c in one.contents), *(u.value for u in one.updates))
+                read.update(*map(symbols_of, one.unfolded(one.guard, *terms)))
+        return found
 
     @cached_property
     def lacking(self) -> set[Sort]:

@@ -492,7 +492,7 @@ def _condition(model: Model, action: Action, false: Term) -> str:
     if any(symbol.kind == "sent" for symbol in symbols_of(false)):
         return "no such message was sent"
     span = dict(action.conditions).get(false)
-    drawn = (v for choice in action.choices if choice.name in model.draws for v in choice.variables)
+    drawn = (v for c in action.choices if c.name in model.fresh_questions for v in c.variables)
     if span is None and not free_variables(false).isdisjoint(drawn):
         return "the value is not fresh"
     request = action.trigger.request if isinstance(action.trigger, Requested) else None

@@ -190,7 +190,7 @@ class Reader:
         for choice in step.action.choices:
             if choice.kind != "ask":
                 fits = word in ("pick", "min", "max")
-            elif choice.name in (*self.model.draws, *self.model.row_numbers):
+            elif choice.name in self.model.fresh_questions:
                 fits = word == "fresh" and choice.variables[0].sort.name == type_.name
             else:
                 fits = word == f"ask {choice.name}"
