@@ -1,0 +1,116 @@
+"""A program as a user of a200cd45 would have written it: public operations on mapped tables in SQLite (identity format 6),
+with numbered rows, a sum, and models for the other variables.
+
+Run in a checkout of a later main, in its environment: `python PROGRAM CHECKOUT`. It must go on working unchanged.
+`python PROGRAM --store FOLDER`, run with a200cd45, made the data in stored.tar.xz.
+"""
+import importlib.util
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from contextlib import contextmanager
+from pathlib import Path
+
+import sqlalchemy as sa
+from accordant_runtime import CallRefused, Rows, Tables, operations
+
+HERE = Path(__file__).resolve().parent
+OWN = HERE / "generated/books.py"
+failed = []
+
+
+def ok(name, held):
+    print("ok  " if held else "FAIL", name)
+    if not held:
+        failed.append(name)
+
+
+def load(path):
+    spec = importlib.util.spec_from_file_location(f"m{len(sys.modules)}", path)
+    module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+def command(*words):
+    done = subprocess.run(["accordant", *map(str, words)], capture_output=True, text=True)
+    if done.returncode:
+        print(done.stdout, done.stderr)
+    return done.returncode == 0
+
+
+@contextmanager
+def opened(module, file="books.db", create=False):
+    """Yields the operations, their connection and all models."""
+    books, engine, metadata = load(module), sa.create_engine(f"sqlite:///{file}"), sa.MetaData()
+    entry = sa.Table(
+        "entry",
+        metadata,
+        sa.Column("id", sa.Integer, primary_key=True),
+        sa.Column("account", sa.Text, nullable=False, index=True),
+        sa.Column("amount", sa.Integer, sa.CheckConstraint("amount != 0"), nullable=False),
+    )
+    tables = Tables(engine, entries=Rows(entry))
+    tables.add_models(books, "Store", metadata)
+    if create:
+        metadata.create_all(engine)
+    with engine.connect() as connection:
+        yield operations(books.StoreOperations, tables, connection), connection, metadata
+    engine.dispose()
+
+
+def store():
+    with opened(OWN, create=True) as (books, connection, _):
+        entries = [("r1", "ada", 100), ("r2", "zoë", 50), ("r3", "ada", -30)]
+        assert [books.book(*one) for one in entries] == [1, 2, 3]
+        connection.commit()
+        identity = connection.exec_driver_sql("SELECT value FROM books__store WHERE id = 'identity'").scalar()
+        assert json.loads(identity)["format"] == 6
+
+
+def is_refused(books):
+    try:
+        books.book("nothing", "ada", 0)
+    except CallRefused:
+        return True
+    return False
+
+
+def use(module, name, balance, count):
+    """Takes 10 from Ada, who has `balance`, in one more than `count` entries."""
+    with opened(module) as (books, connection, _):
+        ok(f"its sums, with {name}", [books.summary("ada"), books.summary("zoë")] == [(balance, count), (50, count)])
+        ok(f"its references, with {name}", books.book("r2", "zoë", 50) == 2)
+        ok(f"refusals, with {name}", books.book("too much", "ada", -balance - 1) is None and is_refused(books))
+        books.book("rolled back", "ada", 5)
+        connection.rollback()
+        ok(f"a new row, with {name}", books.book(name, "ada", -10) == count + 1)
+        connection.commit()
+
+
+def check():
+    subprocess.run(["tar", "-xJf", HERE / "stored.tar.xz"], check=True)
+    ok("its spec is built", command("build", HERE / "specs/books.accord", "--output", "."))
+    now = Path("books.py").resolve()
+    use(OWN, "its own module", 70, 3)
+    use(now, "the module of now", 60, 4)
+    with opened(now) as (_, source, metadata), opened(now, "copy.db", create=True) as (books, target, _):
+        for table in metadata.tables.values():
+            for row in source.execute(table.select()).mappings():
+                target.execute(table.insert(), row)
+        target.commit()
+        ok("a copy of its models", (books.book("r3", "ada", -30), books.summary("ada")) == (3, (50, 5)))
+
+
+if __name__ == "__main__":
+    if sys.argv[1] == "--store":
+        os.chdir(sys.argv[2])
+        store()
+    else:
+        with tempfile.TemporaryDirectory() as top:
+            os.chdir(top)
+            check()
+            os.chdir(HERE)
+    sys.exit(bool(failed))
