@@ -334,8 +334,10 @@ class NoveltySearch:
         assert starts
         stepper.inputs.renew(instance.scope.parameters)
         if instance.start is None or rng.random() >= _INHERITS:
-            start = starts[0] if not instance.steps or rng.random() < 0.5 else rng.choice(starts)
-            if instance.steps and self._given is None and rng.random() < 0.5:
+            # The first has most Byzantine nodes, but all its nodes have the same constants.
+            is_first = not instance.steps or (self.model.byzantine and rng.random() < 0.5)
+            start = starts[0] if is_first else rng.choice(starts)
+            if instance.steps and self._given is None and rng.random() < 0.7:
                 start = with_drawn_constants(self.model, start, stepper.inputs, rng)
             if stepper.model is not self.model:
                 start = Retiming(stepper.model, start).states[0]

@@ -54,7 +54,7 @@ class Abstraction:
         self._small = rng.choice(_SMALL)
         self._constants = stepper.inputs.constants
         self.clocked = {} if self._clocks is None else self._clocks.timed
-        durations = self._clocks.durations if self._clocks and rng.random() < 0.4 else []
+        durations = self._clocks.durations if self._clocks and rng.random() < 0.7 else []
         self._spans = sorted({0, *durations, *(-duration for duration in durations)})
         sorts = [
             d.sort for d in model.sorts if d.sort in (self._roles | self._opaque) - self._drawn

@@ -50,10 +50,10 @@ _FREE: Final = {Kind.CRASH: 0.1, Kind.UNKNOWN: 0.02, Kind.DELAY: 0.02, Kind.DUPL
 """The least ones of a search without limits."""
 
 _MANY: Final = 1000
-_LIMITS: Final = (0, 0, 1, 1, 1, 2, _MANY), (0, 1, 2, 4, _MANY), (1, 2, 2, 2, 3, _MANY)
+_LIMITS: Final = (0, 0, 1, 1, 1, 2, _MANY), (0, 1, 2, 4, 4, _MANY), (1, 2, 2, 2, 3, _MANY)
 """The `Limits` among which a search chooses."""
 
-_OMITTED: Final = (0, 0, 0, 0.25)
+_OMITTED: Final = (0, 0, 0.25, 0.4)
 """The shares of the requests and timers that a search may omit."""
 
 _FACTORS: Final = (1.0, 1.0, 0.5, 0.25, 2.0, 0.05)
