@@ -69,6 +69,7 @@ TUNED = {
     "scheduled_message_posted_twice": Case("Web=1,Deliverer=1,Failures=1,Id=1,Text=1"),
     "syncobj_commits_older_term": Case("Server=2,Command=1"),
     "rescuer_retries_completed_job": Case("Client=1,Maintainer=1,JobId=1"),
+    "lease_judged_by_own_duration": Case("Elector=2,Version=3"),
     "wraft_term_falls": Case("Server=2,Command=1"),
     "dead_member_gossiped_for_ever": Case(
         "Node=3,Version=1,Metadata=1", "dead_members_are_forgotten"

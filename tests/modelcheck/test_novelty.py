@@ -127,6 +127,7 @@ def test_a_step_that_the_model_lacks_is_not_believed(monkeypatch: pytest.MonkeyP
     [
         ("checkpoint_lease_granted_twice", "one_at_a_time"),
         ("late_call_frees_locker", "one_parcel_per_door"),
+        ("lease_judged_by_own_duration", "one_leader"),
         ("rescuer_retries_completed_job", "finished_once"),
         ("scheduled_message_posted_twice", "posted_once"),
         ("syncobj_commits_older_term", "commits_only_its_own_term"),

@@ -279,6 +279,11 @@ def test_an_argument_of_another_type_is_refused_before_any_statement(amount):
         store_on(Session()).pay("ann", amount)
 
 
+def test_a_row_in_place_of_its_key_gets_advice():
+    with pytest.raises(TypeError, match="give the key of the Wallet, and not the object"):
+        store_on(Session()).pay(Wallet(), 1)
+
+
 def test_wrong_uses_get_advice():
     module = bank().module
     for arguments, advice in [

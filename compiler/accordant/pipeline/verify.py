@@ -221,7 +221,7 @@ def run_stages(
         else:
             report = final_report(state)
         search = state.findings.search
-        deep = search.deep.bound if isinstance(search, Search) else None
+        deep = search.deep.bound if isinstance(search, Search) else search and search.bound
         return replace(report, seconds=time.monotonic() - start, deep=deep)
 
     # Claims of linearizability enter the stages as safety claims about their marks.

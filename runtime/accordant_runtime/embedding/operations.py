@@ -22,7 +22,7 @@ from accordant_runtime.services.mapping.locking.borrowed import Lender
 from accordant_runtime.services.mapping.locking.direct import DirectCalls
 from accordant_runtime.services.mapping.locking.service import offered
 from accordant_runtime.services.mapping.place import is_of_django, refusing
-from accordant_runtime.types import NodeShape, Shape, inside
+from accordant_runtime.types import EnumShape, NodeShape, Shape, inside
 from accordant_runtime.wire.fragments import DEFAULT_MESSAGE_LIMIT
 from accordant_runtime.wire.messages import Checker
 from accordant_runtime.wire.values import UnfitError
@@ -165,6 +165,7 @@ class _Signature:
     def __init__(self, service: str, operation: Operation) -> None:
         self._name = f"{service}.{operation.name}"
         self.unpack = operation.result and converter(operation.result, unpack)
+        self._shapes = operation.parameters
         self._parameters = {
             name: (converter(shape, pack), None if _names_nodes(shape) else Checker(shape, ()))
             for name, shape in operation.parameters.items()
@@ -181,8 +182,19 @@ class _Signature:
                 held = convert(value) if convert else value
                 packed.append(checker.normalize(held, DEFAULT_MESSAGE_LIMIT)[0])
             except (UnfitError, PayloadError) as error:
-                raise TypeError(f"{self._name}: the argument `{name}`: {error}") from None
+                reason = _advice(self._shapes[name], value) or error
+                raise TypeError(f"{self._name}: the argument `{name}`: {reason}") from None
         return tuple(packed)
+
+
+def _advice(shape: Shape, value: object) -> str | None:
+    """Say what to give in place of one of the application's own objects."""
+    if isinstance(shape, EnumShape):
+        member = f"{shape.enum.__name__}.{next(iter(shape.enum)).name}"
+        return f"give a member of the generated module's enum, such as `{member}`"
+    if hasattr(value, "_sa_instance_state") or is_of_django(type(value)):
+        return f"give the key of the {type(value).__name__}, and not the object"
+    return None
 
 
 def _names_nodes(shape: Shape) -> bool:

@@ -73,6 +73,8 @@ class Column:
         if value is None:
             return None
         reason = "would not be read back as it is"
+        if self.field.kind is Kind.TIMESTAMP:
+            reason += "; the column may differ from it in having a time zone, or in precision"
         try:
             wire = self._dialect.wire(self.field.to_driver(self._conversion.outwards(value)))
             if wire is not None and canonical(self._value_of(wire)) == canonical(value):

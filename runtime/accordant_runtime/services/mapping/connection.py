@@ -370,7 +370,10 @@ class MappedTransactions(DatabaseConnection):
             if name in before.mapped_variables and name not in self._given:
                 raise Misfit(f"its nodes have mapped `{name}`; add it to `Tables` again. {again}")
             if name in self._given and name not in before.mapped_variables:
-                raise Misfit(f"`{name}` has a table of its own; take it out of `Tables`. {again}")
+                raise Misfit(
+                    f"`{name}` has a table of its own, since `Tables` lacked it at the first start. "
+                    f"To keep that state, take it out of `Tables` again. {again}"
+                )
         if has_migration(declaration, before, after):
             raise Misfit(
                 "its `on upgrade` cannot run on the application's tables; take that out of the "
