@@ -371,8 +371,8 @@ class MappedTransactions(DatabaseConnection):
                 raise Misfit(f"its nodes have mapped `{name}`; add it to `Tables` again. {again}")
             if name in self._given and name not in before.mapped_variables:
                 raise Misfit(
-                    f"`{name}` has a table of its own, since `Tables` lacked it at the first start. "
-                    f"To keep that state, take it out of `Tables` again. {again}"
+                    f"`{name}` has a table of its own, since `Tables` lacked it at the first "
+                    f"start. To keep that state, take it out of `Tables` again. {again}"
                 )
         if has_migration(declaration, before, after):
             raise Misfit(
