@@ -50,7 +50,8 @@ class BorrowedSQLite(Borrowed):
 
     def check(self, tables: Collection[MappedTable]) -> None:
         """SQLite hides no row. But a deletion relies on foreign keys, which may be turned off."""
-        if self.run([("PRAGMA foreign_keys", ())]) == [[(0,)]]:
+        [[(are_enforced,)]] = self.run([("PRAGMA foreign_keys", ())])
+        if not are_enforced:
             dialect = SQLite(self.run)
             targets = {one.target for one in dialect.references(())}
             for table in (t for t in tables if targets & dialect.partitions(t.stored.location)):
