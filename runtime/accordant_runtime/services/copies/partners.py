@@ -175,7 +175,7 @@ class Partners:
 
 def try_to_amend(holder: Member, change: Change) -> None:
     """Change a member's record. After a failure, a later process will see the same need."""
-    with suppress(AccordantError, Failure):
+    with suppress(AccordantError, Failure, OSError):
         holder.source.amend(holder.sighting, change)
 
 
