@@ -3,8 +3,8 @@
     python -m benchmarks.refute [--seeds N] [--jobs N] [--timeout SECONDS] [NAME …]
     python -m benchmarks.refute --flawed [NAME …]
 
-The best size is the smallest instance that has a violation: with one element less of any sort there
-is none. A liveness claim gets `verify --only` with that size in place of `explore`. Each command
+The best size is a small instance that has a violation, and for most specs the smallest one.
+A liveness claim gets `verify --only` with that size in place of `explore`. Each command
 starts with an empty cache. The aim for `verify` is three times the CPU time of that search, or 15
 times that of `check`. CPU time includes all processes and the C compiler. The order of the searches
 was not tuned on the specs that are set aside, which come last. A bug that a command leaves
@@ -85,6 +85,14 @@ SET_ASIDE = {
     "terms_broken": Case("Server=2,Command=2,Term=2,Index=2"),
     "raft_membership_broken_plain": Case("Server=4,Term=4,Index=2"),
     "ledger_closed_before_acknowledged_entry": Case("Bookie=2,Client=1,Entry=2,Payload=1"),
+    "eliza_sweep_refund": Case("Api=1,Cron=1"),
+    "etcd_stale_revoke": Case("Member=2,Client=1"),
+    "hyperswitch_refunds": Case("Router=2,Scheduler=1,PaymentId=1"),
+    "marten_high_water": Case("Session=2,Event=1"),
+    "openraft_purged_prev": Case("Server=3"),
+    "pd_tso_fallback": Case("Server=2"),
+    "redisraft_no_noop": Case("Server=3"),
+    "zeebe_configure_term": Case("Server=3"),
 }
 CASES = TUNED | SET_ASIDE
 TIMES_BEST, TIMES_CHECK = 3, 15

@@ -15,6 +15,7 @@ import pytest
 from tests.command.running import run
 from tests.processes import started
 from tests.servers.postgresql import shared, wait_until
+from tests.servers.proxy import Proxy, Rule
 from tests.services.mapped.support import ROOT, command_for, module_file, sql
 
 pytestmark = [
@@ -63,7 +64,7 @@ def test_ordinary_test_cases_cover_the_operations(options):
     assert "Ran 4 tests" in completed(command, options).stderr
 
 
-def test_eight_callers_compete_and_some_are_killed(options, tmp_path):
+def test_eight_callers_meet_kills_lost_commit_replies_and_migrations(options, tmp_path):
     url = options["env"]["APPLICATIONS_URL"]
     rounds = completed(command_for(f"{APPLICATIONS}.create"), options).stdout
     logs = [tmp_path / f"log{caller}" for caller in range(CALLERS)]
@@ -78,13 +79,19 @@ def test_eight_callers_compete_and_some_are_killed(options, tmp_path):
         wait_until(lambda: logs[caller].stat().st_size > size or process.poll() is not None)
         process.kill()
         callers[caller] = start(caller)  # it repeats all of its requests
+        # A volatile default rewrites the table.
+        sql(url, f"ALTER TABLE hordak_leg ADD COLUMN added_{process.pid} float DEFAULT random()")
         return process.wait() < 0
 
     with ExitStack() as stack:
+        proxy = stack.enter_context(Proxy(shared().port, Rule("drop", b"COMMIT", share=0.05)))
+        options["env"]["APPLICATIONS_URL"] = url.replace(f":{shared().port}/", f":{proxy.port}/")
         callers = [*map(start, range(CALLERS))]
         kills = sum(map(kill_at_work, (0, 1, 2, 3, 4, 0)))
         assert [process.wait(900) for process in callers] == [0] * CALLERS
     assert kills
+    assert proxy.counts["dropped"]
+    options["env"]["APPLICATIONS_URL"] = url
 
     customers, _, tokens = zip(*json.loads(rounds), strict=True)
     lines = [json.loads(line) for log in logs for line in log.read_text().splitlines()]

@@ -13,7 +13,7 @@ from uuid import uuid4
 import django
 from accordant_runtime import Converted, Rows, Tables, operations
 from django.core.management import call_command
-from django.db import transaction
+from django.db import OperationalError, connection, transaction
 
 from tests.services.mapped.support import service_in
 
@@ -95,16 +95,24 @@ def create():
     print(json.dumps(rounds))
 
 
+def committed(operation, *arguments):
+    """Call an operation in a transaction, again and again until a commit is confirmed."""
+    while True:
+        try:
+            with transaction.atomic():
+                result = operation(*arguments)
+                time.sleep(0.01)  # so that most kills hit an open transaction
+            return result
+        except OperationalError:
+            connection.close()
+
+
 def compete(caller, rounds, file):
     """Try to spend 30 euros of each customer and to rotate each token. Log what has committed."""
     with Path(file).open("a", buffering=1) as log:
         for customer, shop, token in json.loads(rounds):
-            with transaction.atomic():
-                paid = books.transfer(f"{caller} {customer}", customer, shop, 30_00, "EUR")
-                time.sleep(0.01)  # so that most kills hit an open transaction
-            with transaction.atomic():
-                successor = rotate(token)
-                time.sleep(0.01)
+            paid = committed(books.transfer, f"{caller} {customer}", customer, shop, 30_00, "EUR")
+            successor = committed(rotate, token)
             print(json.dumps([caller, customer, paid, token, successor]), file=log)
 
 
