@@ -107,6 +107,7 @@ def _as_object(spec: Compiled, service: checked.Role) -> tuple[checked.Protocol,
         outputs=tuple(results.values()),
         tasks=(),
         calls=(),
+        public=(),
     )
     return protocol, replace(service, handlers=handlers, service=False)
 

@@ -79,9 +79,11 @@ class _SteeredDeclaration(Declaration):
                 self.calls.refusal = refusal
                 raise
 
-        def fresh() -> object:
+        draw = options.pop("fresh", lambda *_: str(uuid4()))
+
+        def fresh(*tables: str) -> object:
             left[:] = wanted  # the operation begins again
-            return str(uuid4())
+            return draw(*tables)
 
         service: Any = code
         index = getattr(service, "_index", None)
