@@ -15,7 +15,6 @@ NEED_PARAMETERS = {
 }
 BROKEN = (
     "dequeued_workflow_dropped",
-    "prevote_refused_by_both",
     "scheduled_message_posted_twice",
     "wraft_term_falls",
 )

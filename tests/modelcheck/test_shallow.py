@@ -118,7 +118,7 @@ def without_c(monkeypatch):
 )
 def test_a_shallow_bug_of_a_service_is_found_on_the_evaluator(name, claim, most_steps, without_c):
     model = specimen(name)
-    found = next(NoveltySearch(model).violations([*claim_needs(model)], 2.0))
+    found = next(NoveltySearch(model).violations([*claim_needs(model)], 4.0))
     assert confirmed(model, found).name == claim
     assert len(found.trace.steps) <= most_steps
 

@@ -52,6 +52,9 @@ from accordant.verdict import DeepBound, Reachable
 _WORK: Final = 5.0
 """The work of the search and of its false candidates, without compiling."""
 
+_ROUNDS: Final = 2
+"""A search that has candidates gets that work so many times."""
+
 _COMPILING: Final = 20.0
 """The most work for compiling all graphs."""
 
@@ -133,7 +136,7 @@ class _Search:
             working_on(f"deep states with {shown[0].describe(survey.model)}")
             seed = self._rng.getrandbits(32)
             stalls = Stalls(model, goal, is_fair, [*self._graphs], seed, goal is not claim)
-            for candidate in stalls.candidates(survey.deadline.after_work(_WORK * len(shown))):
+            for candidate in self._candidates(stalls, _WORK * len(shown)):
                 if found := self._with_times(candidate) or self._in_graph(candidate):
                     return found
             survey.deadline.check()  # a limit may have cut the search short
@@ -144,6 +147,16 @@ class _Search:
             if not stalls.is_exhausted:
                 break
         return None
+
+    def _candidates(self, stalls: Stalls, work: float) -> Iterator[Candidate]:
+        """Search for some work, and as much again if the goal has been missed for long."""
+        for _ in range(_ROUNDS):
+            is_suspect = False
+            for candidate in stalls.candidates(self._survey.deadline.after_work(work)):
+                is_suspect = True
+                yield candidate
+            if not is_suspect or stalls.is_exhausted:
+                return
 
     def _plan(self, needs: Mapping[str, int], ranks: int) -> list[Scope]:
         """Choose the instances. Return the usual one, and that beyond the thresholds, if new.
