@@ -33,7 +33,9 @@ def test_every_protocol_states_its_progress():
     "name", sorted({*NAMES} - {*WITHOUT, "job_queue", "raft", "sharded_documents"})
 )
 def test_it_recovers_on_a_stable_network(tmp_path, name):
-    result = simulate(tmp_path, name, **{"seeds": 12, "steps": 200, "faults": "all"} | OPTIONS.get(name, {}))
+    result = simulate(
+        tmp_path, name, **{"seeds": 12, "steps": 200, "faults": "all"} | OPTIONS.get(name, {})
+    )
     assert result.exit_code == 0, result.text
 
 

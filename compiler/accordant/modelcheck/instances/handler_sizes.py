@@ -85,9 +85,12 @@ class HandlerSizes:
             yield found.name, self._least(model, found.name, scope)
 
     def _least(self, model: Model, name: str, scope: Scope) -> Scope:
-        """Look for an action with fewer voters. Each one makes a check many times larger."""
+        """Look for an action with fewer voters. Each one makes a check many times larger.
+
+        They may need one more of each ordered value, which costs a check less.
+        """
         *smaller, _ = with_fewer_voters(model, scope)
-        for fewer in smaller:
+        for fewer in (one for own in smaller for one in (own, _with_more_values(model, own))):
             search = NoveltySearch(model, seed=self._seed, instances=[Instance(fewer)])
             if search.violation(name, _FEWER) is not None:
                 return search.instances[name]
@@ -99,6 +102,12 @@ class HandlerSizes:
         sorts = {d.sort for d in model.sorts if isinstance(d, RoleSort | OpaqueSort | OrderedSort)}
         names = {sort.name for sort in sorts - {*model.singles, model.positions, model.call_sort}}
         return Scope(tuple(pair for pair in scope.sizes if pair[0] in names), scope.parameters)
+
+
+def _with_more_values(model: Model, scope: Scope) -> Scope:
+    for sort in (sort for sort in model.orders if sort != model.positions):
+        scope = scope.resized(sort.name, scope.size(sort.name) + 1)
+    return scope
 
 
 def covering(scopes: Iterable[Scope]) -> Scope:
