@@ -24,13 +24,15 @@ from tests.sharded.stores import URL, Died, copy
 SLOTS = 4
 KEYS = [f"k{number}" for number in range(20)]
 SLOT = {key: slot_and_page(key, SLOTS)[0] for key in KEYS}
+HASTY = 0.3  # seconds, where a refusal is allowed, and waiting for it would only cost time
+PATIENT = 30  # where an answer is required, even on a busy machine
 
 
-def on_keys(keys, operation):
+def on_keys(keys, operation, timeout=HASTY):
     """Return the result or the error for each key, of a client that then notes its writes."""
 
     async def run():
-        async with AsyncStore(URL, timeout=0.3) as client:
+        async with AsyncStore(URL, timeout=timeout) as client:
 
             async def one(key):
                 try:
@@ -245,9 +247,9 @@ class Machine:
 
     # --- the invariant ---
 
-    def compare(self):
+    def compare(self, timeout=HASTY):
         """Return the keys that are refused."""
-        found = on_keys(KEYS, AsyncStore.get)
+        found = on_keys(KEYS, AsyncStore.get, timeout)
         refused = {key for key, value in found.items() if isinstance(value, StoreError)}
         wrong = [key for key in KEYS if key not in refused and found[key] != self.model.get(key)]
         unnamed = [key for key in wrong if key not in self.excused]
@@ -265,7 +267,7 @@ class Machine:
             self.compare()
             self.write(self.random.sample(KEYS, 3))
         self.recover()
-        assert not self.compare()
+        assert not self.compare(PATIENT)
 
 
 def run_machine(seed, calls):
