@@ -38,6 +38,7 @@ CLAIMS = {
     },
     "tests/test_readme.py": {
         "README.md": "console",
+        "docs/index.md": "console",
         "docs/backend/billing.md": "console python=2",
         "docs/reference/runtime/generated-code.md": "console",
         "docs/backend/claims.md": "console",
@@ -223,4 +224,4 @@ def test_every_page_and_section_that_a_tracked_file_names_exists() -> None:
 
 def test_every_page_is_in_the_table_of_contents() -> None:
     pages = {page.relative_to(ROOT / "docs").as_posix() for page in (ROOT / "docs").rglob("*.md")}
-    assert pages - set(LINK.findall(read("docs/index.md"))) == {"index.md"}
+    assert pages - set(LINK.findall(read("docs/contents.md"))) == {"index.md"}

@@ -2,7 +2,7 @@
 
 import re
 
-from tests.manual import FENCE, ROOT, read
+from tests.manual import FENCE, PAGES, ROOT, read
 
 
 def test_every_former_address_leads_somewhere() -> None:
@@ -14,12 +14,13 @@ def test_every_former_address_leads_somewhere() -> None:
     targets = [new for addresses in redirects.values() for new in addresses.values()]
     for line in read("tests/former_addresses.txt").splitlines()[1:]:
         page, *anchors = line.split()
-        addresses = redirects[page]
+        addresses = {"": page, **redirects.get(page, {})}
         targets += [addresses.get(f"#{one}", f"{addresses['']}#{one}") for one in anchors]
 
     existing = set()
-    for path in (ROOT / "docs").rglob("*.md"):
-        page = path.relative_to(ROOT / "docs").with_suffix(".html").as_posix()
+    for path in {*(ROOT / "docs").rglob("*.md"), *(ROOT / page for page in PAGES)}:
+        name = path.relative_to(ROOT).with_suffix(".html").as_posix()
+        page = name.removeprefix("docs/") if name.startswith("docs/") else f"repository/{name}"
         titles = re.findall(r"(?m)^#+ (.*)$", FENCE.sub("", path.read_text("utf-8")))
         existing |= {page, *(f"{page}#{make_id(title)}" for title in titles)}
     broken = [target for target in targets if target not in existing]

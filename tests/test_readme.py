@@ -199,6 +199,7 @@ AFTERWARDS: dict[str, Callable[[Shell], None]] = {
 }
 OTHER_PAGES = [
     "README.md",
+    "docs/index.md",
     "docs/operators/deploy.md",
     "docs/operators/drill.md",
     "docs/backend/isolation.md",
@@ -230,7 +231,7 @@ def follow_the_earlier_pages(document: str) -> None:
 
 
 def test_the_contents_list_the_guide_in_the_order_that_is_tested() -> None:
-    listed = [f"docs/{page}" for page in re.findall(r"\]\((.*?)\)", read("docs/index.md"))]
+    listed = [f"docs/{page}" for page in re.findall(r"\]\((.*?)\)", read("docs/contents.md"))]
     assert [page for page in listed if page in GUIDE] == GUIDE
 
 
@@ -240,7 +241,7 @@ def test_the_quick_start_shows_all_code_of_its_starter() -> None:
     assert shown == starter.partition("\ndefinition ")[0]
 
 
-@pytest.mark.ci_cases(*GUIDE, "README.md")
+@pytest.mark.ci_cases(*GUIDE, "README.md", "docs/index.md")
 @pytest.mark.parametrize("document", [*GUIDE, *OTHER_PAGES])
 def test_console_blocks(
     document: str,

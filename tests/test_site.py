@@ -10,13 +10,17 @@ pytestmark = [pytest.mark.ci, pytest.mark.filterwarnings("ignore::PendingDepreca
 
 PAGE = "docs/" + "guide/first.md"  # in two parts, or it would count as a link to the real manual
 FILES = {
-    "docs/index.md": "# Manual\n\n## Guide\n\n- [First page](guide/first.md): the start\n",
+    "docs/index.md": "# Manual\n",
+    "docs/contents.md": (
+        "# Contents\n\n## Guide\n\n1. [First page](guide/first.md): start\n\n- [All](contents.md)\n"
+    ),
     PAGE: "# First\n\n## A `name`, and more\n\nSee [notes](../../NOTES.md#why).\n",
     "NOTES.md": f"# Notes\n\n## Why\n\n[Spec](a.accord) [back]({PAGE}#a-name-and-more)",
     "a.accord": "protocol Lamp\n",
     "docs/redirects.toml": (
         '"old/page.html" = "guide/first.html"\n'
         '"old/page.html#reasons" = "repository/NOTES.html#why"\n'
+        '"guide/first.html#causes" = "repository/NOTES.html#why"\n'
     ),
 }
 
@@ -38,7 +42,8 @@ def test_links_lead_out_of_the_manual_and_back(tmp_path):
     assert 'href="../repository/NOTES.html#why"' in first
     assert 'href="../guide/first.html#a-name-and-more"' in notes
     assert 'href="a.accord.html"' in notes
-    assert ">First page</a>" in notes  # the navigation
+    assert ">1. First page</a>" in notes  # the navigation
+    assert ">All</a>" in notes
     assert '<span class="k">protocol</span>' in spec
     assert not re.search(r'<(link|script|img)\b[^>]*"(https?:)?//', first)
 
@@ -58,12 +63,13 @@ def test_a_former_address_leads_to_the_page_or_section_that_has_moved(tmp_path):
     assert build(tmp_path, FILES) == 0
     site = (tmp_path / "site").as_uri()
     with browser_tab(tmp_path) as tab:
-        for anchor, address in (
-            ("", "guide/first.html"),
-            ("#a-name-and-more", "guide/first.html#a-name-and-more"),
-            ("#reasons", "repository/NOTES.html#why"),
+        for former, address in (
+            ("old/page.html", "guide/first.html"),
+            ("old/page.html#a-name-and-more", "guide/first.html#a-name-and-more"),
+            ("old/page.html#reasons", "repository/NOTES.html#why"),
+            ("guide/first.html#causes", "repository/NOTES.html#why"),
         ):
-            tab.open(f"{site}/old/page.html{anchor}")
+            tab.open(f"{site}/{former}")
             tab.wait(f"location.href == '{site}/{address}'")
 
 

@@ -1,4 +1,4 @@
-"""Accordant: a compiler for distributed protocols.
+"""Accordant's commands as Python functions.
 
     import accordant
     assert accordant.verify("paxos").status == "proved"

@@ -84,9 +84,9 @@ def command_line(*, with_products: bool = True) -> argparse.ArgumentParser:
     parser = _Overview(
         prog="accordant",
         description=(
-            "A compiler for distributed protocols. A spec describes nodes that exchange messages, "
-            "or async handlers that call services such as a database. Accordant proves it, and "
-            "generates the Python that runs it."
+            "Accordant finds the bugs that timeouts, retries and crashes cause in a spec of your "
+            "backend logic or distributed protocol, proves the fixed spec, and compiles it to "
+            "Python."
         ),
     )
     parser.add_argument("--version", action=Version)

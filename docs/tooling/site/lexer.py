@@ -1,11 +1,14 @@
-"""Highlights blocks of the language `accord`, with the keywords of the grammar."""
+"""Highlights blocks of the language `accord`, with the keywords of the grammar, and verdicts."""
 
 from __future__ import annotations
+
+from collections.abc import Iterator
 
 from accordant.syntax.words import KEYWORDS, ROLE_WORDS, STATEMENT_WORDS
 from accordant.typecheck.values.builtins import NAMES
 from pygments.lexer import RegexLexer, words
-from pygments.token import Comment, Keyword, Name, Number, Operator, String, Text
+from pygments.lexers.shell import BashSessionLexer
+from pygments.token import Comment, Generic, Keyword, Name, Number, Operator, String, Text
 
 _KEYWORDS = sorted({*KEYWORDS, *ROLE_WORDS, *STATEMENT_WORDS, "int", "request"})
 
@@ -28,3 +31,13 @@ class AccordLexer(RegexLexer):
             (r".", Operator),
         ]
     }
+
+
+class SessionLexer(BashSessionLexer):
+    """A terminal's text, in which the last line of `verify` has the colour of its verdict."""
+
+    def get_tokens_unprocessed(self, text: str) -> Iterator[tuple[int, object, str]]:
+        """Yield the offset, the kind and the text of each token."""
+        verdicts = {"proved": Generic.Inserted, "refuted": Generic.Error}
+        for offset, kind, part in super().get_tokens_unprocessed(text):
+            yield offset, verdicts.get(part.partition(": ")[0], kind), part

@@ -1,7 +1,8 @@
 """Keeps former addresses of the site working, by the table in docs/redirects.toml.
 
 A small page at each former address sends the browser on. It needs a script for that, because only
-the browser knows the anchor, and the sections of one page may have moved to several.
+the browser knows the anchor, and the sections of one page may have moved to several. A page that
+has no entry itself still exists, and gets a script for those of its sections that have moved.
 """
 
 from __future__ import annotations
@@ -25,6 +26,12 @@ location.replace(sections[location.hash] ?? "{page}" + location.hash);
 <p>This page has <a href="{page}">moved</a>.</p>
 </html>
 """
+_SCRIPT = """\
+<script>
+const movedSections = {sections};
+if (location.hash in movedSections) location.replace(movedSections[location.hash]);
+</script>
+"""
 
 
 def read_redirects(root: Path) -> dict[str, dict[str, str]]:
@@ -41,6 +48,11 @@ def write_redirects(root: Path, site: Path) -> None:
     for page, addresses in read_redirects(root).items():
         folder = posixpath.dirname(page) or "."
         sections = {anchor: posixpath.relpath(new, folder) for anchor, new in addresses.items()}
+        if "" not in sections:
+            script = _SCRIPT.format(sections=json.dumps(sections))
+            text = (site / page).read_text("utf-8")
+            (site / page).write_text(text.replace("</head>", f"{script}</head>", 1), "utf-8")
+            continue
         whole = sections.pop("")
         (site / folder).mkdir(parents=True, exist_ok=True)
         with (site / page).open("x", encoding="utf-8") as file:

@@ -5,8 +5,8 @@ Markdown file becomes a page, whose links are followed in turn. A source file be
 its highlighted text, and a folder a page that lists its files. A link to a missing file is left as
 it is, and Sphinx reports it.
 
-The navigation is read from docs/index.md. Each heading of level two is a section, and each list
-item that begins with a link is a page.
+The navigation is read from docs/contents.md. Each heading of level two is a section, and each list
+item that begins with a link is a page. An item of a numbered list keeps its number.
 """
 
 from __future__ import annotations
@@ -16,13 +16,15 @@ import re
 from pathlib import Path
 
 _INDEX = "docs/index.md"
+_CONTENTS = "docs/contents.md"
 _COPIED = (".png", ".svg")
 _LANGUAGES = {".accord": "accord", ".py": "python", ".toml": "toml", ".json": "json"}
 _CODE_OR_LINK = re.compile(
     r"^ *(?P<fence>```+)(?s:.*?)^ *(?P=fence)$|`[^`\n]+`|(?<=\]\()(?P<path>[^)\s#:]+)(?=[)#])",
     re.MULTILINE,
 )
-_ENTRY = re.compile(r"^(?:-|\d+\.) \[([^]]+)\]\(([^)#]+)\)", re.MULTILINE)
+_ENTRY = re.compile(r"^(?:- |(\d+\. ))\[([^]]+)\]\(([^)#]+)\)", re.MULTILINE)
+_WHOLE_WIDTH = "---\nhide-toc: true\n---\n"
 _NOT_IN_NAVIGATION = "---\norphan: true\n---\n"
 _NOT_SEARCHED = "---\norphan: true\nnosearch: true\n---\n"
 
@@ -67,17 +69,17 @@ def _page(root: Path, page: str) -> tuple[str, set[str]]:
 
     text = _CODE_OR_LINK.sub(moved, (root / page).read_text("utf-8"))
     if page == _INDEX:
-        text += _navigation(text)
+        text = _WHOLE_WIDTH + text + _navigation(_page(root, _CONTENTS)[0])
     elif not page.startswith("docs/"):
         text = _NOT_IN_NAVIGATION + text
     return text, linked
 
 
-def _navigation(index: str) -> str:
+def _navigation(contents: str) -> str:
     trees = []
-    for section in re.split(r"(?m)^## ", index)[1:]:
+    for section in re.split(r"(?m)^## ", contents)[1:]:
         title = section.partition("\n")[0]
-        pages = "".join(f"{name} <{link}>\n" for name, link in _ENTRY.findall(section))
+        pages = "".join(f"{n}{name} <{link}>\n" for n, name, link in _ENTRY.findall(section))
         trees.append(f"\n```{{toctree}}\n:hidden:\n:caption: {title}\n\n{pages}```\n")
     return "".join(trees)
 

@@ -1,0 +1,28 @@
+"""The site's front page agrees with the other places that introduce Accordant."""
+
+import re
+import tomllib
+
+from accordant.command.options import command_line
+
+from tests.manual import block, read
+
+
+def test_one_sentence_describes_the_product() -> None:
+    sentence = tomllib.loads(read("pyproject.toml"))["project"]["description"]
+    for page in ("README.md", "compiler/README.md", "docs/index.md"):
+        assert read(page).split("\n\n")[1] == sentence
+    assert sentence in " ".join(command_line(with_products=False).format_help().split())
+
+
+def test_the_paths_are_those_of_the_contents() -> None:
+    numbered = re.compile(r"(?m)^\d+\. \[.*")
+    paths = numbered.findall(read("docs/index.md"))
+    assert paths
+    assert paths == numbered.findall(read("docs/contents.md"))
+
+
+def test_the_shown_fix_is_the_edit_that_is_verified() -> None:
+    """test_readme.py makes the edit that the comment before the block describes."""
+    (added,) = re.findall(r"(?m)^\+(.*)", block("docs/index.md", "diff", "+"))
+    assert f"=> `{added}\n" in read("docs/index.md")
