@@ -33,7 +33,7 @@ _GROUPS = {
     "start here": "init verify simulate build node",
     "learn": "guide explain library example",
     "write specs": "check fmt step show export",
-    "model check and prove": "coverage explore infer check-proof validate",
+    "model check and prove": "coverage explore infer try-lemmas check-proof validate",
     "operate": "cluster members state audit indexes certs",
     "products": " ".join(PRODUCTS),
     "test real systems": "torture check-trace check-history check-adapter",
@@ -93,6 +93,7 @@ def command_line(*, with_products: bool = True) -> argparse.ArgumentParser:
     commands = parser.add_subparsers(required=True, metavar="COMMAND", parser_class=Parser)
     _init_options(commands)
     _pipeline_options(commands)
+    _lemma_options(commands)
     _step_options(commands)
     _show_options(commands)
     _export_options(commands)
@@ -299,6 +300,38 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         metavar="URL",
         help="python:MODULE:FACTORY for an adapter, or the URL of another store",
     )
+
+
+def _lemma_options(commands: argparse._SubParsersAction[Parser]) -> None:
+    parser = commands.add_parser(
+        "try-lemmas",
+        help="try candidate invariants, and see whether they finish a proof",
+        description=(
+            "Verify a spec's safety claims with further invariants, without inference and without "
+            "changing the file. Each lemma is proved, or refuted by an execution, or shown with a "
+            "step that does not preserve it. Exit code 0: all lemmas and claims are proved; 1: one "
+            "is refuted or not inductive; 2: invalid input; 3: unknown."
+        ),
+    )
+    parser.add_argument("file", type=library.spec, metavar="SPEC")
+    parser.add_argument(
+        "lemmas",
+        nargs="*",
+        metavar="LEMMA",
+        help="a formula, `NAME: FORMULA`, or a whole `invariant` or `fact`",
+    )
+    parser.add_argument(
+        "--file",
+        dest="lemma_files",
+        action="append",
+        default=[],
+        type=Path,
+        metavar="FILE",
+        help="also try the `invariant` and `fact` declarations in this file (repeatable)",
+    )
+    parser.settings(settings.LemmaSettings)
+    parser.flag("--json", "print the result as JSON")
+    parser.set_defaults(run=lazily("try_lemmas"))
 
 
 def _show_options(commands: argparse._SubParsersAction[Parser]) -> None:

@@ -5,12 +5,13 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from accordant.document import audit, coverage, histories, modules, proofs, runs
+from accordant.document import audit, coverage, histories, lemmas, modules, proofs, runs
 from accordant.document.common import SCHEMA_VERSION, Error, Record
 
 Printed: TypeAlias = (
     proofs.Verification
     | proofs.Inference
+    | lemmas.LemmaTrial
     | proofs.ProofCheck
     | coverage.Coverage
     | modules.Build

@@ -125,9 +125,9 @@ def _answer(job: tools.Job, jobs: int | None, progress: Callback) -> Answer:
             report = result.warnings + result.text
             return Answer(result.status, reach(schema.decode(dict(result.data))), report)
         case tools.TryLemmas():
-            from accordant.mcp_server.lemmas import try_lemmas
+            from accordant.mcp_server import lemmas
 
-            return try_lemmas(spec, job, jobs, progress)
+            return lemmas.answer(spec, job, jobs, progress)
         case tools.Explore():
             result = functions.explore(
                 spec, size=job.size, time=job.timeout, itf=scratch, progress=progress

@@ -226,6 +226,22 @@ class InferSettings(Settings):
 
 
 @dataclass(frozen=True, kw_only=True)
+class LemmaSettings(Settings):
+    """The options of `try-lemmas`."""
+
+    quick: bool = option(FLAG, "let the solver make its long attempts too", True)
+    search: float = option(
+        SECONDS,
+        "search for an execution that violates a lemma for about this long; the limit counts "
+        "work, not elapsed time",
+        3.0,
+    )
+    timeout: float = option(SECONDS, TIME_LIMIT, 300.0)
+    jobs: int | None = _jobs()
+    cache: bool | Path = _cache()
+
+
+@dataclass(frozen=True, kw_only=True)
 class CoverageSettings(Settings):
     """The options of `coverage`."""
 
