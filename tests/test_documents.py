@@ -54,6 +54,7 @@ CLAIMS = {
         "docs/backend/services.md": "console",
         "docs/backend/testing.md": "console python=1 sh=1",
         "docs/backend/isolation.md": "console",
+        "docs/backend/from-code.md": "console python=3",
         "docs/operators/members-and-disks.md#moving-a-node-to-a-new-disk": "sh=2",
         "docs/operators/deploy.md": "sh=1 toml=1",
         "docs/operators/drill.md": "console python=1",

@@ -164,6 +164,15 @@ def run_on_real_services(shell: Shell) -> None:
     assert [*read_config(Path("cluster.toml")).services] == ["Database", "Payments"]
 
 
+def run_the_regression_test(shell: Shell) -> None:
+    """It passes on the fixed pool, and fails on the first one."""
+    command = "python -B -m pytest -q -p no:cacheprovider test_pool.py"
+    assert "1 passed" in shell.run(command)
+    shell.write("pool.py", block(FROM_CODE, "python", "class Pool"))
+    assert "assert 3 == 2" in shell.run(f"! {command}")
+
+
+FROM_CODE = "docs/backend/from-code.md"
 QUICK_START = "docs/quick-start.md"
 BACK_ENDS = [
     "docs/backend/services.md",
@@ -190,6 +199,7 @@ BUILT_EARLIER = {
 }
 AFTERWARDS: dict[str, Callable[[Shell], None]] = {
     QUICK_START: run_the_worker,
+    FROM_CODE: run_the_regression_test,
     "docs/backend/progress.md": use_the_adapter,
     "docs/backend/testing.md": try_the_shop,
     "docs/backend/running.md": run_the_shop,
@@ -203,6 +213,7 @@ OTHER_PAGES = [
     "docs/operators/deploy.md",
     "docs/operators/drill.md",
     "docs/backend/isolation.md",
+    FROM_CODE,
     "docs/backend/billing.md",
     "docs/reference/specs/upgrades.md",
     "docs/reference/runtime/generated-code.md",

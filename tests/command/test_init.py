@@ -77,6 +77,29 @@ def test_the_skill_has_its_header_and_its_commands_exist() -> None:
     assert rejected(text) == []
 
 
+def test_the_topics_that_the_skill_names_exist() -> None:
+    named = re.findall(r"`accordant guide ([\w-]+)`", library.SKILL.read_text("utf-8"))
+    assert "from-code-to-a-proof" in named
+    assert [topic for topic in named if run("guide", topic).code] == []
+
+
+@pytest.mark.slow
+def test_the_skills_counter_loses_an_update_until_it_has_a_lock(work: Path) -> None:
+    text = library.SKILL.read_text("utf-8")
+    (spec,) = re.findall(r"(?s)```accord\n(.*?)```", text)
+    (work / "counter.accord").write_text(spec)
+    assert "none_lost is violated" in run("verify", "counter.accord", "--quick").out
+    for old, new in (
+        ("    value: int\n", "    value: int\n    owner: option Thread\n"),
+        ("= Idle:\n", "= Idle and owner = none:\n        owner := some t\n"),
+        ("calls += 1\n", "calls += 1\n        owner := none\n"),
+    ):
+        spec = spec.replace(old, new)
+    (work / "counter.accord").write_text(spec)
+    (shape,) = re.findall(r"(?m)^\| a lock .*`(.*)`", text)
+    assert run("try-lemmas", "counter.accord", f"forall t: Thread: {shape}").code == 0
+
+
 @pytest.mark.ci
 def test_the_skill_is_installed_where_there_is_room_for_it(work: Path) -> None:
     shared = work / ".agents/skills/accordant/SKILL.md"

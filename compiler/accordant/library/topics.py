@@ -25,6 +25,9 @@ _PAGES: Final = {
     "backend/testing.md": r"# .*",
     "backend/running.md": r"# .*",
     "backend/own-tables.md": r"# .*",
+    "backend/from-code.md": r"# .*",
+    "backend/isolation.md": r"# .*",
+    "protocols/proof-recipes.md": r"# .*",
 }
 """The pages that pyproject.toml installs, and their headings that are topics."""
 
