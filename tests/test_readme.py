@@ -252,7 +252,7 @@ def test_the_quick_start_shows_all_code_of_its_starter() -> None:
     assert shown == starter.partition("\ndefinition ")[0]
 
 
-@pytest.mark.ci_cases(*GUIDE, "README.md", "docs/index.md")
+@pytest.mark.ci_cases(*GUIDE, "README.md")
 @pytest.mark.parametrize("document", [*GUIDE, *OTHER_PAGES])
 def test_console_blocks(
     document: str,

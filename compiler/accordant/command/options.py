@@ -86,7 +86,8 @@ def command_line(*, with_products: bool = True) -> argparse.ArgumentParser:
         description=(
             "Accordant finds the bugs that timeouts, retries and crashes cause in a spec of your "
             "backend logic or distributed protocol, proves the fixed spec, and compiles it to "
-            "Python."
+            "Python. A spec describes nodes that exchange messages, or async handlers that call "
+            "services such as a database."
         ),
     )
     parser.add_argument("--version", action=Version)
