@@ -39,7 +39,7 @@ CLAIMS = {
     "tests/test_readme.py": {
         "README.md": "console",
         "docs/index.md": "console",
-        "docs/backend/billing.md": "console python=2",
+        "docs/backend/billing.md": "console python=1",
         "docs/reference/runtime/generated-code.md": "console",
         "docs/backend/claims.md": "console",
         "docs/protocols/failed-proof.md": "console",
@@ -111,7 +111,10 @@ CLAIMS = {
     "tests/services/test_mapping_pages.py": {
         "README.md": "python=1",
         "docs/backend/own-tables.md": "console python=7",
-        "docs/reference/runtime/mapped-tables.md": "python=3",
+    },
+    "tests/services/mapped/dumps.py": {"docs/reference/runtime/mapped-tables.md": "python=1"},
+    "tests/services/test_mapping_functions.py": {
+        "docs/reference/runtime/mapped-tables.md": "python=1"
     },
     "tests/services/test_operations.py": {"docs/reference/runtime/operations.md": "python=1"},
     "tests/services/test_restore_page.py": {"docs/operators/restore.md#postgresql": "sh=3"},

@@ -269,8 +269,8 @@ def test_console_blocks(
         follow_the_earlier_pages(document)
         capsys.readouterr()
     else:
-        shutil.copytree(ROOT / "specs", tmp_path / "specs")
-        shutil.copytree(ROOT / "generated", tmp_path / "generated")
+        for folder in ("specs", "generated", "examples"):
+            shutil.copytree(ROOT / folder, tmp_path / folder)
 
     def follow(item: re.Match[str]) -> str:
         """Do what the document says here, and return it as it should be."""
@@ -295,6 +295,8 @@ def test_the_billing_service_is_proved_and_passes_its_tests(
 ) -> None:
     """The page's own commands also refute its first version, and recheck the proof."""
     monkeypatch.chdir(tmp_path)
+    spec = Path(shutil.copy(ROOT / "examples/billing.accord", tmp_path)).read_text()
+    assert all(excerpt in spec for excerpt in blocks("docs/backend/billing.md", "accord"))
     for item in ITEM.finditer(read("docs/backend/billing.md")):
         change_a_file(item)
     result = accordant.verify("billing.accord", quick=True, jobs=1, timeout=600)
@@ -303,21 +305,22 @@ def test_the_billing_service_is_proved_and_passes_its_tests(
     assert main(["build", "billing.accord", "--unproved"]) == 0
     with shell_in(tmp_path) as shell:
         shell.environment["PYTHONPATH"] = "."  # or the repository's `generated` would be found
-        assert "5 passed" in shell.run("pytest")
+        assert "3 passed" in shell.run("pytest")
 
 
 FINISHED = {
-    **dict.fromkeys(("lock", "leader", "commit", "log", "ring", "handshake"), PROTOCOLS),
+    **dict.fromkeys(("lock", "leader", "commit", "handshake"), PROTOCOLS),
     **dict.fromkeys(("jobs", "shop", "archiver", "cleaner"), BACK_ENDS),
-    "billing": ["docs/backend/billing.md"],
 }
 """The specs that end up correct, and the pages that write them."""
+
+LINKED = ("billing", "log", "ring")
+"""The specs in examples/ to which the guide links."""
 
 
 def test_every_spec_of_the_guide_is_finished_but_the_one_that_keeps_its_bug() -> None:
     """`leases` only shows a proof of progress. It has no safety claim for `coverage` to measure."""
-    pages = [*GUIDE, "docs/backend/billing.md"]
-    names = {Path(item["name"] or "") for page in pages for item in ITEM.finditer(read(page))}
+    names = {Path(item["name"] or "") for page in GUIDE for item in ITEM.finditer(read(page))}
     assert {name.stem for name in names if name.suffix == ".accord"} == {
         *FINISHED,
         "table",
@@ -326,12 +329,14 @@ def test_every_spec_of_the_guide_is_finished_but_the_one_that_keeps_its_bug() ->
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("name", FINISHED)
+@pytest.mark.parametrize("name", [*FINISHED, *LINKED])
 def test_a_finished_spec_claims_enough(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, proofs: Path
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    for page in FINISHED[name]:
+    if name in LINKED:
+        shutil.copy(ROOT / f"examples/{name}.accord", tmp_path)
+    for page in FINISHED.get(name, []):
         for item in ITEM.finditer(read(page)):
             change_a_file(item)
     spec = Path(f"{name}.accord")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shlex
 from contextlib import contextmanager
 from functools import partial
 
@@ -48,8 +47,6 @@ def test_the_guide_and_the_reference_run_as_shown(tmp_path):
                 pattern = "".join(".*" if one == "…" else re.escape(f"{one}\n") for one in shown)
                 printed = re.sub(r"\([\d.]+ s\)", "(1.0 s)", shell.run(command))
                 assert re.fullmatch(pattern, printed, re.DOTALL), printed
-        program = block("docs/reference/runtime/mapped-tables.md", "python", "DeclarativeBase")
-        assert shell.run(shlex.join(["python", "-c", program])) == "True\n"
 
         # The guide says that the proof needs the test in `deliver`.
         spec = block(GUIDE, "accord", "protocol Stock")

@@ -127,7 +127,7 @@ class Options:
     scan_keys: bool = False
     """Scan even large services again for keys that nodes of 0.6.0 or earlier have written.
 
-    See docs/protocols/embedding.md#equal-payloads.
+    See docs/advisories.md.
     """
 
 
