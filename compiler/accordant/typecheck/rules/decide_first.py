@@ -3,7 +3,8 @@
 So a handler that turns out not to be enabled, or that has to wait for the application's answer,
 has changed nothing yet, and generated code never undoes anything. They precede every `assert` as
 well: it is proved of steps that are taken, and the code looks at it where it stands. An outline
-is no code, so only what can refuse the step has to precede it.
+is no code, so only what can refuse the step has to precede it. A `pick` whose form shows that it
+has a candidate in every state refuses nothing, and so may stand anywhere.
 
 Code picks once and does not come back to it, so what is picked must not decide whether the rest
 can be met: else the code would ignore steps that the model takes with another value.
@@ -15,7 +16,7 @@ from typing import Final, Literal, assert_never
 
 from accordant.diagnostics import Code, Diagnostics, Label, Span
 from accordant.typecheck.tree import checked, walk
-from accordant.typecheck.values.extremes import chooses, is_first
+from accordant.typecheck.values.extremes import chooses, has_elements, is_first
 
 _INSTEAD: Final[dict[str | None, str]] = {
     "require": "move the condition into the `where` of that `pick`",
@@ -84,8 +85,8 @@ def _advice_after(effect: Span) -> str:
     if is_first(effect):
         return f"`first` counts as one, {ties}"
     return (
-        "move it above all assignments, sends and assertions; a condition there reads the old "
-        "values"
+        "move the effects below it, on every path; where it or the code before it reads a variable "
+        "that they change, compute the new value with `let`, and read that name instead"
     )
 
 
@@ -94,7 +95,7 @@ def _refused_after_outline(
 ) -> Span | None:
     """Report what can refuse a step after an `outline`. Return an outline before the block ends."""
     for statement in body:
-        if outline is not None and (kind := _kind(statement)) in _INSTEAD:
+        if outline is not None and (kind := _refusal(statement)) is not None:
             diagnostics.error(
                 Code.CHOICE_AFTER_EFFECT,
                 f"`{kind}` comes after an `invariant`",
@@ -180,6 +181,17 @@ def _kind(statement: checked.Statement) -> Literal["require", "assume", "pick", 
             assert_never(statement)
 
 
+def _refusal(statement: checked.Statement) -> str | None:
+    """Return the word of a statement that can refuse the step."""
+    match statement:
+        case checked.PickAbove():  # an ordered type has no greatest value, for any owner
+            return None
+        case checked.PickFrom(domain=domain, condition=None) if has_elements(domain):
+            return None
+        case _:
+            return kind if (kind := _kind(statement)) in _INSTEAD else None
+
+
 def _source(node: checked.Expression, picked: dict[int, Span]) -> Span | None:
     """Return a `pick` that a value depends on; an answer depends on the application alone."""
     match node:
@@ -193,8 +205,8 @@ def _source(node: checked.Expression, picked: dict[int, Span]) -> Span | None:
 
 def _choices(statement: checked.Statement) -> list[tuple[Span, str]]:
     """Return the choices that a statement makes itself, and what they are."""
-    kind = _kind(statement)
-    found = [(statement.span, f"`{kind}`")] if kind in _INSTEAD else []
+    kind = _refusal(statement)
+    found = [] if kind is None else [(statement.span, f"`{kind}`")]
     for expression in walk.own_expressions(statement):
         for part in walk.everything(expression):
             if isinstance(part, checked.AskValue):

@@ -102,7 +102,7 @@ def _of_set(
         help_ = "write `key=lambda x: …`"
         return place.error(Code.TYPE_MISMATCH, "a key is a `lambda`", function.span, help_)
     default = place.check(named["default"], type_) if "default" in named else None
-    if compared and default is None and not _has_elements(set_):
+    if compared and default is None and not has_elements(set_):
         message = "this set may be empty, and a formula has no proof obligations"
         return place.error(Code.CODE_IN_FORMULA, message, span, "add `default=…`")
     return checked.Best(type_ if ordered else ERROR, kind, set_, each, key, default, span)
@@ -146,7 +146,7 @@ def within(node: checked.Expression) -> Iterator[checked.Best]:
 def commits(node: checked.Expression) -> Span | None:
     """Return a `min` or `max` that has a proof obligation, or chooses among equal keys."""
     for best in within(node):
-        if best.key is not None or (best.default is None and not _has_elements(best.set)):
+        if best.key is not None or (best.default is None and not has_elements(best.set)):
             return best.span
     return None
 
@@ -161,16 +161,17 @@ def is_first(span: Span) -> bool:
     return span.text.startswith("first")
 
 
-def _has_elements(set_: checked.Expression) -> bool:
+def has_elements(set_: checked.Expression) -> bool:
+    """Whether the form of a set or list shows that it is never empty."""
     match set_:
         case checked.SetValue(elements=elements) | checked.ListValue(elements=elements):
             return bool(elements)
         case checked.Changed(operator="union"):
-            return _has_elements(set_.set) or _has_elements(set_.value)
+            return has_elements(set_.set) or has_elements(set_.value)
         case checked.Concat():
-            return _has_elements(set_.left) or _has_elements(set_.right)
+            return has_elements(set_.left) or has_elements(set_.right)
         case checked.SetOf(ranges=ranges, condition=None):
-            return all(one.domain is None or _has_elements(one.domain) for one in ranges)
+            return all(one.domain is None or has_elements(one.domain) for one in ranges)
         case checked.Changed(operator="add") | checked.Every():
             return True
         case _:
