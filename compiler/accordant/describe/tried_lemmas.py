@@ -110,6 +110,8 @@ def _unproved(report: Verification, claim: Property) -> Tried:
         return Tried(claim.name, "unknown", reasons[:1])
     used = _used(report, claim.name)
     unproved = [node.name for node in report.graph if node.name in used and node.status != "proved"]
+    # A derived lemma has no name in the spec, and is open only through what it needs in turn.
+    unproved = [name for name in unproved if name not in report.inferred] or unproved
     if not unproved:
         return Tried(claim.name, "unknown", ["its proof was not finished"])
     text = f"its proof needs claims that are not proved: {', '.join(unproved)}"

@@ -34,13 +34,14 @@ def try_lemmas(
 
     `with_claims`: the spec's own claims are verified too, and not only as far as lemmas need them.
     """
-    deadline, verdicts = Deadline(settings.timeout), {}
+    deadline, verdicts = Deadline(settings.timeout), dict[str, Tried]()
     # A false lemma is a hypothesis of the other steps, so they are tried again without it.
     while True:
         whole, names = with_candidates(one, candidates), [lemma.name for lemma in candidates]
-        claims = (*whole.model.facts, *whole.model.properties, *assertions_of(whole.model))
+        claims = [fact.name for fact in whole.model.facts]
+        claims += (claim.name for claim in (*whole.model.properties, *assertions_of(whole.model)))
         chosen = VerifySettings(
-            only=tuple(dict.fromkeys(claim.name for claim in claims) if with_claims else names),
+            only=tuple(dict.fromkeys(claims) if with_claims else names),
             quick=settings.quick,
             infer=False,
             search=settings.search,

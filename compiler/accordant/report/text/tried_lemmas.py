@@ -48,5 +48,8 @@ def _next(document: LemmaTrial) -> str:
     if "not inductive" in statuses:
         return f"{keep}Say in a further lemma why the state before a failing step cannot happen."
     if "unknown" in statuses:
-        return f"{keep}Split what is unknown into smaller lemmas, or try again with `--no-quick`."
+        return (
+            f"{keep}What is unknown may still hold. `--no-quick` and `--timeout` allow more work. "
+            "If that does not help, `accordant verify` names the step that needs an `assert`."
+        )
     return "the spec needs none of these lemmas. Run `accordant verify`."
