@@ -2,10 +2,12 @@
 
 The elements are guards, conjuncts of guards, `require`, `assume`, `durable`, `stops`, invariants
 and facts. A mutant that is still proved survives. Then either safety does not need the element, or
-the prover has a bug.
+the prover has a bug. A mutant that is `not proved` may still be safe: the solver budget of the
+original did not prove it, and no violating execution was found. `needed` means the same for a
+removed invariant or fact.
 
-mutations.md explains each survivor under the name that this command prints. A survivor without an
-explanation is a failure, and so is an explanation without a survivor.
+mutations.toml explains each survivor under the name that this command prints. A survivor without
+an explanation is a failure, and so is an explanation without a survivor.
 
 Mutations are applied to the syntax tree, so a mutant differs from the spec in exactly one element.
 All mutants share the cached proofs of the spec: only the affected obligations are proved again, up
@@ -23,10 +25,10 @@ import argparse
 import json
 import multiprocessing
 import os
-import re
 import sys
 import tempfile
 import time
+import tomllib
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
@@ -52,7 +54,7 @@ from accordant.typecheck import check
 from accordant.verdict import Obligation, Proved, Reachable, Report
 from msgspec import structs
 
-EXPLANATIONS = Path(__file__).with_suffix(".md")
+EXPLANATIONS = Path(__file__).with_suffix(".toml")
 MISTAKE = 2
 
 T = TypeVar("T")
@@ -116,7 +118,7 @@ class Outcome:
 
     @property
     def key(self) -> str:
-        """The name under which benchmarks/mutations.md explains it."""
+        """The name under which benchmarks/mutations.toml explains it."""
         return f"{self.spec}: {self.name}"
 
 
@@ -419,9 +421,12 @@ def _about(obligation: Obligation) -> str:
 
 
 def explanations(text: str) -> dict[str, str]:
-    """Return the explanations in a text, by key: list items that begin with a key in backticks."""
-    found = re.findall(r"^- `([^`]+)`[ \n]*—?(.*?)(?=^- |^#|\Z)", text, re.MULTILINE | re.DOTALL)
-    return {" ".join(key.split()): " ".join(why.split()) for key, why in found}
+    """Return the explanations in a TOML text that has a table for each spec, by `Outcome.key`."""
+    return {
+        f"{spec}: {name}": " ".join(why.split())
+        for spec, survivors in tomllib.loads(text).items()
+        for name, why in survivors.items()
+    }
 
 
 # --- the command ---------------------------------------------------------------------------

@@ -2,6 +2,7 @@
 
     python -m benchmarks.refute [--seeds N] [--jobs N] [--timeout SECONDS] [NAME …]
     python -m benchmarks.refute --flawed [NAME …]
+    python -m benchmarks.refute --reported [NAME …]
 
 The best size is a small instance that has a violation, and for most specs the smallest one.
 A liveness claim gets `verify --only` with that size in place of `explore`. Each command
@@ -13,6 +14,9 @@ ends with the ratios of the slowest seed to `check`, and to plain `explore` if t
 
 With `--flawed`, plain `verify` gets each spec of specs/flawed without its scenarios, and with three
 seeds the textbook Raft that commits entries of older terms. The aim is 30 seconds for each.
+
+With `--reported`, plain `verify` runs once on each spec that was written from a public bug report
+after the searches had been tuned.
 """
 
 from __future__ import annotations
@@ -85,6 +89,8 @@ SET_ASIDE = {
     "terms_broken": Case("Server=2,Command=2,Term=2,Index=2"),
     "raft_membership_broken_plain": Case("Server=4,Term=4,Index=2"),
     "ledger_closed_before_acknowledged_entry": Case("Bookie=2,Client=1,Entry=2,Payload=1"),
+}
+REPORTED = {
     "eliza_sweep_refund": Case("Api=1,Cron=1"),
     "etcd_stale_revoke": Case("Member=2,Client=1"),
     "hyperswitch_refunds": Case("Router=2,Scheduler=1,PaymentId=1"),
@@ -94,7 +100,7 @@ SET_ASIDE = {
     "redisraft_no_noop": Case("Server=3"),
     "zeebe_configure_term": Case("Server=3"),
 }
-CASES = TUNED | SET_ASIDE
+CASES = TUNED | SET_ASIDE | REPORTED
 TIMES_BEST, TIMES_CHECK = 3, 15
 _MISSED = ("unknown", "not inductive")
 
@@ -160,6 +166,14 @@ def run_flawed(specs: dict[str, str], jobs: Sequence[str]) -> bool:
     return refuted
 
 
+def run_reported(name: str, jobs: Sequence[str], timeout: str) -> bool:
+    """Print whether `verify` finds the bug of a spec; return whether its verdict is not wrong."""
+    one = run("verify", str(CASES[name].folder / f"{name}.accord"), *jobs, "--timeout", timeout)
+    result = f"missed: {one.status}" if one.status in _MISSED else one.status
+    print(f"{name:42}{one.cpu:8.1f} CPU seconds  {result}", flush=True)
+    return one.status in ("refuted", *_MISSED)
+
+
 def run_case(name: str, seeds: int, jobs: Sequence[str], timeout: str) -> bool:
     """Print the row of a spec; return whether no command had a wrong verdict."""
     case = CASES[name]
@@ -192,7 +206,9 @@ def main() -> int:
     """Print a row for each spec; fail if one has the wrong verdict."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(CASES))
-    parser.add_argument("--flawed", action="store_true", help="run the specs of specs/flawed")
+    which = parser.add_mutually_exclusive_group()
+    which.add_argument("--flawed", action="store_true", help="run the specs of specs/flawed")
+    which.add_argument("--reported", action="store_true", help="only verify the reported bugs")
     parser.add_argument("--seeds", type=int, default=SEEDS, help="runs of `verify` for each spec")
     parser.add_argument("--jobs", help="the processes of `verify`")
     parser.add_argument("--timeout", default="300", help="the seconds of each command")
@@ -200,17 +216,20 @@ def main() -> int:
     if arguments.seeds < 1:
         parser.error("--seeds is at least 1")
     flawed = flawed_specs() if arguments.flawed else {}
-    known = [*(flawed or CASES)]
+    known = [*(flawed or (REPORTED if arguments.reported else CASES))]
     names = arguments.names or known
     if unknown := [name for name in names if name not in known]:
         parser.error(f"unknown spec {unknown[0]}; there are {', '.join(known)}")
     jobs = () if arguments.jobs is None else ("--jobs", arguments.jobs)
     if arguments.flawed:
         return 0 if run_flawed({name: flawed[name] for name in names}, jobs) else 1
+    if arguments.reported:
+        right = [run_reported(name, jobs, arguments.timeout) for name in names]
+        return 0 if all(right) else 1
     print(f"{'CPU seconds':42}{'check':>8}{'best':>8}{'aim':>8}  verify, for each seed")
     row = partial(run_case, seeds=arguments.seeds, jobs=jobs, timeout=arguments.timeout)
     right = [row(name) for name in names if name in TUNED]
-    if set_aside := [name for name in names if name in SET_ASIDE]:
+    if set_aside := [name for name in names if name not in TUNED]:
         print("set aside:")
         right += [row(name) for name in set_aside]
     return 0 if all(right) else 1

@@ -62,7 +62,6 @@ CLAIMS = {
     },
     "tests/test_shown_commands.py": {
         "README.md": "sh=3",
-        "benchmarks/mutations.md": "sh",
         "docs/products/kv.md": "console=1",
     },
     "tests/job_queue/test_running.py": {"docs/products/job-queue.md": "python=1"},

@@ -29,7 +29,6 @@ from tests.manual import (
     ROOT,
     Shell,
     block,
-    blocks,
     read,
     session,
     shell_in,
@@ -45,15 +44,14 @@ SYNOPSIS = re.compile(r"\b[A-Z][A-Z_]+\b|[…|\[]")
 ARGUMENTS = {
     "python -m benchmarks.certificates": "specs/causal_broadcast.accord",
     "python -m benchmarks.certificates --liveness": "specs/money_transfer.accord",
-    "python -m benchmarks.coverage": "compiler/accordant/library/starters/lock.accord",
     "python -m benchmarks.soundness": "pattern_inside_some",
     "python -m benchmarks.rewrites": "consensus --set all --rewrites unused_int",
     "python -m benchmarks.rewrites --payloads": "causal_broadcast --rewrites int",
-    "python -m benchmarks.job_queue": "--seconds 0.1 --rounds 1 --backlog 200 --processes 1",
+    "python -m benchmarks.job_queue --rounds 1 --backlog 1000": "--seconds 0.1 --processes 1",
     "python -m benchmarks.job_queue.endurance": "--seconds 1 --rate 10",
-    "python -m benchmarks.atomic_commit": "--rounds 1 --transfers 5",
+    "python -m benchmarks.atomic_commit --transfers 150": "--rounds 1 --transfers 5",
     "python -m benchmarks.adapters": "--baseline . --rounds 1 UnseenEffect",
-    "python -m benchmarks.mapreduce": "--megabytes 1",
+    "python -m benchmarks.mapreduce --megabytes 20": "--megabytes 1",
     "python -m benchmarks.calls": "--rows 5 --rounds 1",
     "python -m benchmarks.audit": "--rows 100",
     "python -m benchmarks.ledger": "--size 100 --rounds 1",
@@ -62,6 +60,7 @@ ARGUMENTS = {
     "nice -n -5 python -m benchmarks.kv.large": "20000 100",
     "python -m benchmarks.kv.image": "100000",
     "python -m benchmarks.kv.ratios": "--seconds 0.2 --rounds 1",
+    "python -m benchmarks.kv.ratios --only store --seconds 0.8 --rounds 5": "--rounds 1",
     "python -m benchmarks.checking": "--baseline . --rounds 1 --seeds 8",
     "python -m benchmarks.streams": "raft multi_paxos",
     "python -m benchmarks.simulator": "generated/two_phase_commit.py",
@@ -76,12 +75,15 @@ ARGUMENTS = {
     "python -m benchmarks.validation_mutants --quick": "--count 10 pn_counter",
     "python -m benchmarks.edits": "election",
     "python -m benchmarks.sharding": "--keys 100",
-    "python -m benchmarks.sharded_rates": "--rounds 1 --seconds 0.1 --callers 2 --keys 16",
+    "python -m benchmarks.sharded_rates --rounds 3 --seconds 1 --keys 1000": (
+        "--rounds 1 --seconds 0.1 --callers 2 --keys 16"
+    ),
     "python -m benchmarks.editor": "--names 2",
     "python -m benchmarks.ablation": "livelocks",
     "python -m benchmarks.ablation.rows": "tests/prove/integers/ledger.accord",
     "python -m benchmarks.refute": "limiter_broken",
     "python -m benchmarks.refute --flawed": "pn_counter_one_total",
+    "python -m benchmarks.refute --reported --jobs 1 --timeout 40": "etcd_stale_revoke",
     "python -m benchmarks.operations": "variables --sizes 2",
     "python -m benchmarks.service_changes": "orders-operation",
     "python -m benchmarks.outlines": "elector",
@@ -94,7 +96,14 @@ ARGUMENTS = {
 """The arguments that are added to a command, mostly to make it shorter."""
 
 VALUES = {
-    "FILE…": "tests/inference/protocols/election.accord",
+    "specs/paxos.accord specs/tutorial/textbook_raft.accord": (
+        "tests/inference/protocols/election.accord"
+    ),
+    "raft_election paxos raft --no-cache": "raft_election --no-cache",
+    "build paxos --no-cache": "build two_phase_commit --no-cache",
+    "benchmarks/rounds/billing.accord": "compiler/accordant/library/starters/lock.accord",
+    "middle --tlc tla2tools.jar": "small ${TLA2TOOLS:+--tlc $TLA2TOOLS}",
+    " --spin": "",  # CI does not install it
     "fuzz.run 2000 20000": "fuzz.run 2000 2",
     "fuzz.constructs 0 5000": "fuzz.constructs 0 2",
     "fuzz.services 1000 5000": "fuzz.services 1000 2",
@@ -157,10 +166,7 @@ def is_complete(command: str) -> bool:
 
 # The indented commands of the diagnostics show errors, which command/test_explain.py checks.
 SHOWN = {page: commands_in(read(page), indented=page != DIAGNOSTICS) for page in PAGES}
-COMMANDS = {
-    *(command for commands in SHOWN.values() for command in commands),
-    *(script.strip() for script in blocks("benchmarks/mutations.md", "sh")),
-}
+COMMANDS = {command for commands in SHOWN.values() for command in commands}
 PIP = {command for command in COMMANDS if command.startswith("pip")}
 EXTENSION = {command for command in COMMANDS if re.search(r"\bnp[mx] |^code ", command)}
 OTHERS = COMMANDS - PIP - EXTENSION - set(ELSEWHERE)

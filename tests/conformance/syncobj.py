@@ -1,7 +1,7 @@
 """PySyncObj's elections, observed at its transport and checked against `election.accord`.
 
 The library runs unchanged, in this process, on a simulated network and clock. The log is plain
-text; `event` maps it. This prints the table of benchmarks/README.md for the installed version:
+text; `event` maps it. This prints the table of docs/measurements.md for the installed version:
 
     python -m tests.conformance.syncobj
 """

@@ -1,4 +1,4 @@
-"""Mutants of specs are generated correctly, and benchmarks/mutations.md explains the survivors."""
+"""Mutants of specs are generated correctly, and mutations.toml explains the survivors."""
 
 from __future__ import annotations
 
@@ -107,15 +107,14 @@ def test_equal_names_are_numbered(tmp_path: Path) -> None:
 
 
 def test_explanations_are_read() -> None:
-    text = """# Title
-- `a: one` — because
-  of that.
-- `a: two`
-  — since.
+    text = """
+[a]
+one = '''because
+  of that.'''
+two = "since."
 
-## More
-Text with `a: three` in it.
-- `b: four` — so.
+[b]
+four = "so."
 """
     assert explanations(text) == {
         "a: one": "because of that.",
