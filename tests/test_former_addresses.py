@@ -22,6 +22,7 @@ def test_every_former_address_leads_somewhere() -> None:
         name = path.relative_to(ROOT).with_suffix(".html").as_posix()
         page = name.removeprefix("docs/") if name.startswith("docs/") else f"repository/{name}"
         titles = re.findall(r"(?m)^#+ (.*)$", FENCE.sub("", path.read_text("utf-8")))
-        existing |= {page, *(f"{page}#{make_id(title)}" for title in titles)}
+        ids = (make_id(title) or title.replace(".", "") for title in titles)  # 0.7.0 has 070
+        existing |= {page, *(f"{page}#{one}" for one in ids)}
     broken = [target for target in targets if target not in existing]
     assert broken == [], "say in docs/redirects.toml where these have moved"
