@@ -457,17 +457,34 @@ class OutlineStep(Struct, frozen=True):
     broken_by: Action | None = None
 
 
+class Gap(Struct, frozen=True):
+    """The `state` in which the usual argument shows no progress, as formulas of the spec.
+
+    If an action has `dropped` the item, the `outlines` say before its awaits, by line, that the
+    goal holds. Otherwise a `first` may skip the item, since some conditions are `unmet`, and the
+    `invariant` would exclude that.
+    """
+
+    state: tuple[str, ...]
+    dropped: Action | None = None
+    outlines: tuple[tuple[int, str], ...] = ()
+    unmet: tuple[str, ...] = ()
+    invariant: str = ""
+
+
 class EventualityResult(Struct, frozen=True):
     """The verdict on an `eventually`: that of model checking, and of its `proof` if it has one.
 
     If it fails, the execution is one that goes on for ever, and is fair. If it has no written proof
-    and none was found, the `outline` is how far the usual argument goes.
+    and none was found, the `outline` is how far the usual argument goes, and the `gap` is what it
+    leaves.
     """
 
     eventuality: Eventuality
     verdict: Union[Possible, Reachable, Unknown]
     proof: LivenessProof | None = None
     outline: tuple[OutlineStep, ...] = ()
+    gap: Gap | None = None
 
     @property
     def status(self) -> Literal["proved", "holds", "refuted", "unknown"]:

@@ -70,6 +70,7 @@ def verify(
     details: bool = False,
     save_executions: PathLike | None = None,
     itf: PathLike | None = None,
+    save_outlines: PathLike | None = None,
     check: bool = False,
     certificate: PathLike | None = None,
     jobs: int | None = None,
@@ -220,6 +221,7 @@ def build(
     output: PathLike = "generated",
     unproved: bool = False,
     check: bool = False,
+    leave_open: str | Iterable[str] = (),
     timeout: float = BuildSettings.timeout,
     liveness_states: int = BuildSettings.liveness_states,
     size: Mapping[str, int] | str | None = None,
@@ -235,6 +237,8 @@ def build(
     check the result of `validate`.
 
     With `check`, nothing is written. The result then says whether the existing module is current.
+
+    The liveness claims in `leave_open` may stay undecided. One that is refuted stops the build.
 
     The upgrade from the `previous` versions is proved too, and is recorded in the module. By
     default these are the versions that the spec names.

@@ -37,7 +37,7 @@ class ResultCache:
 
     def __init__(self, settings: VerifySettings, paths: Iterable[Path]) -> None:
         self._settings = settings
-        saves = settings.save_executions or settings.itf
+        saves = settings.save_executions or settings.itf or settings.save_outlines
         bypassed = settings.only or saves or settings.profile or settings.rechecks
         modules = any(path.suffix == ".py" for path in settings.previous)
         usable = settings.cache is not False and not bypassed and not modules

@@ -383,6 +383,8 @@ class BuildResult(Result):
 
     If it has, the result does not pass.
     """
+    left_open: tuple[str, ...] = ()
+    """The undecided claims that `leave_open` has named. The result passes despite them."""
 
     @property
     def exit_code(self) -> int:
@@ -517,6 +519,7 @@ def _attributes(d: common.Document, own: dict[str, Any]) -> tuple[type[Result], 
         case modules.Build():
             proved = d.validation is not None
             own["out_of_time"] = d.out_of_time
+            own["left_open"] = tuple(d.left_open)
             return BuildResult, dict(own, path=Path(d.module), proved=proved, open=tuple(d.open))
         case modules.Validation():
             return ValidateResult, dict(own, spec=Path(d.spec))

@@ -18,12 +18,12 @@ _OWN: Final = {
     "verify": {
         COMMON: "--quick --only --details --timeout",
         "counterexamples": "--search --counterexamples --save-executions --itf",
-        "proof search": "--no-infer --infer-time --seed --skip --profile",
+        "proof search": "--no-infer --infer-time --seed --skip --profile --save-outlines",
         "model checking": _MODEL_CHECKING,
         "independent checks": "--recheck --certificate",
     },
     "build": {
-        COMMON: "--output --dry-run --unproved --timeout",
+        COMMON: "--output --dry-run --leave-open --unproved --timeout",
         "model checking": _MODEL_CHECKING,
     },
     "simulate": {

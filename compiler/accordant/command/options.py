@@ -203,7 +203,8 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
             "prove that the module implements the spec. A spec that is not proved is refused. If "
             "only model-checked claims are undecided, the module is written and its header names "
             "them. The module is also written if the spec is proved, but time runs out while the "
-            "proof or the module is checked. In both cases the exit code is 3."
+            "proof or the module is checked. In both cases the exit code is 3. A liveness claim "
+            "that `--leave-open` names may stay undecided, with exit code 0."
         ),
         kinds=[settings.BuildSettings],
         html=False,

@@ -73,6 +73,8 @@ class Build(Document, frozen=True, kw_only=True, tag="build"):
 
     - `validation` is null if the module is not proved.
     - `open` lists the undecided claims, and `next` has a command to run for each.
+      `open_liveness` lists those of them that `--leave-open` could name.
+    - `left_open` lists the undecided claims that `--leave-open` has named. They are not in `open`.
     - `upgrades` lists the upgrades that the module records, and `limits` has caveats about them.
     - `on_demand` lists the claims that were skipped because they are marked `on demand`.
     - `model_checked` lists the claims that hold in small instances, but are not proved.
@@ -94,3 +96,5 @@ class Build(Document, frozen=True, kw_only=True, tag="build"):
     anonymous: list[str] = []
     out_of_time: bool = False
     model_checked: list[str] = []
+    open_liveness: list[str] = []
+    left_open: list[str] = []

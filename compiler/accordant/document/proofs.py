@@ -236,6 +236,27 @@ class LivenessProof(Record, frozen=True):
         return "was not checked" if self.waits_for else "fails"
 
 
+class Suggestion(Record, frozen=True):
+    """Something to try, and the `lines` to write or to run for it."""
+
+    text: str
+    lines: list[str] = []
+
+
+class UnshownProgress(Record, frozen=True):
+    """Why no proof was found for an `eventually` claim.
+
+    - `state` has formulas about a state in which progress is not shown. It may be unreachable.
+    - `reason` says what is missing there. It may end in a colon, before the `step` that fails.
+    - `advice` has what to try, the most promising first.
+    """
+
+    state: list[str]
+    reason: str
+    advice: list[Suggestion]
+    step: str | None = None
+
+
 class ModelChecked(Record, frozen=True, kw_only=True):
     """The verdict on a `possible` or `eventually` claim.
 
@@ -248,7 +269,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     - `cautions` lists reasons not to rely on the verdict `holds`.
     - `cause` says to a program why model checking gave no verdict, and `reason` to a person.
     - `outline` is an unfinished `proof:` for an undecided claim that has none. Comments mark the
-      steps that fail.
+      steps that fail. `unshown` summarises it.
     """
 
     name: str
@@ -275,6 +296,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     cautions: list[str] = []
     cause: Cause | None = None
     outline: str | None = None
+    unshown: UnshownProgress | None = None
 
     @property
     def largest(self) -> str | None:

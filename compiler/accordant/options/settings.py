@@ -159,6 +159,11 @@ class VerifySettings(ProofSettings):
     )
     save_executions: Path | None = _save_executions()
     itf: Path | None = _itf()
+    save_outlines: Path | None = option(
+        DIRECTORY,
+        "if the search for a liveness proof ends with an unfinished `proof:`, save that, and do "
+        "not model check the claim",
+    )
     check: bool = option(
         FLAG,
         "recheck the verdicts with the independent proof checker and interpreter",
@@ -197,6 +202,16 @@ class BuildSettings(ProofSettings):
     check: bool = option(
         FLAG, "write nothing; fail if a module is out of date", False, "--dry-run", "--check"
     )
+    leave_open: tuple[str, ...] = option(
+        kinds.NAMES,
+        "pass although this liveness claim is undecided; the module's header records this, and a "
+        "counterexample still stops the build (repeatable)",
+        (),
+    )
+
+    def __post_init__(self) -> None:
+        if self.leave_open and self.unproved:
+            raise UsageError("--leave-open cannot be combined with --unproved")
 
     @property
     def proof(self) -> VerifySettings:

@@ -30,6 +30,7 @@ from accordant.options.settings import BuildSettings, VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
 from accordant.pipeline.checks.validator_run import Validated, validated
 from accordant.pipeline.files.overwriting import MODULE, may_write
+from accordant.pipeline.left_open import check_names, flags, undecided_liveness
 from accordant.pipeline.sizes import known_names, sized_for
 from accordant.pipeline.spec_run import SpecRun
 from accordant.pipeline.upgrades.plan import Plan, plan_of
@@ -57,6 +58,8 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
     for path, account in zip(paths, accounts, strict=True):
         with account.running():
             compiled.append(compile_within(path, None))
+    models = [one.model for one in compiled]
+    check_names(given.leave_open, models)
     targets = _targets(paths, output, compiled)
     plans = {}
     for (target, one), account in zip(targets.items(), accounts, strict=True):
@@ -67,7 +70,6 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
     proofs: dict[Path, _Proof] = {}
     modules: dict[Path, _Module] = {}
     refused: dict[Path, Diagnostic] = {}
-    models = [one.model for one in compiled]
     with worker_pool(None if unproved else settings.workers) as pool:
         for (target, one), account in zip(targets.items(), accounts, strict=True):
             try:
@@ -78,7 +80,7 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
                     # With `check`, the interpreter runs too when the proof is rechecked.
                     own = replace(sized_for(one.model, settings, models), check=True)
                     run = SpecRun(one, own, call, pool)
-                    proof = proofs[target] = _proof(run, plans[target])
+                    proof = proofs[target] = _proof(run, plans[target], given.leave_open)
                     if proof.refusal is not None:
                         refused[target] = proof.refusal
                         continue
@@ -113,7 +115,8 @@ def _report(
         present, code = _read(path), wording.without_statement
         status = "current" if present == module.text else "stale"
         status = "unknown" if late and code(present or "") == code(module.text) else status
-    undecided = () if proof is None or proof.report is None else proof.report.open_claims
+    undecided = () if proof is None else proof.undecided
+    live = () if proof is None or proof.report is None else undecided_liveness(proof.report)
     known = known_names(one.model)
     sizes = ",".join(f"{name}={n}" for name, n in run.settings.size if name in known)
     verify, more = ("accordant", "verify", one.source.path), ("--size", sizes) * bool(sizes)
@@ -139,6 +142,8 @@ def _report(
         anonymous=anonymous_roles(one.protocol),
         out_of_time=late or _has_late_checker(module.check),
         model_checked=[] if proof is None or proof.report is None else [*proof.report.held_claims],
+        open_liveness=[name for name in undecided if name in live],
+        left_open=[] if proof is None else [*proof.left_open],
     )
     objects = {"source": module.text, "checks": checks}
     run.call.report(document, Extras(warnings=Warnings.of(one.warnings), objects=objects))
@@ -206,6 +211,13 @@ class _Proof:
     refusal: Diagnostic | None = None
     limits: tuple[str, ...] = ()
     upgrade: Checked | None = None
+    left_open: tuple[str, ...] = ()
+
+    @property
+    def undecided(self) -> tuple[str, ...]:
+        """The claims that keep the build from passing, although the module is written."""
+        names = () if self.report is None else self.report.open_claims
+        return tuple(name for name in names if name not in self.left_open)
 
 
 @dataclass(frozen=True, slots=True)
@@ -306,7 +318,8 @@ def _text(one: Compiled, target: Path, proof: _Proof, validation: str) -> str:
         model_checked=tuple(result.claim.name for result in results if result.status != "proved"),
         upgrades=proof.upgrades,
         validation=validation,
-        undecided=() if proof.report is None else proof.report.open_claims,
+        undecided=proof.undecided,
+        left_open=proof.left_open,
         budgets={
             one.eventuality.name: one.verdict.budget
             for one in liveness
@@ -336,40 +349,49 @@ def _without_proof(one: Compiled, target: Path, plan: Plan | None) -> _Module:
     return _Module(phase(_EMITTING, text), Validated(()))
 
 
-def _proof(run: SpecRun[VerifySettings], plan: Plan | None) -> _Proof:
-    """Verify a spec, and the upgrade to it if there is one."""
+def _proof(run: SpecRun[VerifySettings], plan: Plan | None, named: tuple[str, ...]) -> _Proof:
+    """Verify a spec, and the upgrade to it if there is one. The `named` claims may stay open."""
     from accordant.pipeline.verify import report_on
     from accordant.prove.observer import Observer
 
     one = run.spec
     run.call.begin(one.model.name)
     if plan is not None:
-        return _upgrade(run, plan)
+        return _leaving_open(_upgrade(run, plan, named), named)
     observer = Observer(run.call.advance, announce=run.call.warn)
-    report = report_on(one, run.settings, run.pool, observer, search=False)
+    report = report_on(one, run.settings, run.pool, observer, search=False, left_open=named)
     document = verification(report, one.source.path, one.warnings)
     run.call.report(document, Extras(one.source, Warnings.of(one.warnings)))
-    return _Proof(report, (), None if _may_build(report) else _refusal(one, report, document))
+    refusal = None if _may_build(report) else _refusal(one, report, document, named)
+    return _leaving_open(_Proof(report, (), refusal), named)
+
+
+def _leaving_open(proof: _Proof, named: tuple[str, ...]) -> _Proof:
+    assert proof.report is not None
+    left_open = tuple(name for name in undecided_liveness(proof.report) if name in named)
+    return replace(proof, left_open=left_open)
 
 
 def _may_build(report: Report) -> bool:
     return report.status in BUILT or bool(report.open_claims)
 
 
-def _upgrade(run: SpecRun[VerifySettings], plan: Plan) -> _Proof:
+def _upgrade(run: SpecRun[VerifySettings], plan: Plan, named: tuple[str, ...]) -> _Proof:
     from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
     from accordant.pipeline.verify import report_on, run_stages
     from accordant.prove.observer import Observer
     from accordant.upgrade.deployment import limits
 
     observer = Observer(run.call.advance, announce=run.call.warn)
-    first = partial(report_on, plan.new, observer=observer, search=False, is_upgrade=True)
+    first = partial(
+        report_on, plan.new, observer=observer, search=False, is_upgrade=True, left_open=named
+    )
     checked = check_upgrade(run, plan, first, run_stages)
     run.call.warn(Warnings.of(tuple(checked.warnings)))
     document = upgrade_document(checked)
     run.call.report(document, Extras(plan.new.source, Warnings.of(checked.all_warnings)))
     if not _may_build(checked.new):
-        return _Proof(checked.new, (), _refusal(plan.new, checked.new, document))
+        return _Proof(checked.new, (), _refusal(plan.new, checked.new, document, named))
     if not checked.safe:
         message = (
             f"the upgrade from {plan.old[-1].source.path} is not proved, "
@@ -389,7 +411,9 @@ def _upgrade(run: SpecRun[VerifySettings], plan: Plan) -> _Proof:
     return _Proof(checked.new, entries, limits=tuple(dict.fromkeys(notes)), upgrade=checked)
 
 
-def _refusal(one: Compiled, report: Report, document: Verification) -> Diagnostic:
+def _refusal(
+    one: Compiled, report: Report, document: Verification, named: tuple[str, ...]
+) -> Diagnostic:
     """Say that a spec is not proved, with a counterexample if one was found."""
     message = f"`{one.protocol.name}` is not proved, so it is not built"
     advice = f"run `accordant verify {one.source.path}` for details, or build it with --unproved"
@@ -407,6 +431,10 @@ def _refusal(one: Compiled, report: Report, document: Verification) -> Diagnosti
     if report.status == "unknown" and late:
         message += f": {late[0]}"
         advice = f"raise it with --timeout, or run `accordant verify {one.source.path}` for details"
+        live = undecided_liveness(report)
+        is_safe = all(result.status == "proved" for result in report.properties)
+        if is_safe and not set(named).issuperset(live):
+            advice += f". To build it with its liveness undecided, give {flags(live)}"
     if report.status == "vacuous" and report.vacuity is None:
         name = next(result.property.name for result in report.properties if result.is_vacuous)
         message += f": `{name}` is true of any code"

@@ -31,6 +31,7 @@ from accordant.mutation.outputs import unaccepted_outputs
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
 from accordant.pipeline.files.saved_executions import save_executions
+from accordant.pipeline.files.saved_outlines import save_outlines
 from accordant.pipeline.partial_report import Stream
 from accordant.pipeline.proof.finishing import finished, infer_seconds, options_of, with_more
 from accordant.pipeline.proof.linearizable import with_objects
@@ -157,6 +158,8 @@ def _document(
         cached = [replace(o, by="cache") if o.by == "solver" else o for o in document.obligations]
         keep(replace(document, obligations=cached, cached=True), extras)
     _save(run, report, upgrade)
+    if settings.save_outlines is not None:
+        save_outlines(settings.save_outlines, document, call.warn)
     return document
 
 
@@ -168,10 +171,12 @@ def report_on(
     *,
     search: bool = True,
     is_upgrade: bool = False,
+    left_open: tuple[str, ...] = (),
 ) -> Report:
     """Verify one spec. Without `search`, a bug is looked for only before a search for lemmas.
 
-    `is_upgrade`: its lemmas go into the proof of an upgrade afterwards.
+    `is_upgrade`: its lemmas go into the proof of an upgrade afterwards. The liveness claims
+    that are `left_open` get only a share of the time.
     """
     options = options_of(settings, pool, selected(one.model, settings.only), search)
     options = continuing(
@@ -181,6 +186,7 @@ def report_on(
             sizes=checked_sizes(one.model, settings),
             needs_texts=is_upgrade,
             searches_before_lemmas=not search,
+            left_open=left_open,
         ),
     )
     liveness = EarlyLiveness(observer)

@@ -63,6 +63,10 @@ class VerifyOptions:
     """The limit on the states of an instance for these claims."""
     sizes: tuple[tuple[str, int], ...] = ()
     """The sizes and parameters that are fixed in those instances, by their names in a scope."""
+    left_open: tuple[str, ...] = ()
+    """The liveness claims that may stay undecided, and so must not use up the time."""
+    wants_outlines: bool = False
+    """Whether the usual argument always comes first, and its outline replaces model checking."""
     vacuity: bool = True
     """False only where the caller checks a larger system for it."""
     left_out_assertions: bool = True

@@ -2,7 +2,8 @@
 
 A spec is verified once, by the first of its tests, as `accordant verify` does it: with the same
 cache, so what was proved here or there is known to both. What no test stands for is told by the
-last one; so a file's tests pass only if the command would end with exit code 0.
+last one; so a file's tests pass only if the command would end with exit code 0, apart from
+the undecided claims that `accordant_leave_open` names.
 """
 
 from __future__ import annotations
@@ -106,6 +107,10 @@ class ClaimItem(pytest.Item):
                 raise Refused(f"{self.name}: no verdict was reported")
             if outcome.result == "unchecked":
                 pytest.skip(outcome.message)
+            is_named = self.name in self.config.getini("accordant_leave_open")
+            is_liveness = outcome.rule in ("eventually", "possible")
+            if is_named and is_liveness and outcome.result == "unknown":
+                pytest.skip(f"left open: {outcome.message}")
             _judge([outcome])
             return
         _judge(outcome for key, outcome in found.items() if key not in self._file.claims)

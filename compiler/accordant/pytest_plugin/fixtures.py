@@ -42,6 +42,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="verify *.accord files: each property, fact and scenario is a test",
     )
     parser.addini("accordant_options", "options of `accordant verify` for --accordant", "args")
+    parser.addini("accordant_leave_open", "liveness claims that may stay undecided", "args")
 
 
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> SpecFile | None:

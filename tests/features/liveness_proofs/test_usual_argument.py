@@ -111,9 +111,52 @@ def test_a_stuck_queue_gets_an_outline_that_compiles(name, tmp_path, without_mod
     (claim,) = result.data["eventualities"]
     assert (claim["status"], claim["proof"]) == ("unknown", None)
     assert "# The next step fails for " in claim["outline"]
-    assert "append this outline to the claim" in result.text
+    assert "proof:" not in result.text
+    assert (
+        len(result.text.partition("  eventually\n")[2].partition("\n  assumed")[0].splitlines())
+        <= 25
+    )
     (finished,) = model_of(STUCK[name] + claim["outline"]).eventualities
     assert "never" in {step.kind for step in finished.proof}
+
+
+@pytest.mark.slow
+def test_an_outline_is_saved_without_model_checking(tmp_path, monkeypatch):
+    monkeypatch.delattr(Liveness, "_checked")
+    monkeypatch.setattr(ConcreteRefutation, "_turn", lambda self, work: None)
+    result = verified(tmp_path, STUCK["new jobs go first"], save_outlines=tmp_path, details=True)
+    (claim,) = result.data["eventualities"]
+    assert (claim["status"], result.exit_code) == ("unknown", 3)
+    assert (tmp_path / "queue-ends.outline").read_text("utf-8") == claim["outline"]
+    assert "append this outline to the claim" in result.text
+    assert claim["unshown"]["step"].startswith("shrinks k: Job")
+    assert "the call of Db.submit" in claim["unshown"]["reason"]
+
+
+@pytest.mark.slow
+def test_the_advised_invariant_is_about_the_item_that_is_passed_over(
+    tmp_path, without_model_checking
+):
+    text = STUCK["the last lease ends"]
+    (claim,) = verified(tmp_path, text).data["eventualities"]
+    assert claim["unshown"]["state"] == ["j in Db.jobs", "Db.status[j] = Open"]
+    lines = claim["unshown"]["advice"][0]["lines"]
+    assert lines[-1].endswith("implies Db.attempts[j] < 3")
+    (found, *_) = verified(tmp_path, "\n".join([text, *lines, ""])).data["properties"]
+    assert (found["name"], found["status"]) == ("ends_is_served", "refuted")
+
+
+@pytest.mark.slow
+def test_the_advised_outline_finishes_the_proof(tmp_path, without_model_checking):
+    text = (Path(__file__).parent / "outbox.accord").read_text("utf-8")
+    (claim,) = verified(tmp_path, text).data["eventualities"]
+    assert "m not in Db.unsent" in claim["unshown"]["state"]
+    first = claim["unshown"]["advice"][0]
+    assert first["lines"] == ["invariant mail in Smtp.accepted"]
+    lines = text.splitlines()
+    line = int(first["text"].removesuffix(":").rpartition(" ")[2])
+    lines.insert(line - 1, " " * 12 + first["lines"][0])
+    assert statuses(verified(tmp_path, "\n".join([*lines, ""]))) == {"proved"}
 
 
 @pytest.mark.parametrize(("key", "is_time"), [("priority", False), ("now + 5", True)])

@@ -99,14 +99,15 @@ def proof_text(model: Model, steps: Sequence[OutlineStep]) -> str:
     lines = ["    proof:"]
     for step in steps:
         if (action := step.broken_by) is not None:
-            lines.append(f"        # The next step fails for {_name_of(model, action)}.")
+            lines.append(f"        # The next step fails for {name_of(model, action)}.")
         elif not step.holds:
             lines.append("        # The next step is not proved.")
         lines.append(folded(f"        {step.text}"))
     return "".join(f"{line}\n" for line in lines)
 
 
-def _name_of(model: Model, action: Action) -> str:
+def name_of(model: Model, action: Action) -> str:
+    """Return what to call the action for which a step fails."""
     if isinstance(action.trigger, Ticked):
         return "the passing of time"
     if not action.role:

@@ -488,12 +488,16 @@ def _checked(
     proof = None
     if isinstance(result, EventualityResult) and result.proof is not None:
         proof = liveness_proof(model, result.eventuality, result.proof)
-    outline = None
+    outline = unshown = None
     if isinstance(result, EventualityResult) and result.status == "unknown" and result.outline:
+        from accordant.describe.proofs.liveness_advice import unshown_progress
+
         outline = proof_text(model, result.outline)
+        unshown = unshown_progress(model, path, result)
     return doc.ModelChecked(
         proof=proof,
         outline=outline,
+        unshown=unshown,
         name=claim.name,
         without=[] if isinstance(claim, Linearizability) else list(claim.without),
         status=result.status,

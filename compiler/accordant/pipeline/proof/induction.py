@@ -231,6 +231,7 @@ class Induction:
         *,
         noted: bool = False,
         suspects: bool = False,
+        seconds: float = float("inf"),
     ) -> list[Answer]:
         """Prove some goals. Those that are `noted` are obligations of the model's own claims.
 
@@ -238,7 +239,7 @@ class Induction:
         """
         done = 0
         is_whole = effort == "normal" and not self.findings.lassos
-        limit = Deadline(self.left) if is_whole else self._limit
+        limit = (Deadline(self.left) if is_whole else self._limit).within(seconds)
 
         def count(answer: Answer) -> None:
             nonlocal done

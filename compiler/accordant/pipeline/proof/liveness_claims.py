@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from functools import cached_property, partial
 from math import inf
 from typing import TYPE_CHECKING, TypeVar
 
 from msgspec import structs
 
-from accordant.deadline import Deadline, allowance, budget
+from accordant.deadline import Deadline, allowance, budget, time_left
 from accordant.errors import UsageError
 from accordant.finite.domains.integers import with_integers
 from accordant.heuristics import heuristic
@@ -121,6 +121,14 @@ class Liveness:
             return min(most, FIRST_CHECK), self._induction.left * _FIRST_SHARE / count
         return most, self._induction.left
 
+    def _share(self, claim: Eventuality | Possibility) -> AbstractContextManager[Deadline]:
+        """Return the budget of one attempt at a claim. One that may stay open leaves time over.
+
+        Its proof and its search have a budget each, so a slow proof cannot displace the search.
+        """
+        named = set(self._options.left_open)
+        return budget(time_left() / (len(named) + 1) if claim.name in named else None)
+
     def possibilities(self) -> Iterator[PossibilityResult]:
         """Yield the verdict on what is to stay possible."""
         if not self._model.possibilities:
@@ -131,7 +139,8 @@ class Liveness:
             if self._options.only and possibility.name not in self._options.only:
                 continue
             self._progress(0, 1, f"checking that {possibility.name} stays reachable")
-            result = self._checked(possibility, decide)
+            with self._share(possibility):
+                result = self._checked(possibility, decide)
             confirmed(self._model, result.verdict)
             confirmed(self._model, result.with_loss)
             self._observer.verdict(result)
@@ -173,26 +182,35 @@ class Liveness:
                 continue
             usable = safe and proved.issuperset(eventuality.uses)
             blamed = missing or [name for name in eventuality.uses if name not in proved]
-            proof = self._liveness_proof(eventuality, usable, blamed) if eventuality.proof else None
+            proof = None
+            if eventuality.proof:
+                with self._share(eventuality):
+                    proof = self._liveness_proof(eventuality, usable, blamed)
             usual = self._usual_proof(eventuality, safe)
-            if usual is not None and usual.is_promising and not self._options.sizes:
+            outlined = self._options.wants_outlines
+            if usual is not None and (outlined or (usual.is_promising and not self._options.sizes)):
                 proof = self._found_proof(usual, eventuality, safe)
             result = EventualityResult(eventuality, Possible(()), proof)
             if eventuality.proof and postponed:
                 reason = "not model checked while safety is unproved, unless `--only` names it"
                 waiting = Unknown(reason, ("--only", eventuality.name), cause=Cause.NOT_TRIED)
                 result = structs.replace(result, verdict=waiting)
+            elif outlined and proof is None and usual is not None and usual.outline:
+                skipped = Unknown("not model checked with --save-outlines", cause=Cause.NOT_TRIED)
+                result = structs.replace(result, verdict=skipped)
             elif result.status != "proved" or self._options.sizes:
-                outline = () if usual is None else usual.outline
+                outline, gap = ((), None) if usual is None else (usual.outline, usual.gap)
                 if outline or (proof is not None and proof.fails):
                     unfinished = Unknown("its model check has not ended", cause=Cause.TIME)
-                    self._observer.early(EventualityResult(eventuality, unfinished, proof, outline))
+                    early = EventualityResult(eventuality, unfinished, proof, outline, gap)
+                    self._observer.early(early)
                 self._progress(0, 1, f"checking liveness of {eventuality.name}")
                 check = partial(decide, paused=self._induction.findings.paused)
-                checked = concrete.around(partial(self._checked, eventuality, check))
-                is_undecided = isinstance(checked.verdict, Unknown)
-                if is_undecided and not (self._is_brief or self._options.sizes):
-                    checked = refutation(self._model, eventuality, self._most[0]) or checked
+                with self._share(eventuality):
+                    checked = concrete.around(partial(self._checked, eventuality, check))
+                    is_undecided = isinstance(checked.verdict, Unknown)
+                    if is_undecided and not (self._is_brief or self._options.sizes):
+                        checked = refutation(self._model, eventuality, self._most[0]) or checked
                 result = structs.replace(checked, proof=proof)
                 confirmed(self._model, result.verdict)
                 self._observer.early(result)  # in case the time limit ends a later stage
@@ -200,7 +218,7 @@ class Liveness:
                 if (proof := self._found_proof(usual, eventuality, safe)) is not None:
                     result = EventualityResult(eventuality, Possible(()), proof)
                 else:
-                    result = structs.replace(result, outline=usual.outline)
+                    result = structs.replace(result, outline=usual.outline, gap=usual.gap)
             if result.status == "proved" and isinstance(result.verdict, Reachable):
                 raise ReplayError(f"a fair execution violates {eventuality.name}, which is proved")
             proved.update([eventuality.name] * (result.status == "proved"))
@@ -223,7 +241,7 @@ class Liveness:
         from accordant.pipeline.sizes import instance_sizes
 
         work, seconds = self._most
-        end = Deadline(seconds).after_work(work)
+        end = Deadline(min(seconds, time_left())).after_work(work)
         proved = {one.property.name for one in self._properties if one.status == "proved"}
         code = UnrunCode(self._model, claim, proved, self._induction.axioms, self._options.cache)
         branches = {} if self._is_brief else code.branches
@@ -330,7 +348,7 @@ class Liveness:
         has_helpers = safe and self._induction.abstraction is None
         tools = self._tools(f"looking for a proof of {claim.name}")
         proof = None
-        with heuristic("the search for a proof of liveness"):
+        with heuristic("the search for a proof of liveness"), self._share(claim):
             proof = usual.proof(tools, () if has_helpers else self._induction.helpers, is_safe=safe)
         if proof is None or not self._options.is_rechecked:
             return proof
@@ -355,7 +373,7 @@ class Liveness:
         from accordant.pipeline.proof.liveness_proof import Tools
 
         def solved(work: Obligations, effort: Effort) -> list[Answer]:
-            answers = self._induction.solve(work, effort)
+            answers = self._induction.solve(work, effort, seconds=time_left())
             self._progress(0, 1, phase)
             return answers
 

@@ -18,7 +18,6 @@ from accordant.verdict import (
     Finding,
     LinearizabilityResult,
     LivenessProof,
-    OutlineStep,
     PossibilityResult,
     Possible,
     PropertyResult,
@@ -75,7 +74,7 @@ class EarlyLiveness:
         self.observer = dataclasses.replace(outer, early=self._note, verdict=self._tell)
         self._outer = outer
         self._proofs: dict[str, LivenessProof] = {}
-        self._outlines: dict[str, tuple[OutlineStep, ...]] = {}
+        self._outlines: dict[str, EventualityResult] = {}
         self._checks: dict[str, Possible | Unknown] = {}
 
     def _tell(self, result: Result) -> None:
@@ -91,7 +90,7 @@ class EarlyLiveness:
         if result.proof and result.proof.fails:
             self._proofs[name_of(result)] = result.proof
         if result.outline:
-            self._outlines[name_of(result)] = result.outline
+            self._outlines[name_of(result)] = result
         match result.verdict:
             case Unknown(held=held, out_of_time=is_late) as stopped if held or is_late:
                 self._checks[name_of(result)] = stopped
@@ -102,7 +101,8 @@ class EarlyLiveness:
         """Return a verdict with its failed proof and its model check, if it has lost these."""
         if result.verdict is _LATE:
             result = replace(result, verdict=self._checks.get(name_of(result), _LATE))
-            result = replace(result, outline=self._outlines.get(name_of(result), ()))
+            if (early := self._outlines.get(name_of(result))) is not None:
+                result = replace(result, outline=early.outline, gap=early.gap)
         return replace(result, proof=result.proof or self._proofs.get(name_of(result)))
 
 

@@ -26,7 +26,7 @@ from accordant.model.system import Axiom, Eventuality, Model
 from accordant.model.term import conjunction
 from accordant.pipeline.proof.liveness_proof import Tools, prove_as_it_is
 from accordant.prove.hypotheses.used_assumptions import work_of
-from accordant.verdict import LivenessProof, OutlineStep, Proved
+from accordant.verdict import Gap, LivenessProof, OutlineStep, Proved
 
 if TYPE_CHECKING:
     from accordant.inference.liveness.usual.search import Argument
@@ -165,3 +165,12 @@ class UsualProof:
                 broken_by = failure.action if failure else None
                 steps.append(OutlineStep(text, guess not in argument.open, broken_by))
         return tuple(steps)
+
+    @property
+    def gap(self) -> Gap | None:
+        """Where the outline shows no progress, unless the search was stopped."""
+        if self._argument is None or self._argument.case is None or self._queue is None:
+            return None
+        from accordant.inference.liveness.usual.gap import gap_of
+
+        return gap_of(self._model, self._claim, self._tables, self._queue, self._argument.case)

@@ -8,7 +8,7 @@ from accordant.document.common import Place
 from accordant.document.modules import Build, Part
 from accordant.report.ci.independent_checks import of_check
 from accordant.report.ci.outcome import Outcome, Result
-from accordant.report.text.build import comparison, undecided
+from accordant.report.text.build import comparison, left_open, undecided
 from accordant.report.text.validation import difference_lines, headline
 
 
@@ -37,3 +37,5 @@ def of_build(document: Build) -> Iterator[Outcome]:
         yield from of_check(document.check, spec, "warning")
     for name, message in undecided(document).items():
         yield Outcome(spec, "module", f"{module}: {name}", "unknown", message)
+    for name in document.left_open:
+        yield Outcome(spec, "module", f"{module}: {name}", "unchecked", left_open([name]))

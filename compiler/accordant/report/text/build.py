@@ -22,6 +22,8 @@ def build_lines(document: Build) -> Iterator[str]:
     if document.status == "written":
         limit = ", not proved" if validated is None else not_checked(document.on_demand)
         yield f"{module}: written{limit}"
+        if document.left_open:
+            yield f"  {left_open(document.left_open)}"
         if document.model_checked:
             yield f"  not proved, only model checked: {listed(document.model_checked)}"
         yield from (f"  note: {one.message}" for one in document.on_demand)
@@ -40,7 +42,14 @@ def build_lines(document: Build) -> Iterator[str]:
             yield f"{spec}: note: {what} in the module"
     elif document.status != "current":
         yield comparison(document)
+    elif document.left_open:
+        yield f"{module}: up to date; {left_open(document.left_open)}"
     yield from (f"{module}: unknown: {message}" for message in undecided(document).values())
+
+
+def left_open(names: list[str]) -> str:
+    """Return what is said of the claims that `--leave-open` has let pass."""
+    return f"left open, neither proved nor refuted: {listed(names)}"
 
 
 def comparison(document: Build) -> str:
@@ -52,6 +61,8 @@ def undecided(document: Build) -> dict[str, str]:
     """Return a message for each open claim, and for checks that the time limit has stopped."""
     commands = zip(document.open, document.next, strict=True)
     found = {name: f"{name} is undecided; run `{run}` for the reason" for name, run in commands}
+    for name in document.open_liveness:
+        found[name] += f", or build with --leave-open {name}"
     if document.out_of_time and document.status == "written":
         found["time limit"] = (
             "the time limit was reached before the proof was rechecked and the code validated; "

@@ -48,6 +48,7 @@ from accordant.report.text.instances import (
     with_lemmas,
 )
 from accordant.report.text.layout import WIDTH, wrapped
+from accordant.report.text.liveness import unshown_lines
 from accordant.report.text.obligations import profile_lines, undecided, violation
 from accordant.report.text.outlines import WAITING_NOTE, is_waiting, joined, outline_of
 from accordant.report.text.plurals import plural
@@ -282,7 +283,8 @@ def _property(one: Property) -> str:
 def _instances(one: ModelChecked, details: bool) -> Iterator[str]:
     """Yield the instances of a verdict. Of many, those that it decides are folded by size."""
     plain = sorted((i for i in one.instances if not i.lacks), key=lambda i: i.states)
-    small = plain[:-2] if plain[3:] and not details and one.status != "unknown" else []
+    folds = not details and (one.status != "unknown" or one.unshown is not None)
+    small = plain[:-2] if plain[3:] and folds else []
     yield from (seen(instance) for instance in one.instances if instance not in small)
     yield from [f"and {len(small)} instances with fewer states"] * bool(small)
     more = one.skipped[1:] if one.skipped[2:] and not details else []
@@ -309,8 +311,10 @@ def _model_checked(document: Verification, one: ModelChecked, details: bool) -> 
             failure = f"its proof {one.proof.outcome}: {one.proof.failure}"
             remarks += failure.replace(". ", ".\n").splitlines()
             remarks += (f"  {line}" for line in (one.proof.counterexample or "").splitlines())
-        if one.outline is not None:
-            remarks.append("no proof was found; append this outline to the claim, and finish it:")
+        if one.unshown is not None:
+            remarks += unshown_lines(one.name, one.unshown)
+        if one.outline is not None and details:
+            remarks.append("append this outline to the claim, and finish it:")
             remarks += one.outline.splitlines()
     yield f"{name:<42} {words}"
     yield from (f"  {line}" for line in (*remarks, *claim_lines(document, one, details)))

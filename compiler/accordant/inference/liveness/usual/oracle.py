@@ -302,6 +302,8 @@ class Oracle:
         if guess.kind not in ("inductive", "meanwhile"):
             usable.append(self._up)
         near = {s for s in transition.touched | goal.reads if s.kind != "phase"}
+        if guess.kind == "meanwhile":  # an action may end it only because the goal already holds
+            near.update(*(one.reads for one in self._of(self._due, transition)))
         hypotheses = [
             (one, formula)
             for one in usable

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 
 from accordant.inference.derived.stating import Writer
@@ -86,20 +86,29 @@ class StepPrinter(FormulaPrinter):
         names = self._names | name_variables(variables, taken)
         if "n" not in taken.union(names.values()) and variables and variables[-1].sort == INT:
             names[variables[-1]] = "n"
+        if (text := self.formula(formula, names)) is None:
+            return None
+        head = f"every {guess.name} shrinks" if guess.kind == "every" else guess.kind
+        try:
+            binders = f" {self.declared(variables, names)} where" if variables else ""
+        except Inexpressible:
+            return None
+        if guess.kind == "choose":
+            self._names = names
+        return f"{head}{binders} {text}"
+
+    def formula(self, formula: Term, names: Mapping[Var, str] = {}) -> str | None:
+        """Return the text of a formula, with some `names` beside those of the steps so far."""
+        names = {**self._names, **names}
         if not free_variables(formula) <= names.keys():
             return None
         formula = self._tables.relational(formula, self._kept)
         if not self.can_express(formula):
             formula = self._writer.plain(formula)
-        head = f"every {guess.name} shrinks" if guess.kind == "every" else guess.kind
         try:
-            binders = f" {self.declared(variables, names)} where" if variables else ""
-            text = f"{head}{binders} {self.render(formula, names)}"
+            return self.render(formula, names)
         except Inexpressible:
             return None
-        if guess.kind == "choose":
-            self._names = names
-        return text
 
 
 def _membership(place: str) -> Callable[[Sequence[str], bool], str]:

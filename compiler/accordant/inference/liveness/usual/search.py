@@ -23,7 +23,7 @@ from accordant.model.fairness import Fairness
 from accordant.model.formulas.forms import instantiate
 from accordant.model.liveness.finite_sets import FiniteSets
 from accordant.model.liveness.proof import constants_for
-from accordant.model.system import Axiom, Eventuality, Model
+from accordant.model.system import Action, Axiom, Eventuality, Model
 from accordant.model.term import (
     BOOL,
     TRUE,
@@ -43,12 +43,28 @@ from accordant.model.term import (
 )
 
 
+class OpenCase(NamedTuple):
+    """The `state` in which the steps that hold let the claim's item wait for ever.
+
+    It is in none of the queue's sets if an action has `dropped` it. Otherwise a `first` may skip
+    it, if some of its conditions are `unmet`.
+    """
+
+    state: tuple[Term, ...]
+    dropped: Action | None = None
+    unmet: tuple[Term, ...] = ()
+
+
 class Argument(NamedTuple):
-    """The `steps` of a proof, or of an outline. Of the latter, those that are `open` may fail."""
+    """The `steps` of a proof, or of an outline. Of the latter, those that are `open` may fail.
+
+    An outline has no open `case` if the search was stopped.
+    """
 
     steps: Sequence[Guess]
     is_complete: bool
     open: Mapping[Guess, Failure | None] = {}
+    case: OpenCase | None = None
 
 
 class Search:
@@ -86,6 +102,9 @@ class Search:
         self._start: Term = TRUE
         """What a tail can begin with."""
         self._case_numbers = count(1)
+        self._named_cases: dict[Var, Term] = {}
+        self._case: Term = TRUE
+        """The last one that could not be refuted."""
 
     def run(self) -> Argument:
         """Return a proof, or else an outline. Raises `OutOfTime`."""
@@ -94,8 +113,11 @@ class Search:
         self._establish(guessed)
         while True:
             is_complete = self._argue()
-            if self._establish(self._needed(self._roots)):
-                return Argument(self._needed(self._roots), True) if is_complete else self.outline()
+            if not self._establish(self._needed(self._roots)):
+                continue
+            if is_complete:
+                return Argument(self._needed(self._roots), True)
+            return self.outline()._replace(case=self._open_case())
 
     def outline(self) -> Argument:
         """Return the steps of the cases that are proved, and the usual ones for the next case."""
@@ -104,6 +126,28 @@ class Search:
         steps = self._needed({*self._roots, *(guess for guess in usual if guess in self._uses)})
         left = {guess: self._failures.get(guess) for guess in usual if guess not in self._uses}
         return Argument((*steps, *left), False, left)
+
+    def _open_case(self) -> OpenCase:
+        """Return what is known of the item in the case that is left, and what is not."""
+
+        def is_excluded(formula: Term) -> bool:
+            both = conjunction((self._case, formula))
+            return self._oracle.contradiction(both, self._facts, in_tail=True) is not None
+
+        lasting = [guess.formula for guess in self._known if guess.kind == "meanwhile"]
+        case = instantiate(self._case, self._named_cases)
+        goal = conjuncts(self._tables.columns.term(self._claim.after))
+        unreached = negation(conjunction(one for one in goal if not is_excluded(negation(one))))
+        state = tuple(dict.fromkeys(conjuncts(conjunction((*lasting[:1], case, unreached)))))
+        stored = self._guesses.of(disjunction(self._queue.sets), self._subject)
+        if (failure := self._failures.get(Guess("meanwhile", (), stored))) and is_excluded(stored):
+            return OpenCase(state, dropped=failure.action)
+        for order in self._queue.orders:
+            parts = map(self._tables.guarded, conjuncts(order.condition))
+            own = [self._guesses.of(part, self._subject) for part in parts]
+            if not is_excluded(conjunction(own)):
+                return OpenCase(state, unmet=tuple(p for p in own if not is_excluded(negation(p))))
+        return OpenCase(state)
 
     def _needed(self, roots: Iterable[Guess]) -> list[Guess]:
         """Return some guesses and all that they use, in the order of the proof."""
@@ -123,10 +167,12 @@ class Search:
         choices = (choice for action in self._model.actions for choice in action.choices)
         drawn = {one.variables[0].sort for one in choices if one.name in self._model.draws}
         drawn.discard(self._subject.sort)
+        # An outline helps only if it also covers the late effect of its call.
+        kinds = (Kind.FACT, Kind.CARRIED) if self._model.outlines else (Kind.FACT,)
         for candidate in candidates(self._model, self._deadline):
             parts = [*subterms(candidate.formula)]
             is_plain = not any(isinstance(p, Sum | Join) or p.sort in drawn for p in parts)
-            if candidate.kind is Kind.FACT and is_plain:
+            if candidate.kind in kinds and is_plain:
                 yield Guess("inductive", (), candidate.formula, is_implicit=True)
 
     def _establish(self, guesses: Iterable[Guess]) -> bool:
@@ -163,6 +209,7 @@ class Search:
             for guess in todo:
                 result = self._oracle.check(guess, (*self._facts, *bases))
                 if isinstance(result, Failure):
+                    self._failures[guess] = result
                     del bases[guess]
                     cores = {one: core for one, core in cores.items() if guess not in core}
                 else:
@@ -186,6 +233,7 @@ class Search:
         self._uses = {one: core for one, core in self._uses.items() if one.kind == "inductive"}
         self._known = []
         self._outline = []
+        self._case = TRUE
         self._start = self._fairness.quiet_start
         lasting = self._induction(self._guesses.lasting(), self._claim.before, in_tail=False)
         unfinished = self._guesses.unfinished(lasting)
@@ -346,6 +394,7 @@ class Search:
                     return False
                 self._known = known
             return True
+        self._case = case
         return False
 
     def _is_open(self, status: Term, case: Term) -> bool:
@@ -363,4 +412,5 @@ class Search:
         if self._claim.stable or self._oracle.contradiction(case, self._facts, in_tail=True):
             return case
         name = Var(f"case {next(self._case_numbers)}", BOOL)
+        self._named_cases[name] = instantiate(case, self._named_cases)
         return name if self._choose(name, equivalence(name, case), frozenset()) else case

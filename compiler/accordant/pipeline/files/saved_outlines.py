@@ -1,0 +1,22 @@
+"""The unfinished proofs of liveness claims, written to files."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+from accordant.document.proofs import Verification
+from accordant.pipeline.files.overwriting import OUTLINE, schedule_path
+from accordant.pipeline.files.saved_executions import write_file
+
+
+def save_outlines(directory: Path, document: Verification, warn: Callable[[str], None]) -> None:
+    """Write each outline to a file with the names of its spec and its claim, and say where."""
+    spec = Path(document.file).stem
+    for claim in document.eventualities:
+        if claim.outline is not None:
+            path = schedule_path(directory / f"{spec}-{claim.name}.outline", OUTLINE)
+            write_file(path, claim.outline)
+            warn(f"note: {path} is written; append it to `{claim.name}`, and finish it")
+        elif claim.status in ("unknown", "holds") and claim.proof is None:
+            warn(f"note: `{claim.name}` has no outline; see `accordant guide proving-liveness`")
