@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.command.running import FORGETFUL, ONCE, ROOT
+from tests.command.test_leave_open import FINISHES, NEVER_DONE, PROOF, SAFE
 
 pytest_plugins = ["pytester"]
 
@@ -53,6 +54,18 @@ def test_a_size_applies_to_the_specs_that_have_it(specs: pytest.Pytester) -> Non
     specs.makeini("[pytest]\naccordant_options = --size n=1\n")
     code, out = run(specs, "--accordant", "sized.accord", "once.accord")
     assert code == 0, out
+
+
+@pytest.mark.slow
+def test_only_an_undecided_liveness_claim_can_be_left_open(specs: pytest.Pytester) -> None:
+    failing = PROOF.replace("        never armed(n.tick)\n", "")
+    specs.makefile(".accord", unfinished=SAFE + failing, stuck=NEVER_DONE + FINISHES)
+    assert run(specs, "--accordant", "unfinished.accord")[0] == 1
+    specs.makeini("[pytest]\naccordant_leave_open = finishes one_value\n")
+    code, out = run(specs, "--accordant", "unfinished.accord")
+    assert (code, "1 skipped" in out) == (0, True), out
+    assert run(specs, "--accordant", "stuck.accord")[0] == 1
+    assert run(specs, "--accordant", "forgetful.accord")[0] == 1
 
 
 def test_who_does_not_ask_loads_nothing(work: Path) -> None:

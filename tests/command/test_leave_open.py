@@ -25,6 +25,7 @@ role Node never crashes:
         done := true
 safety in_order: forall n: Node: n.done implies n.begun
 """
+NEVER_DONE = SAFE.replace("done := true", "done := false").replace("implies n", "implies not n")
 FINISHES = "eventually finishes: forall n: Node: true leads to n.done\n"
 PROOF = """eventually finishes:
     forall n: Node: true leads to n.done
@@ -83,10 +84,7 @@ def test_no_proof_rests_on_an_open_claim(undecided):
 
 
 def test_a_refuted_claim_stops_the_build():
-    never_done = SAFE.replace("done := true", "done := false").replace(
-        "done implies n.begun", "done implies not n.begun"
-    )
-    told = build(never_done + FINISHES, "--leave-open=finishes")
+    told = build(NEVER_DONE + FINISHES, "--leave-open=finishes")
     assert told.code == 2
     assert "`finishes` is refuted" in told.err
     assert not MODULE.exists()

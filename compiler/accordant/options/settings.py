@@ -190,6 +190,25 @@ class VerifySettings(ProofSettings):
         """Whether the proof checker runs."""
         return self.check or self.certificate is not None
 
+    @property
+    def left_open(self) -> tuple[str, ...]:
+        """The liveness claims that get only a share of the time. `verify` has no such option."""
+        return ()
+
+    def leaving_open(self, names: Iterable[str]) -> VerifySettings:
+        """Return the settings for a caller that lets some liveness claims stay undecided."""
+        given = tuple(names)
+        return _LeavingOpen(**vars(self), names=given) if given else self
+
+
+@dataclass(frozen=True, kw_only=True)
+class _LeavingOpen(VerifySettings):
+    names: tuple[str, ...] = ()
+
+    @property
+    def left_open(self) -> tuple[str, ...]:
+        return self.names
+
 
 @dataclass(frozen=True, kw_only=True)
 class BuildSettings(ProofSettings):
@@ -216,7 +235,8 @@ class BuildSettings(ProofSettings):
     @property
     def proof(self) -> VerifySettings:
         """The settings with which each spec is verified."""
-        return VerifySettings(**{f.name: getattr(self, f.name) for f in fields(ProofSettings)})
+        shared = VerifySettings(**{f.name: getattr(self, f.name) for f in fields(ProofSettings)})
+        return shared.leaving_open(self.leave_open)
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -80,7 +80,7 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
                     # With `check`, the interpreter runs too when the proof is rechecked.
                     own = replace(sized_for(one.model, settings, models), check=True)
                     run = SpecRun(one, own, call, pool)
-                    proof = proofs[target] = _proof(run, plans[target], given.leave_open)
+                    proof = proofs[target] = _proof(run, plans[target])
                     if proof.refusal is not None:
                         refused[target] = proof.refusal
                         continue
@@ -349,17 +349,18 @@ def _without_proof(one: Compiled, target: Path, plan: Plan | None) -> _Module:
     return _Module(phase(_EMITTING, text), Validated(()))
 
 
-def _proof(run: SpecRun[VerifySettings], plan: Plan | None, named: tuple[str, ...]) -> _Proof:
-    """Verify a spec, and the upgrade to it if there is one. The `named` claims may stay open."""
+def _proof(run: SpecRun[VerifySettings], plan: Plan | None) -> _Proof:
+    """Verify a spec, and the upgrade to it if there is one."""
     from accordant.pipeline.verify import report_on
     from accordant.prove.observer import Observer
 
     one = run.spec
+    named = run.settings.left_open
     run.call.begin(one.model.name)
     if plan is not None:
-        return _leaving_open(_upgrade(run, plan, named), named)
+        return _leaving_open(_upgrade(run, plan), named)
     observer = Observer(run.call.advance, announce=run.call.warn)
-    report = report_on(one, run.settings, run.pool, observer, search=False, left_open=named)
+    report = report_on(one, run.settings, run.pool, observer, search=False)
     document = verification(report, one.source.path, one.warnings)
     run.call.report(document, Extras(one.source, Warnings.of(one.warnings)))
     refusal = None if _may_build(report) else _refusal(one, report, document, named)
@@ -376,22 +377,22 @@ def _may_build(report: Report) -> bool:
     return report.status in BUILT or bool(report.open_claims)
 
 
-def _upgrade(run: SpecRun[VerifySettings], plan: Plan, named: tuple[str, ...]) -> _Proof:
+def _upgrade(run: SpecRun[VerifySettings], plan: Plan) -> _Proof:
     from accordant.pipeline.upgrades.modes import check_upgrade, upgrade_document
     from accordant.pipeline.verify import report_on, run_stages
     from accordant.prove.observer import Observer
     from accordant.upgrade.deployment import limits
 
     observer = Observer(run.call.advance, announce=run.call.warn)
-    first = partial(
-        report_on, plan.new, observer=observer, search=False, is_upgrade=True, left_open=named
-    )
+    first = partial(report_on, plan.new, observer=observer, search=False, is_upgrade=True)
     checked = check_upgrade(run, plan, first, run_stages)
     run.call.warn(Warnings.of(tuple(checked.warnings)))
     document = upgrade_document(checked)
     run.call.report(document, Extras(plan.new.source, Warnings.of(checked.all_warnings)))
     if not _may_build(checked.new):
-        return _Proof(checked.new, (), _refusal(plan.new, checked.new, document, named))
+        return _Proof(
+            checked.new, (), _refusal(plan.new, checked.new, document, run.settings.left_open)
+        )
     if not checked.safe:
         message = (
             f"the upgrade from {plan.old[-1].source.path} is not proved, "

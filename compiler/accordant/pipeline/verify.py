@@ -171,12 +171,10 @@ def report_on(
     *,
     search: bool = True,
     is_upgrade: bool = False,
-    left_open: tuple[str, ...] = (),
 ) -> Report:
     """Verify one spec. Without `search`, a bug is looked for only before a search for lemmas.
 
-    `is_upgrade`: its lemmas go into the proof of an upgrade afterwards. The liveness claims
-    that are `left_open` get only a share of the time.
+    `is_upgrade`: its lemmas go into the proof of an upgrade afterwards.
     """
     options = options_of(settings, pool, selected(one.model, settings.only), search)
     options = continuing(
@@ -186,7 +184,6 @@ def report_on(
             sizes=checked_sizes(one.model, settings),
             needs_texts=is_upgrade,
             searches_before_lemmas=not search,
-            left_open=left_open,
         ),
     )
     liveness = EarlyLiveness(observer)

@@ -74,6 +74,7 @@ class SpecFile(pytest.File):
                 # The options are shared by all specs, which have different sizes.
                 settings = settings_of(VerifySettings, options)
                 size = tuple(pair for pair in settings.size if pair[0] in self._sizes)
+                settings = settings.leaving_open(self.config.getini("accordant_leave_open"))
                 (result,) = results_of_verify(options.files, replace(settings, size=size))
                 page.end(partial(part_of, result))
         except UsageError as error:

@@ -101,6 +101,7 @@ def options_of(
         liveness_states=settings.liveness_states,
         policy=policy,
         is_rechecked=settings.rechecks,
+        left_open=settings.left_open,
         wants_outlines=settings.save_outlines is not None,
         advisor=advice,
         skipped=frozenset(settings.skip),
