@@ -17,6 +17,6 @@ def save_outlines(directory: Path, document: Verification, warn: Callable[[str],
         if claim.outline is not None:
             path = schedule_path(directory / f"{spec}-{claim.name}.outline", OUTLINE)
             write_file(path, claim.outline)
-            warn(f"note: {path} is written; append it to `{claim.name}`, and finish it")
+            warn(f"note: {path} is written; append it to `{claim.name}`, and finish it\n")
         elif claim.status in ("unknown", "holds") and claim.proof is None:
-            warn(f"note: `{claim.name}` has no outline; see `accordant guide proving-liveness`")
+            warn(f"note: `{claim.name}` has no outline; see `accordant guide proving-liveness`\n")
