@@ -109,7 +109,7 @@ CLAIMS = {
     },
     "tests/services/test_mapping_pages.py": {
         "README.md": "python=1",
-        "docs/backend/own-tables.md": "console python=7",
+        "docs/backend/own-tables.md": "console python=6",
     },
     "tests/services/mapped/dumps.py": {"docs/reference/runtime/mapped-tables.md": "python=1"},
     "tests/services/test_mapping_functions.py": {

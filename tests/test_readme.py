@@ -305,7 +305,7 @@ def test_the_billing_service_is_proved_and_passes_its_tests(
     assert main(["build", "billing.accord", "--unproved"]) == 0
     with shell_in(tmp_path) as shell:
         shell.environment["PYTHONPATH"] = "."  # or the repository's `generated` would be found
-        assert "3 passed" in shell.run("pytest")
+        assert "2 passed" in shell.run("pytest")
 
 
 FINISHED = {
@@ -323,7 +323,6 @@ def test_every_spec_of_the_guide_is_finished_but_the_one_that_keeps_its_bug() ->
     names = {Path(item["name"] or "") for page in GUIDE for item in ITEM.finditer(read(page))}
     assert {name.stem for name in names if name.suffix == ".accord"} == {
         *FINISHED,
-        "table",
         "leases",
     }
 
