@@ -47,7 +47,7 @@ CLAIMS = {
         "docs/protocols/protocol.md": "console",
         "docs/protocols/protocol-progress.md": "console",
         "docs/protocols/protocol-running.md": "python=1 sh=2 toml=1",
-        "docs/protocols/protocol-testing.md": "console python=2 sh=3",
+        "docs/protocols/protocol-testing.md": "console python=1 sh=3",
         "docs/quick-start.md": "console python=2 sh=1",
         "docs/backend/running.md": "console python=4 sh=1",
         "docs/backend/service-proofs.md": "console",

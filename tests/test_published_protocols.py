@@ -1,4 +1,4 @@
-"""Each verdict in the manual's table of published protocols holds."""
+"""Each verdict in the table of published protocols holds."""
 
 import re
 
@@ -11,7 +11,7 @@ from benchmarks.proofless import without_proof
 from tests.compiling import ROOT
 from tests.inference.patiently import infer
 
-PAGE = (ROOT / "docs/published-protocols.md").read_text()
+PAGE = (ROOT / "benchmarks/papers.md").read_text()
 ROWS = re.findall(r"^\|(.*)\|(.*)\| \[\w+\]\(\.\./(.+)\.accord\) \| (.+) \|$", PAGE, re.MULTILINE)
 RESULTS = {spec: result for _, _, spec, result in ROWS}
 

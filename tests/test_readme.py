@@ -71,13 +71,9 @@ def run_block(text: str, capsys: pytest.CaptureFixture[str]) -> str:
 
 
 def try_the_lock(shell: Shell) -> None:
-    """Run the other commands and the program of the page on testing a protocol."""
+    """Run the other commands of the page on testing a protocol."""
     page = "docs/protocols/protocol-testing.md"
     up, control, test = blocks(page, "sh")
-    program = block(page, "python", "server.step")
-    effects = shell.run(shlex.join(["python", "-c", f"{program}print(effects)"]))
-    shown = program.splitlines()[-1].removeprefix("# ")
-    assert re.fullmatch(".*".join(map(re.escape, shown.split("..."))), effects.strip())
     cluster = shell.start(up, "up: ")
     request, _, faults = control.partition("\n")
     shell.run(request)
@@ -318,7 +314,7 @@ LINKED = ("billing", "log", "ring")
 """The specs in examples/ to which the guide links."""
 
 
-def test_every_spec_of_the_guide_is_finished_but_the_one_that_keeps_its_bug() -> None:
+def test_every_spec_of_the_guide_is_finished() -> None:
     """`leases` only shows a proof of progress. It has no safety claim for `coverage` to measure."""
     names = {Path(item["name"] or "") for page in GUIDE for item in ITEM.finditer(read(page))}
     assert {name.stem for name in names if name.suffix == ".accord"} == {
