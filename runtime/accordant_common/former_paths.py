@@ -264,6 +264,7 @@ _MOVES = {
         "verify failure graph independent_checks infer late_effects liveness_proof open_claims "
         "outline_advice violated_outlines profile"
     ),
+    ("accordant.describe.spellings", "accordant.describe.spellings"): "logs=advice",
     ("accordant.describe", "accordant.describe.counterexamples"): (
         "executions states asked calls clocks histories itf links outcomes relevant scenario "
         "stalls task_states variables upgrade"

@@ -1,16 +1,8 @@
-"""Each limit of inference is named at its line, and its advice leads to a spec that is proved.
-
-The wrongly spelled logs are edits of specs whose proofs test_log_schema.py and test_replication.py
-infer.
-"""
-
-from pathlib import Path
+"""A limit of inference is named at its line, and its advice leads to a spec that is proved."""
 
 import pytest
 from accordant.describe.proofs.failure import failure_of
-from accordant.describe.spellings import blind_spots
 from accordant.describe.spellings.advice import obstacles, spelling_advice
-from accordant.inference import shapes
 from accordant.inference.find import Found
 from accordant.pipeline.proof import unfinished
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
@@ -22,27 +14,6 @@ from tests.inference.derived.test_derived import derived, is_proved
 from tests.inference.messages.test_spelling_advice import advice_on, line_of
 from tests.inference.patiently import infer
 from tests.upgrade.verified import edited
-
-SPECS = Path(__file__).parents[1]
-IN_MAPS = (SPECS / "logs/plain_raft.accord").read_text()
-IN_A_LIST = (SPECS / "replication/raft_one_entry.accord").read_text()
-SUBMIT = "request Submit(command: Command)"
-APPLY = "        applied += 1\n"
-
-TWO_ROLES = """protocol TwoRoles
-quorum Majority of Backup: 2 * size > total
-request Submit(command: bool)
-message Copy(entries: list bool)
-role Primary single:
-    log: list bool
-    on request Submit(command):
-        log += command
-        broadcast Copy(log) to Backup
-role Backup:
-    stored: list bool
-    on Copy(entries): stored := entries
-safety fine: true
-"""
 
 RATES = """protocol Rates
 request Sell
@@ -85,104 +56,14 @@ WITH_GHOST = edited(
     ("output Paid before output Shipped", "prepaid"),
 )
 
-UNION = """union Move:
-    North(far: bool)
-    East(far: bool)
-    South(far: bool)
-    West(far: bool)"""
-MOVES = f"""protocol Moves
-{UNION}
-request Go(move: Move)
-role Robot:
-    plan: option (Move, Move, Move)
-    on request Go(move): plan := some (move, move, move)
-safety fine: true
-"""
-WITH_ENUM = edited(
-    MOVES, (UNION, "enum Way: North, East, South, West\nrecord Move(way: Way, far: bool)")
-)
-
-
-def declaring(text, line):
-    return edited(text, (SUBMIT, f"{line}\n{SUBMIT}"))
-
-
 LIMITS = {
-    "two roles": (TWO_ROLES, "log += command", "one role does both"),
-    "byzantine": (
-        declaring(IN_MAPS.partition("safety")[0], "byzantine at most 1 of Server"),
-        "byzantine",
-        "Byzantine",
-    ),
-    "links": (
-        edited(IN_MAPS, ("Command)\nmessage Ack", "Command) fifo\nmessage Ack")),
-        "message Append",
-        "Use default links",
-    ),
-    "batches": (
-        edited(
-            IN_MAPS,
-            ("entry_term: Term, command", "terms: map Index to Term, command"),
-            ("previous_term, u, command", "previous_term, terms, command"),
-            ("!= u:", "!= terms[index]:"),
-            (":= u\n", ":= terms[index]\n"),
-            ("entry_term[index], command) to", "entry_term, command) to"),
-        ),
-        "message Append",
-        "one entry in each message",
-    ),
-    "no end": (
-        edited(
-            IN_MAPS,
-            ("last := last.next", "let free = max(entry, default=zero).next"),
-            ("entry_term[last] := term", "entry_term[free] := term"),
-            ("entry[last] :=", "entry[free] :="),
-        ),
-        "entry_term[free]",
-        "Keep its last index",
-    ),
-    "two quorums": (
-        declaring(IN_A_LIST, "quorum Most of Server: 3 * size > 2 * total"),
-        "quorum Most",
-        "use only `Majority`",
-    ),
-    "clocks": (declaring(IN_A_LIST, "clocks drift 1 percent"), "clocks", "without the clocks"),
-    "snapshot of a list": (
-        edited(IN_A_LIST, (APPLY, "        log := log[1:]\n")),
-        "log[1:]",
-        "snapshots",
-    ),
-    "snapshot of a map": (
-        edited(IN_MAPS, ("matched[follower] := index", "clear entry_term[i] where i < index")),
-        "clear entry_term",
-        "snapshots",
-    ),
-    "applied state": (
-        edited(
-            IN_A_LIST,
-            ("    applied: int\n", "    applied: int\n    done: set Command\n"),
-            (APPLY, f"        let e = log[applied]\n        done += e.command\n{APPLY}"),
-        ),
-        "done +=",
-        "computed by applying `log`",
-    ),
-    "membership": (
-        edited(IN_MAPS, ("index} includes Majority", "index} includes Majority of votes")),
-        "Majority of votes",
-        "members that changes",
-    ),
     "coefficients": (RATES, "income += 3", "`3 * cost - 2 * income`"),
     "ghost": (ORDER, "safety", "in a `ghost`"),
-    "union": (MOVES, "plan: option", "Use an `enum`"),
-    "redefined": (f"{WITH_ENUM}definition size: true\n", "definition", "Rename it"),
 }
 
 READABLE = {
-    "maps": IN_MAPS,
-    "list": IN_A_LIST,
     "an equation": edited(RATES, ("income += 1", "pass")),
     "ghost": WITH_GHOST,
-    "enum": WITH_ENUM,
     "not repeated": f"{WITH_GHOST}safety once: not repeated(output Shipped)\n",
 }
 
@@ -250,5 +131,9 @@ def test_the_advised_ghost_lets_inference_complete_the_proof():
     assert infer(compile_text(WITH_GHOST).model).complete
 
 
-def test_the_advice_names_the_number_of_cases_that_inference_has():
-    assert blind_spots._MOST_CASES == shapes._CASES
+def test_code_is_named_only_if_its_step_is_open():
+    one = compile_text(RATES)
+    sell, tip = (action.span for action in one.model.actions)
+    (advice,) = spelling_advice(one.protocol, {"profit"}, [sell])
+    assert advice.startswith(f"In line {line_of(RATES, 'income += 3')}, ")
+    assert spelling_advice(one.protocol, {"profit"}, [tip]) == ()

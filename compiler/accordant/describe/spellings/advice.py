@@ -1,15 +1,15 @@
-"""The advice about all spellings in a spec."""
+"""The advice about spellings in a spec. For each piece, a test follows it to a proof."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import TypeAlias
 
-from accordant.describe.spellings import blind_spots, coefficients, logs, numbers, offsets, pairs
+from accordant.describe.spellings import blind_spots, coefficients, numbers, offsets, pairs
 from accordant.describe.spellings.spelling import Spelling
 from accordant.diagnostics import Span
-from accordant.typecheck.tree import walk
-from accordant.typecheck.tree.checked import Property, Protocol
+from accordant.typecheck.tree import checked, walk
+from accordant.typecheck.tree.checked import Protocol
 
 _Finder: TypeAlias = Callable[[Protocol], Iterable[Spelling]]
 
@@ -22,15 +22,7 @@ _OBSTACLES: tuple[_Finder, ...] = (
 )
 """Spellings of a protocol's central idea, for which there is a better one."""
 
-_SUSPECTS: tuple[_Finder, ...] = (
-    blind_spots.redefined_functions,
-    blind_spots.large_unions,
-    blind_spots.nested_sets,
-    coefficients.unequal_rates,
-    blind_spots.idle_integers,
-    blind_spots.unread_expressions,
-    blind_spots.missing_ghosts,
-)
+_SUSPECTS: tuple[_Finder, ...] = (coefficients.unequal_rates, blind_spots.missing_ghosts)
 """These often do not matter, so they are named only if no obstacle is found."""
 
 _MOST = 2
@@ -38,17 +30,19 @@ _MOST = 2
 
 
 def spelling_advice(
-    protocol: Protocol, open_claims: Collection[str] | None = None
+    protocol: Protocol,
+    open_claims: Collection[str] | None = None,
+    open_steps: Iterable[Span | None] = (),
 ) -> tuple[str, ...]:
     """Return sentences that name lines of the spec's own file, and the spelling that would help.
 
-    If the `open_claims` are given, nothing is named that only other claims use.
+    If the `open_claims` are given, a spelling is named only if it occurs in one of them, or in a
+    handler at one of the `open_steps`.
     """
-    ignored = set() if open_claims is None else _only_in_other_claims(protocol, open_claims)
+    places = None if open_claims is None else _places(protocol, open_claims, open_steps)
+    found = _found(protocol, _OBSTACLES, places) or _found(protocol, _SUSPECTS, places)
     lines: dict[str, set[int]] = {}
-    # A variable may only look like a log, so that is not among the notes before a proof.
-    found = _found(protocol, (*_OBSTACLES, logs.unread_logs), ignored)
-    for spelling in found or _found(protocol, _SUSPECTS, ignored):
+    for spelling in found:
         lines.setdefault(spelling.advice, set()).add(spelling.span.line)
     return tuple(f"In {_named(sorted(own))}, {advice}" for advice, own in lines.items())[:_MOST]
 
@@ -73,21 +67,22 @@ def spelling_notes(protocol: Protocol) -> str:
     return "".join(f"{path}:{one.span.line}: note: {one.message}\n" for one in obstacles(protocol))
 
 
-def _only_in_other_claims(protocol: Protocol, names: Collection[str]) -> set[Span]:
-    """Return the places in claims and their definitions that none of the named claims uses."""
-    named = (claim for claim in protocol.properties if claim.name in names)
-    return _places(protocol.properties) - _places(named)
-
-
-def _places(claims: Iterable[Property]) -> set[Span]:
-    return {node.span for claim in claims for node in walk.everything(claim.body)}
+def _places(protocol: Protocol, claims: Collection[str], steps: Iterable[Span | None]) -> set[Span]:
+    """Return the places in some claims and handlers, and in the definitions that they use."""
+    lines = {span.line for span in steps if span is not None}
+    handlers = (one for role in protocol.roles for one in role.handlers if one.span.line in lines)
+    bodies = (claim.body for claim in protocol.properties if claim.name in claims)
+    code = (node for handler in handlers for node in checked.walk(handler))
+    nodes = (*code, *(node for body in bodies for node in walk.everything(body)))
+    return {span for node in nodes if isinstance(span := getattr(node, "span", None), Span)}
 
 
 def _found(
-    protocol: Protocol, finders: Sequence[_Finder], ignored: Collection[Span] = ()
+    protocol: Protocol, finders: Sequence[_Finder], places: Collection[Span] | None = None
 ) -> list[Spelling]:
-    found = (one for finder in finders for one in finder(protocol) if one.span not in ignored)
-    return [one for one in found if one.span.source.path == protocol.source.path]
+    found = (one for finder in finders for one in finder(protocol))
+    own = (one for one in found if one.span.source.path == protocol.source.path)
+    return [one for one in own if places is None or one.span in places]
 
 
 def _named(lines: list[int]) -> str:

@@ -250,6 +250,9 @@ def unfinished(
     own = tuple(lemma for lemma in found.invariants if not lemma.derived)
     likely = (Property("invariant", "a likely lemma", formula) for formula in found.likely)
     failing = {result.property.name for result in attempt.properties if result.fails}
+    failing.difference_update(proved)
+    open_ = (r.obligation for r in attempt.obligations if not isinstance(r.verdict, Proved))
+    steps = [goal.action.span for goal in open_ if goal.action and goal.name in failing]
     return Inferred(
         notes=unfinished_notes(one, replace(found, open=None, invariants=own)),
         reason=found.reason or "the prover gave up",
@@ -262,7 +265,7 @@ def unfinished(
         nearly=named(_to_paste(one, found)),
         exhausted=found.exhausted,
         facts=named(missing_facts_of(one, found.invariants, attempt, options)),
-        spellings=spelling_advice(one.protocol, failing.difference(proved)),
+        spellings=spelling_advice(one.protocol, failing, steps),
     )
 
 
