@@ -1,7 +1,7 @@
 """Verdicts: what the prover found, as data.
 
-`Proved` is only ever made where a solver answered unsat on the whole obligation, or where the
-action cannot touch the property. `Unknown` is never a pass.
+`Proved` is only ever made where a solver answered unsat on the whole obligation or on all of its
+parts, or where the action cannot touch the property. `Unknown` is never a pass.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from accordant.model.added_steps import Additions, FoundStep
 from accordant.model.system import (
     Action,
     Axiom,
+    Branch,
     Eventuality,
     Linearizability,
     Model,
@@ -167,10 +168,21 @@ class Obligation(Struct, frozen=True):
         return self.kind, self.name, None if self.action is None else self.action.name
 
 
+class OpenPart(Struct, frozen=True):
+    """Where the solver gives up: in the steps that take some `branches`, for a claim's `conjunct`.
+
+    That is None if the claim has only one.
+    """
+
+    branches: tuple[Branch, ...]
+    conjunct: Term | None
+
+
 class ObligationResult(Struct, frozen=True):
     """An obligation and its verdict; `seconds` of solving.
 
     A proof `uses` some hypotheses. That of a `corollary` derives the property in one state.
+    An undecided obligation that was split has the `part` that stays open.
     """
 
     obligation: Obligation
@@ -178,6 +190,7 @@ class ObligationResult(Struct, frozen=True):
     seconds: float
     uses: frozenset[str] = frozenset()
     corollary: bool = False
+    part: OpenPart | None = None
 
 
 class Induction(Struct, frozen=True):

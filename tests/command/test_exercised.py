@@ -219,13 +219,13 @@ def test_a_proof_that_ran_out_of_time_may_hide_a_bug(keeps_proofs):
     report = decide_claims(model_of(PAIRS.replace("!= {}", "= {}")), VerifyOptions(search=False))
     late = replace(report, inferred=Inferred(cut_short=True), keeps_proofs=keeps_proofs)
     advice = failure_of(late, "spec.accord").advice
-    assert advice.startswith("The design may be wrong: there was no search for a bug.")
+    assert "There was no search for a bug" in advice
     assert ("cached" in advice) is keeps_proofs
     deep = replace(late, deep=DeepBound(("3 Client",), 1_200_000, 87))
-    assert "may be wrong" not in failure_of(deep, "spec.accord").advice
+    assert "search for a bug" not in failure_of(deep, "spec.accord").advice
     deep = replace(late, deep=replace(deep.deep, unreached=("Client.on_request_move",)))
-    reason = "The design may be wrong: the search for a bug never ran Client.on_request_move. "
-    assert failure_of(deep, "spec.accord").advice.startswith(reason)
+    reason = "The search for a bug never ran Client.on_request_move. "
+    assert reason in failure_of(deep, "spec.accord").advice
 
 
 @pytest.mark.parametrize("upgrade", [(), ("--from", "spec.accord")], ids=["alone", "upgrade"])

@@ -153,7 +153,6 @@ def test_a_selection_that_runs_out_of_time_asks_for_time(monkeypatch):
     result = accordant.verify(spec, infer=False, search=0.1, jobs=1, cache=False)
     failure = result.data["failure"]
     assert "The time limit ended the selection of derived lemmas" in failure["advice"]
-    assert "invariant" not in failure["advice"]
     assert "--timeout" in failure["command"]
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import accordant
 import pytest
 from accordant.frontend import compile_file
@@ -49,19 +51,16 @@ def test_the_long_search_continues_with_the_finished_instances(tmp_path):
 
 
 @pytest.mark.parametrize(("quick", "command"), [(False, "explore"), (True, "verify")])
-def test_without_a_useful_instance_the_first_advice_is_to_search(
-    tmp_path, monkeypatch, quick, command
-):
+def test_without_a_useful_instance_the_command_searches(tmp_path, monkeypatch, quick, command):
     monkeypatch.setattr(Sweep, "first_violation", lambda *given: None)
     options = {"quick": True} if quick else {"infer": False}
     result = verify(tmp_path, CLAIM + TRUE, skip=EARLIER, search=0.2, **options)
     failure = result.data["failure"]
-    assert failure["advice"].startswith("No instance of a useful size was searched completely")
+    assert re.search("`invariant NAME: .*No instance of a useful size was", failure["advice"])
     assert failure["command"] == f"accordant {command} {tmp_path / 'spec.accord'}"
 
 
 def test_with_a_useful_instance_the_advice_is_an_invariant(tmp_path):
     result = verify(tmp_path, CLAIM + TRUE, skip=EARLIER, search=1, infer=False)
-    assert result.data["failure"]["advice"].startswith(
-        "If the state before the step is unreachable"
-    )
+    assert "`invariant NAME: " in result.data["failure"]["advice"]
+    assert "No instance" not in result.data["failure"]["advice"]

@@ -42,7 +42,7 @@ def verify(tmp_path, text):
 @pytest.mark.ci
 def test_the_form_that_is_shown_completes_the_proof(tmp_path):
     advice = verify(tmp_path, CLEANER).data["failure"]["advice"]
-    assert advice.startswith("Only late effects of calls are open: a call of Disk.delete can")
+    assert "Only late effects of calls are open: a call of Disk.delete can" in advice
     form = re.search(r"`(invariant late_delete: .*?)…`", advice)[1]
     reason = "file in Catalog.copied or file in Catalog.expired"
     assert verify(tmp_path, f"{CLEANER}{form}{reason}\n").ok

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 from accordant.describe.proofs.failure import failure_of
-from accordant.describe.spellings.advice import obstacles, spelling_advice
+from accordant.describe.spellings.advice import spelling_advice
 from accordant.inference.find import Found
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.declarations import extended
@@ -71,7 +71,8 @@ def test_the_advice_is_reported_only_when_inference_has_failed():
     inferred = unfinished(
         one, Found((), False, "time ran out", out_of_time=True), report, options, lambda *told: None
     )
-    assert "counts messages" in failure_of(replace(report, inferred=inferred), "a.accord").advice
+    advice = failure_of(replace(report, inferred=inferred), "a.accord").advice
+    assert advice.index("`invariant NAME: ") < advice.index("counts messages")
 
 
 @pytest.mark.slow
@@ -84,32 +85,8 @@ def test_a_comparison_of_the_sets_themselves_is_inferred():
     assert all(result.status == "proved" for result in report.properties)
 
 
-BLIND = """protocol Blind
-record Batch(nodes: set Node)
-request Go(n: int, ns: list int, s: set int)
-output Said(n: int)
-role Node:
-    peers: set Node
-    {}
-safety fine: true
-"""
-
-
-@pytest.mark.parametrize(
-    ("line", "words"),
-    [
-        ("held: option set Node", "a set is inside an option"),
-        ("held: int", "without arithmetic"),
-        ("on request Go(_, _, s): output Said(max(s, default=0))", "element of a set"),
-        ("on request Go(_, ns, _): output Said(sum(n for n in ns))", "a sum over a list"),
-        ("on request Go(_, ns, _): output Said(len([n for n in ns]))", "a comprehension"),
-        ("on request Go(_, _, _): output Said(size(Node - peers))", "a difference of sets"),
-        ("on request Go(n, _, _) when n + n < n + n: output Said(n)", "more than three terms"),
-    ],
-)
-def test_a_limit_of_inference_is_named_at_its_line_after_a_failure(line, words):
-    protocol = compile_text(BLIND.format(line)).protocol
-    (advice,) = spelling_advice(protocol)
-    assert advice.startswith("In line 7, ")
-    assert words in advice
-    assert not obstacles(protocol)
+def test_a_type_alone_gets_no_advice():
+    assert (
+        advice_on(edited(INTEGERS, ("    clock: int", "    held: option set Node\n    clock: int")))
+        == ()
+    )

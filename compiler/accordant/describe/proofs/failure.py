@@ -12,8 +12,14 @@ from accordant.describe.counterexamples.calls import part_of, title
 from accordant.describe.counterexamples.variables import renamed_locals
 from accordant.describe.proofs.graph import Node, needed_by, proof_graph, results_of
 from accordant.describe.proofs.late_effects import late_effects
+from accordant.describe.proofs.next_line import (
+    assert_to_write,
+    invariant_to_write,
+    outline_to_write,
+    step_name,
+)
 from accordant.describe.proofs.open_claims import failing_steps, stated_name
-from accordant.describe.proofs.outline_advice import already_excluded, line_of, remedy
+from accordant.describe.proofs.outline_advice import ADD, already_excluded, line_of, remedy
 from accordant.model.system import Action, Model
 from accordant.prove.obligations import uses_sums
 from accordant.report.text.instances import a_few
@@ -30,12 +36,25 @@ from accordant.verdict import (
 _LONGER, _LEAST_SECONDS = 4, 300
 """After a timeout, the next run gets so many times the time, and at least the default."""
 
-_SEARCH_FIRST = (
+_SEARCH_TOO = (
     "No instance of a useful size was searched completely, so a claim may simply be false. "
-    "Look for a bug before you write an invariant:"
+    "To look for a bug, run:"
 )
 
-_OUTLINES = "docs/backend/service-proofs.md shows how to write an `invariant` in a task's code."
+_OUTLINES = "See docs/backend/service-proofs.md."
+
+_FACT_FOUND = (
+    "The proof needs a `fact` about these quorums. The fact below is proved from their "
+    "thresholds, and closes an open obligation. Add it, then run:"
+)
+
+_NEARLY = (
+    "The proof would use the lemmas below. A short search did not refute them, but they may be "
+    "false. Add those that you believe, to see the step in which each one fails."
+)
+
+_NOT_DECIDED = (Cause.SOLVER_GAVE_UP, Cause.INCOMPLETE_THEORY, Cause.MAY_FAIL)
+"""The causes for which an obligation needs a further line, and not just further attempts."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,9 +82,7 @@ class Failure:
 
     def model_of(self, result: ObligationResult) -> Model:
         """Return the model that has the claim of an obligation, which may be an inferred one."""
-        attempt = self.report.inferred.attempt
-        inferred = self.nodes[result.obligation.name].inferred
-        return (attempt if attempt is not None and inferred else self.report).model
+        return _model_with(self.report, self.nodes[result.obligation.name])
 
     @property
     def provisional(self) -> bool:
@@ -97,9 +114,14 @@ def failure_of(report: Report, path: str) -> Failure | None:
     shown = None if chosen is None else stated_name(nodes[chosen.obligation.name])
     others = tuple(max(own, key=priority) for name, own in steps.items() if name != shown)
     search, searched = _search(report)
-    advice, command, *options = _next(report, chosen, nodes, search)
-    if _is_late(report, chosen):
-        advice = f"{_may_be_wrong(report, search)}{advice}"
+    if report.inferred.facts:
+        advice, command, options = _FACT_FOUND, "verify", list[str]()
+    else:
+        first = _what_to_write(report, chosen, nodes)
+        last, command, *options = _what_to_run(report, chosen, search)
+        is_unsaid = _is_late(report, chosen) and last != _SEARCH_TOO
+        unsearched = _unsearched(report, search) if is_unsaid else ""
+        advice = " ".join(filter(None, (first, *report.inferred.spellings, unsearched, last)))
     line = common.command(command, path, *options)
     return Failure(report, nodes, chosen, others, search, searched, advice, line)
 
@@ -114,18 +136,16 @@ def _is_late(report: Report, chosen: ObligationResult | None) -> bool:
     return is_stopped or chosen is None or has_cause(chosen.verdict, Cause.TIME)
 
 
-def _may_be_wrong(report: Report, search: NotReached | None) -> str:
-    """Say that an unfinished proof may hide a bug, if the search for one has left code out."""
+def _unsearched(report: Report, search: NotReached | None) -> str:
+    """Say which code the search for a bug has left out, if any."""
     bounds = filter(None, (report.deep, None if search is None else search.deep))
     if (deep := max(bounds, key=lambda bound: bound.steps, default=None)) is None:
-        return "The design may be wrong: there was no search for a bug. "
-    if deep.unreached:
-        return f"The design may be wrong: the search for a bug never ran {a_few(deep.unreached)}. "
-    return ""
+        return "There was no search for a bug in long executions."
+    return f"The search for a bug never ran {a_few(deep.unreached)}." if deep.unreached else ""
 
 
 def _lacks_invariant(report: Report, chosen: ObligationResult) -> bool:
-    """Whether `_for_obligation` asks for an invariant, which cannot help if a claim is false."""
+    """Whether the advice asks for an invariant, which cannot help if a claim is false."""
     if not isinstance(chosen.verdict, Refuted):
         return "inference" not in report.not_tried  # after `--quick`, it asks for a full run
     return chosen.verdict.counterexample.real and chosen.obligation.kind != "initial"
@@ -156,6 +176,7 @@ def _priority(
         is_derived = name in report.inferred.derived
         return (
             isinstance(result.verdict, Refuted),
+            _is_understood(result),
             bool(report.inferred.facts) and lacks_fact(result),
             id(result) in current,
             not (is_derived and is_of_late_call(name)),  # its outline fails there too
@@ -207,42 +228,95 @@ def _search(report: Report) -> tuple[NotReached | None, tuple[str, ...]]:
     return first, tuple(covered)
 
 
-def _next(
-    report: Report,
-    chosen: ObligationResult | None,
-    nodes: Mapping[str, Node],
-    search: NotReached | None,
-) -> tuple[str, ...]:
-    """Return the one best step, then the name and the options of the command that it leads to."""
-    inferred = report.inferred
-    if inferred.facts:
-        advice = (
-            "The proof needs a `fact` about these quorums. The fact below is proved from their "
-            "thresholds, and closes an open obligation. Add it, then run:"
+def _is_understood(result: ObligationResult) -> bool:
+    """Whether enough is known of an open obligation to say what its proof lacks."""
+    verdict = result.verdict
+    return bool(isinstance(verdict, Refuted) or result.part or has_cause(verdict, *_NOT_DECIDED))
+
+
+def _what_to_write(
+    report: Report, chosen: ObligationResult | None, nodes: Mapping[str, Node]
+) -> str:
+    """Return which claim is open in which step, and the next line to write, if that is known."""
+    nearly = _NEARLY if report.inferred.nearly else ""
+    if chosen is None or not _is_understood(chosen):
+        return nearly
+    node = nodes[chosen.obligation.name]
+    model = _model_with(report, node)
+    claim = stated_name(node) or "a lemma"
+    claim = f"`{claim}`" if claim.isidentifier() else claim
+    state = "fails" if isinstance(chosen.verdict, Refuted) else "is undecided"
+    subject = f"The proof of {claim} {state} in {step_name(model, chosen.obligation.action)}."
+    open_ = (chosen, *(result for one in nodes.values() for result in one.open))
+    if not _is_late(report, chosen) and (advice := late_effects(report.model, open_)):
+        return f"{subject} {advice} Complete it, and add it to the spec."
+    if chosen.part is not None:
+        advice = assert_to_write(model, chosen.obligation, chosen.part)
+        return f"{subject} {advice} {nearly}".rstrip()
+    return f"{subject} {nearly or _line_for(report, chosen, nodes)}"
+
+
+def _line_for(report: Report, chosen: ObligationResult, nodes: Mapping[str, Node]) -> str:
+    """Return what to write for an obligation that has failed, or is undecided as a whole."""
+    obligation, node = chosen.obligation, nodes[chosen.obligation.name]
+    model, action = _model_with(report, node), obligation.action
+    if lacks_fact(chosen) and uses_sums(report.model):
+        return (
+            "The prover does not relate a count to a quorum. Keep the nodes in a set, and test "
+            "`SET includes QUORUM`. If the spec does that, it lacks a `fact` about quorums."
         )
-        return advice, "verify"
-    if inferred.spellings:
-        return f"{' '.join(inferred.spellings)} Then run:", "verify"
+    if lacks_fact(chosen):
+        return (
+            "Add a `fact` about these quorums. No invariant is missing: no small state like this "
+            "has quorums that meet the thresholds."
+        )
+    if action is None:
+        return "Correct the claim or the initial values."
+    if not isinstance(chosen.verdict, Refuted):
+        form = invariant_to_write(model, obligation, None)
+        return f"Such a step usually lacks an invariant. {form}"
+    found = chosen.verdict.counterexample
+    condition = "If the state before the step is unreachable,"
+    advice = already_excluded(report, node.span, found) or remedy(report.model, node.span, action)
+    if advice == ADD:
+        return f"{condition} exclude it. {invariant_to_write(model, obligation, found)}"
+    later = _later_violation(report, node, nodes)
+    sentences = later, f"{condition} {advice}.", outline_to_write(model, obligation), _OUTLINES
+    return " ".join(filter(None, sentences))
+
+
+def _what_to_run(
+    report: Report, chosen: ObligationResult | None, search: NotReached | None
+) -> tuple[str, ...]:
+    """Return the last sentence of the advice, then the name and the options of its command."""
+    inferred, has_tasks = report.inferred, bool(report.model.tasks)
+    is_quick = "inference" in report.not_tried
     if inferred.cut_short:
         cause = "The time limit ended the selection of derived lemmas, which may suffice."
         return _more_time(report, cause)
-    if chosen is not None and not _is_late(report, chosen):
-        open_ = (chosen, *(result for node in nodes.values() for result in node.open))
-        if advice := late_effects(report.model, open_):
-            return f"{advice} Complete it, add it to the spec, and run:", "verify"
-    if inferred.nearly:
-        advice = (
-            "The proof would use the lemmas below. A short search did not refute them, but they "
-            "may be false. Add those that you believe, to see the step in which each one fails:"
-        )
-        return advice, "verify"
+    if inferred.nearly or inferred.spellings or (chosen is not None and chosen.part is not None):
+        return "Then run:", "verify"
     if chosen is None or has_cause(chosen.verdict, Cause.TIME):
         return _more_time(report, "Time ran out, and no claim is known to fail.")
     # A service's instances are rarely exhausted, so its author would never get beyond this advice.
-    is_unsearched = search is not None and search.shallow and not report.model.tasks
-    if is_unsearched and _lacks_invariant(report, chosen):
-        return _SEARCH_FIRST, *_further_search(report)
-    return _for_obligation(report, chosen, nodes)
+    if search is not None and search.shallow and not has_tasks and _lacks_invariant(report, chosen):
+        return _SEARCH_TOO, *_further_search(report)
+    # `--only` infers nothing, and knows only the spec's own names.
+    name = chosen.obligation.name
+    named = not inferred.reason and any(r.property.name == name for r in results_of(report))
+    alone = ("verify", "--only", name) if named else ("verify",)
+    if not isinstance(chosen.verdict, Refuted):
+        if is_quick:
+            advice = "No claim is known to fail. A run without `--quick` may prove what is open:"
+            return advice, "verify"
+        return "No claim is known to fail. Run:", *alone, "--profile"
+    if lacks_fact(chosen) or chosen.obligation.kind == "initial":
+        return "Then run:", *alone
+    if inferred.out_of_time and not has_tasks:
+        return _more_time(report, "Inference may still find the missing invariant.")
+    if not (inferred.reason or is_quick or has_tasks):
+        return "Or let inference look for it:", "infer"
+    return "A full run also searches longer for a bug:" if is_quick else "Then run:", "verify"
 
 
 def _more_time(report: Report, cause: str) -> tuple[str, ...]:
@@ -251,47 +325,9 @@ def _more_time(report: Report, cause: str) -> tuple[str, ...]:
     return f"{cause} {step} with more time:", "verify", "--timeout", str(seconds)
 
 
-def _for_obligation(
-    report: Report, chosen: ObligationResult, nodes: Mapping[str, Node]
-) -> tuple[str, ...]:
-    """Return the step for an obligation that has failed or is undecided, as `_next` does."""
-    name = chosen.obligation.name
-    gave_up = report.inferred.reason
-    is_quick = "inference" in report.not_tried
-    # `--only` infers nothing, and knows only the spec's own names.
-    named = not gave_up and any(r.property.name == name for r in results_of(report))
-    alone = ("verify", "--only", name) if named else ("verify",)
-    if not isinstance(chosen.verdict, Refuted):
-        if is_quick:
-            advice = "No claim is known to fail. A run without `--quick` may prove what is open:"
-            return advice, "verify"
-        advice = (
-            "No claim is known to fail, and an undecided step usually lacks an invariant. State "
-            "what these steps rely on, such as how two variables agree. Then run:"
-        )
-        return advice, *alone, "--profile"
-    if lacks_fact(chosen) and uses_sums(report.model):
-        advice = "The prover does not relate a count to a quorum. Keep the nodes in a set, and test"
-        advice += " `SET includes QUORUM`. If the spec does that, it lacks a `fact` about quorums."
-        return f"{advice} Then run:", *alone
-    if lacks_fact(chosen):
-        advice = "The proof needs a `fact` about these quorums. No invariant is missing: no small"
-        advice += " state like this has quorums that meet the thresholds. Add the fact, then run:"
-        return advice, *alone
-    if chosen.obligation.kind == "initial":
-        return "Correct the claim or the initial values, then run:", *alone
-    if report.inferred.out_of_time and not report.model.tasks:
-        return _more_time(report, "Inference may still find the missing invariant.")
-    advice = "If the state before the step is unreachable, "
-    if not (gave_up or is_quick or report.model.tasks):
-        return f"{advice}the proof lacks an invariant. Let inference look for it:", "infer"
-    excluded = already_excluded(report, nodes[name].span, chosen.verdict.counterexample)
-    advice += excluded or remedy(report.model, nodes[name].span, chosen.obligation.action)
-    sentences = [_later_violation(report, nodes[name], nodes), f"{advice}."]
-    if report.model.tasks:
-        sentences.append(_OUTLINES)
-    sentences.append("A full run also searches longer for a bug:" if is_quick else "Then run:")
-    return " ".join(filter(None, sentences)), "verify"
+def _model_with(report: Report, claim: Node) -> Model:
+    attempt = report.inferred.attempt
+    return (attempt if attempt is not None and claim.inferred else report).model
 
 
 def _later_violation(report: Report, claim: Node, nodes: Mapping[str, Node]) -> str:

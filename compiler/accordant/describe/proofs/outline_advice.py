@@ -14,7 +14,7 @@ from accordant.model.calls import CallSite
 from accordant.model.system import Action, Model
 from accordant.verdict import Counterexample, Report
 
-_ADD = "add an invariant that excludes it"
+ADD = "add an invariant that excludes it"
 
 
 def already_excluded(report: Report, claim: Span | None, found: Counterexample) -> str | None:
@@ -45,9 +45,9 @@ def already_excluded(report: Report, claim: Span | None, found: Counterexample) 
 def remedy(model: Model, claim: Span | None, action: Action | None) -> str:
     """Return what to write if the state before a step that breaks a claim is unreachable."""
     if action is None or action.span is None:
-        return _ADD
+        return ADD
     if (part := part_of(model, action)) is None:
-        return _before(model, action.span) if model.resumes(action) else _ADD
+        return _before(model, action.span) if model.resumes(action) else ADD
     site, kind = part
     if kind == "lands":
         return _of_late_effect(model, site)
@@ -61,7 +61,7 @@ def remedy(model: Model, claim: Span | None, action: Action | None) -> str:
         if standing := _standing_before(model, site.span):
             return f"{_strengthen([standing])} knew by then, or add a named invariant {named}"
         earlier = f"an `invariant` before line {site.span.line} on what the task knew by then"
-        return f"{_ADD} (a named one {named}, or {earlier})"
+        return f"{ADD} (a named one {named}, or {earlier})"
     if reached:
         return f"{_strengthen(reached[:1])} knows (or add a named one on what earlier steps did)"
     return _new(f"after line {site.span.line}")
@@ -94,7 +94,7 @@ def _of_late_effect(model: Model, late: CallSite) -> str:
 
 
 def _new(where: str) -> str:
-    return f"{_ADD} (what this task knows goes into an `invariant` {where})"
+    return f"{ADD} (what this task knows goes into an `invariant` {where})"
 
 
 def _strengthen(outlines: Iterable[Span]) -> str:

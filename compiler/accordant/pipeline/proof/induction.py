@@ -48,6 +48,7 @@ from accordant.prove.solve import (
     dependencies,
     solve,
 )
+from accordant.prove.splitting import Splitter, is_given_up
 from accordant.prove.theory import Effort
 from accordant.stopwatch import timed
 from accordant.verdict import (
@@ -56,6 +57,7 @@ from accordant.verdict import (
     Key,
     Obligation,
     ObligationResult,
+    OpenPart,
     Proved,
     Refuted,
     Unknown,
@@ -171,6 +173,7 @@ class Induction:
         self._first_look = min(FIRST_LOOK, options.counterexample_seconds)
         self._looked_at: set[Key] = set()  # for which a first look has found no counterexample
         self._searched: set[Key] = set()
+        self._open_parts: dict[Key, OpenPart] = {}
         self._proofs: dict[Key, Answer] = {}  # of an abstraction that does not prove everything
         self._finders: dict[tuple[Property, ...], CounterexampleFinder] = {}
 
@@ -232,13 +235,15 @@ class Induction:
         noted: bool = False,
         suspects: bool = False,
         seconds: float = float("inf"),
+        parts: bool = False,
     ) -> list[Answer]:
         """Prove some goals. Those that are `noted` are obligations of the model's own claims.
 
         With `suspects`, the answers must go through `_results`; see `solve.SUSPECTED`.
+        Goals that are `parts` of one obligation are tried until one fails.
         """
         done = 0
-        is_whole = effort == "normal" and not self.findings.lassos
+        is_whole = effort == "normal" and not (parts or self.findings.lassos)
         limit = (Deadline(self.left) if is_whole else self._limit).within(seconds)
 
         def count(answer: Answer) -> None:
@@ -264,8 +269,8 @@ class Induction:
                     timeout=max(0.1, limit.seconds_left),
                     most=max(0.1, limit.work_left),
                     patience=self._patience,
-                    first_failure=self.findings.has_violation,
-                    spare=AFTER_VIOLATION,
+                    first_failure=parts or self.findings.has_violation,
+                    spare=0.0 if parts else AFTER_VIOLATION,
                     is_ended=lambda: self.obstacle is not None,
                 ),
                 on_result=count,
@@ -406,6 +411,7 @@ class Induction:
         for group, longer in [(hard[:1], _LONGER), (hard[1:], 1)] if hard[3:] else [(hard, 1)]:
             self._try(answers, found, "high only", group)
             self._derive(answers, found, "high")
+            self._split(answers, found, group)
             is_hard = any(not isinstance(answers[i].outcome, Proved) for i in group)
             if is_hard and self._ends_if_hard:
                 self.obstacle = self.obstacle or Obstacle()
@@ -416,7 +422,35 @@ class Induction:
         for i, answer in enumerate(answers):
             if i not in found:
                 found[i] = self._larger_counterexample(answer, work) or self._verdict(answer)
-        return [ObligationResult(a.obligation, found[i], a.seconds) for i, a in enumerate(answers)]
+        return [self._result(answer, found[i]) for i, answer in enumerate(answers)]
+
+    def _result(self, answer: Answer, verdict: Verdict) -> ObligationResult:
+        part = self._open_parts.get(answer.obligation.key) if isinstance(verdict, Unknown) else None
+        return ObligationResult(answer.obligation, verdict, answer.seconds, part=part)
+
+    def _split(self, answers: list[Answer], found: _Found, among: list[int]) -> None:
+        """Prove in parts what the solver has given up on; update `answers` in place."""
+        split = Splitter(self.model, self.axioms, self.work, partial(self.solve, parts=True))
+        for i in (i for i in among if i not in found and is_given_up(answers[i])):
+            is_spent = self._limit.remaining <= 0 or self._patience <= 0
+            is_over = self.obstacle is not None or (self._open_parts and self._ends_if_hard)
+            if is_spent or is_over or self.findings.has_violation:
+                return
+            match split(answers[i]):
+                case Answer() as proof:
+                    answers[i] = proof
+                    self._note(proof.goal, self._verdict(proof), proof.seconds)
+                case OpenPart() as part:
+                    self._note_part(answers[i].obligation, part)
+
+    def _note_part(self, obligation: Obligation, part: OpenPart) -> None:
+        """Say at once what would help, since the attempts that follow can take minutes."""
+        from accordant.describe.proofs.next_line import early_note
+
+        is_stated = obligation.name not in self.lemmas.names
+        if self._until is None and is_stated and not self._open_parts:
+            self.observer.announce(early_note(self.model, obligation, part))
+        self._open_parts[obligation.key] = part
 
     def _derive(self, answers: list[Answer], found: Mapping[int, Verdict], effort: Effort) -> None:
         """Prove corollaries in one state. Only with integers is that likely to be easier."""
