@@ -8,7 +8,9 @@ from typing import Any
 import pytest
 from accordant.conformance import CheckingError, Monitor, Violation
 from accordant.conformance.abstraction import Abstraction
+from accordant.conformance.actions import followed
 from accordant.finite.runs.sweeps import swept
+from accordant.model.term import Sort, conjuncts
 from accordant_runtime.contract import Effects, Role
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.faults import DEFAULT_FAULTS, Faults, Latency
@@ -83,6 +85,64 @@ def test_a_ghost_has_a_meaning_at_values_that_come_up_later(tmp_path: Path) -> N
     assert first_violation(spec, seeds=range(5), sizes={"Gate": 1}) is None
 
 
+GHOSTS = """protocol Ghosts
+opaque Key
+counter Index
+ordered Stamp
+request Go(key: Key, keys: set Key)
+ghost kept: {type}
+role Node:
+    last: Index
+    stamp: Stamp
+    stamps: map Key to Stamp
+    on request Go(key, keys):
+        pick later in Stamp where later > stamp
+        last += 1
+        stamp := later
+        stamps[key] := later
+        kept := {value}
+"""
+
+
+@pytest.mark.parametrize(
+    ("type", "value", "sorts"),
+    [
+        ("set Index", "{i: Index where i <= last}", set()),
+        ("set Index", "{i: Index where i >= last}", {"Index"}),
+        ("set Stamp", "{s: Stamp where s <= stamp}", {"Stamp"}),  # a new one may lie between
+        ("set Key", "keys", set()),
+        ("set Key", "{k: Key where k not in keys}", {"Key"}),
+        ("map Key to Stamp", "stamps", set()),
+        ("set (Key, Key)", "{a: Key, b: Key where a = b}", {"Key"}),
+        ("set (Index, Index)", "{i: Index, j: Index where i < j}", {"Index"}),
+    ],
+)
+def test_a_run_is_replayed_only_for_a_ghost_that_a_step_changes_at_new_values(
+    type: str, value: str, sorts: set[str], tmp_path: Path
+) -> None:
+    spec = tmp_path / "ghosts.accord"
+    spec.write_text(GHOSTS.format(type=type, value=value))
+    assert {str(sort) for sort in swept(model_of(spec))} == sorts
+
+
+def test_picks_that_a_step_does_not_reach_are_not_combined(tmp_path: Path) -> None:
+    spec = tmp_path / "picks.accord"
+    spec.write_text(
+        "protocol Picks\nopaque Key\nrequest Go(keys: set Key, way: int)\noutput Got(key: Key)\n"
+        "role Node:\n    on request Go(keys, way):\n"
+        + "".join(
+            f"        {case}:\n            pick key in keys\n            output Got(key)\n"
+            for case in ("if way = 0", "elif way = 1", "else")
+        )
+    )
+    model = model_of(spec)
+    [action] = [action for action in model.actions if action.choices]
+    assert len(conjuncts(followed(action, {Sort("Key")}).guard)) == 2 + len(
+        conjuncts(action.enabling)
+    )
+    assert first_violation(spec, seeds=range(2), sizes={"Node": 1}) is None
+
+
 def test_a_crash_that_resets_an_answer_sweeps_nothing(tmp_path: Path) -> None:
     spec = tmp_path / "counting.accord"
     spec.write_text(
@@ -107,8 +167,8 @@ def test_a_name_that_begins_with_skip_is_like_any_other(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_most_ghosts_speak_of_known_values() -> None:
-    for spec in (PAXOS, SPECS / "previous" / "raft_1.accord", SPECS / "lineage.accord"):
-        assert not swept(model_of(spec))
+    for name in ("paxos", "raft", "previous/raft_1", "lineage", "prepared_commit"):
+        assert not swept(model_of(SPECS / f"{name}.accord"))
 
 
 MUTANTS = [

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from dataclasses import dataclass
 from typing import assert_never
 
@@ -13,12 +13,49 @@ from msgspec.structs import replace
 from accordant.model import system
 from accordant.model.layout import Flat, Leaf, Product, Variant
 from accordant.model.system import Action
-from accordant.model.term import TRUE, Sort, Term, Var, conjunction, conjuncts
+from accordant.model.term import (
+    TRUE,
+    Implies,
+    Sort,
+    Term,
+    Var,
+    conjunction,
+    conjuncts,
+    disjunction,
+    equal,
+    free_variables,
+)
 
 
 def picked(action: Action) -> tuple[Var, ...]:
     """Return the parameters that the node itself chooses."""
     return tuple(v for choice in action.choices if choice.kind == "pick" for v in choice.variables)
+
+
+def followed(action: Action, unordered: Set[Sort]) -> Action:
+    """Return an action as a run is compared with it.
+
+    All sets are there: a carrier just has those that have occurred in the run. A pick that the step
+    does not reach may be anything, so it repeats the one before it, if that has the same
+    `unordered` sort. Otherwise all combinations of such values would be listed.
+    """
+    parts, last = [action.enabling], dict[Sort, Var]()
+    for choice in action.choices:
+        for variable in choice.variables if choice.kind == "pick" else ():
+            earlier = last.get(variable.sort) if variable.sort in unordered else None
+            if earlier is not None and _is_free_off(choice.path, variable, action.enabling):
+                parts.append(disjunction((choice.path, equal(variable, earlier))))
+            last[variable.sort] = variable
+    return replace(action, guard=conjunction(parts))
+
+
+def _is_free_off(path: Term, variable: Var, guard: Term) -> bool:
+    """Whether a guard restricts a variable only where `path` holds."""
+    return all(
+        isinstance(part, Implies) and set(conjuncts(path)) <= set(conjuncts(part.left))
+        for part in conjuncts(guard)
+        if variable in free_variables(part)
+    )
 
 
 def trigger_name(action: Action) -> str:

@@ -31,7 +31,6 @@ from accordant_runtime.step import (
     Timeout,
 )
 from msgspec import Struct
-from msgspec.structs import replace
 
 from accordant.conformance.abstraction import (
     Abstraction,
@@ -40,7 +39,7 @@ from accordant.conformance.abstraction import (
     Rows,
     symbols_in,
 )
-from accordant.conformance.actions import assumed, picked, trigger_name
+from accordant.conformance.actions import assumed, followed, picked, trigger_name
 from accordant.conformance.changes import UNCHANGED, Changes, Tracker
 from accordant.conformance.clocks import clock_values
 from accordant.conformance.coverage import Coverage, event_of
@@ -136,10 +135,8 @@ class Monitor:
         self._checked = [p.name for p in model.properties if invariants or p.kind == "safety"]
         self.properties = Properties(self._machine, self._checked)
         self._actions: dict[tuple[str, type, str], list[Action]] = defaultdict(list)
-        # All sets are there: a carrier just has those that have occurred in the run.
-        actions = [
-            replace(action, guard=action.enabling) for action in model.actions if not action.raises
-        ]
+        unordered = {declaration.sort for declaration in model.sorts if declaration.symmetric}
+        actions = [followed(action, unordered) for action in model.actions if not action.raises]
         for action in actions:
             key = (action.role, type(action.trigger), trigger_name(action))
             self._actions[key].append(action)

@@ -8,10 +8,13 @@ allows. A three-valued evaluation overapproximates the ghosts and sorts that are
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from functools import partial
 from typing import assert_never
 
 from accordant.finite.domains.collections import computed_sorts
 from accordant.model.slicing import ghosts as ghosts
+from accordant.model.sorts import OrderedSort, SetSort
 from accordant.model.system import Model, Update
 from accordant.model.term import (
     BOOL,
@@ -37,13 +40,19 @@ from accordant.model.term import (
     Truth,
     Var,
     free_variables,
+    symbols_of,
 )
 
 
-def sweeps(model: Model) -> Mapping[Symbol, frozenset[Sort]]:
-    """Return the ghosts that a step may have changed at new values, and the sorts of these."""
+def sweeps(model: Model, *, appending: bool = False) -> Mapping[Symbol, frozenset[Sort]]:
+    """Return the ghosts that a step may have changed at new values, and the sorts of these.
+
+    `appending`: a new value of a counter lies above every value that a step has seen.
+    """
     initial = {update.symbol: update for update in model.initial}
     growing = {d.sort for d in model.sorts if d.grows} - computed_sorts(model)
+    orders = frozenset(d.less for d in model.sorts_of(OrderedSort) if appending and d.next)
+    members = frozenset(d.member for d in model.sorts_of(SetSort))
     found: dict[Symbol, frozenset[Sort]] = {}
     waiting = ghosts(model)
     while waiting:
@@ -51,10 +60,12 @@ def sweeps(model: Model) -> Mapping[Symbol, frozenset[Sort]]:
         for action in model.actions:
             for update in action.updates:
                 if update.symbol in waiting:
+                    formals = frozenset(update.formals)
+                    at_new = partial(_AtNew, formals, initial, orders, members)
                     sorts = {
                         formal.sort
-                        for formal in update.formals
-                        if formal.sort in growing and _changes(update, formal, initial)
+                        for formal in formals
+                        if formal.sort in growing and at_new(frozenset((formal,))).changes(update)
                     }
                     if sorts:
                         new[update.symbol] = new.get(update.symbol, frozenset()) | sorts
@@ -73,72 +84,103 @@ def swept_above(model: Model) -> frozenset[Symbol]:
     return frozenset(symbol for symbol, sorts in sweeps(model).items() if sorts & further)
 
 
-def _changes(update: Update, new: Var, initial: Mapping[Symbol, Update]) -> bool:
-    """Whether the update may change its symbol where `new` is a value not yet mentioned."""
-    if update.symbol.result == BOOL:
-        before = _holds(Apply(update.symbol, update.formals), frozenset((new,)), initial)
-        return before is None or _holds(update.value, frozenset((new,)), initial) is not before
-    # Putting back a constant initial value, as a crash does, changes nothing there either.
-    kept: list[Term] = [Apply(update.symbol, update.formals)]
-    if (first := initial.get(update.symbol)) and isinstance(first.value, Number | Element):
-        kept.append(first.value)
-    values = [update.value]
-    for value in values:
-        if isinstance(value, Ite):
-            condition = _holds(value.condition, frozenset((new,)), initial)
-            values += [value.then] * (condition is not False)
-            values += [value.otherwise] * (condition is not True)
-        elif value not in kept:
-            return True
-    return False
+@dataclass(frozen=True, slots=True)
+class _AtNew:
+    """Evaluates formulas in which the variables `new` are a value that was not yet mentioned.
 
+    The `ranging` variables may be any value, also that one. All others are values of the step.
+    In the `orders`, a new value lies above these, and by the `members` it is in no such set.
+    """
 
-def _holds(term: Term, new: frozenset[Var], initial: Mapping[Symbol, Update]) -> bool | None:
-    """Return whether a formula holds if `new` are such values; None if that depends."""
-    match term:
-        case Truth(value=value):
-            return value
-        case Not(operand=operand):
-            held = _holds(operand, new, initial)
-            return None if held is None else not held
-        case And(operands=operands):
-            return _all(_holds(operand, new, initial) for operand in operands)
-        case Or(operands=operands):
-            none = _all(_opposite(_holds(operand, new, initial)) for operand in operands)
-            return _opposite(none)
-        case Implies(left=left, right=right):
-            broken = _holds(left, new, initial), _opposite(_holds(right, new, initial))
-            return _opposite(_all(broken))
-        case Ite(condition=condition, then=then, otherwise=otherwise):
-            chosen = _holds(condition, new, initial)
-            if chosen is None:
-                values = {_holds(then, new, initial), _holds(otherwise, new, initial)}
-                return values.pop() if len(values) == 1 else None
-            return _holds(then if chosen else otherwise, new, initial)
-        case Equal(left=left, right=right) if isinstance(left, Var) and isinstance(right, Var):
-            if left == right:
+    ranging: frozenset[Var]
+    initial: Mapping[Symbol, Update]
+    orders: frozenset[Symbol]
+    members: frozenset[Symbol]
+    new: frozenset[Var]
+
+    def changes(self, update: Update) -> bool:
+        """Whether the update may change its symbol at the new value."""
+        before = self._value(Apply(update.symbol, update.formals))
+        held = self.holds(before) if before.sort == BOOL else None
+        values = [update.value]
+        for value in values:
+            if isinstance(value, Ite):
+                condition = self.holds(value.condition)
+                values += [value.then] * (condition is not False)
+                values += [value.otherwise] * (condition is not True)
+            elif self._value(value) != before and (held is None or self.holds(value) is not held):
                 return True
-            return False if (left in new) != (right in new) else None
-        case Equal(left=left, right=right):
-            # The other side is a value that the step has, since no function makes new ones.
-            sides = [side in new for side in (left, right)]
-            rest = right if sides[0] else left
-            return False if any(sides) and not free_variables(rest) & new else None
-        case Apply(symbol=symbol, arguments=arguments) if symbol in initial:
-            first = initial[symbol]
-            pairs = zip(first.formals, arguments, strict=True)
-            fresh = frozenset(formal for formal, argument in pairs if argument in new)
-            return _holds(first.value, fresh, initial) if fresh else None
-        case Quantified(kind="exists", body=body):
-            return False if _holds(body, new, initial) is False else None
-        case Operation(operator="contains", arguments=(whole, *columns)):
-            return False if new.intersection(columns) and not free_variables(whole) & new else None
-        case Var() | Element() | Apply() | Iff() | Quantified():
-            return None
-        case Number() | Arithmetic() | AtMost() | Sum() | Operation() | Join():
-            return None
-        case _:
-            assert_never(term)
+        return False
+
+    def holds(self, term: Term) -> bool | None:
+        """Return whether a formula holds; None if that depends."""
+        match term:
+            case Truth(value=value):
+                return value
+            case Not(operand=operand):
+                return _opposite(self.holds(operand))
+            case And(operands=operands):
+                return _all(map(self.holds, operands))
+            case Or(operands=operands):
+                return _opposite(_all(_opposite(self.holds(operand)) for operand in operands))
+            case Implies(left=left, right=right):
+                return _opposite(_all((self.holds(left), _opposite(self.holds(right)))))
+            case Ite(condition=condition, then=then, otherwise=otherwise):
+                chosen = self.holds(condition)
+                if chosen is None:
+                    values = {self.holds(then), self.holds(otherwise)}
+                    return values.pop() if len(values) == 1 else None
+                return self.holds(then if chosen else otherwise)
+            case Equal(left=left, right=right):
+                if left == right:
+                    return True
+                return False if self._differ(left, right) or self._differ(right, left) else None
+            case Apply(symbol=symbol, arguments=(low, high)) if symbol in self.orders:
+                if self._differ(low, high):
+                    return False
+                return True if self._differ(high, low) else None
+            case Apply(symbol=symbol, arguments=arguments) if symbol in self.initial:
+                first = self.initial[symbol]
+                pairs = list(zip(first.formals, arguments, strict=True))
+                new = frozenset(formal for formal, argument in pairs if argument in self.new)
+                ranging = frozenset(formal for formal, one in pairs if not self._is_old(one))
+                return replace(self, new=new, ranging=ranging).holds(first.value) if new else None
+            case Quantified(kind="exists", variables=variables, body=body):
+                inner = replace(
+                    self, new=self.new.difference(variables), ranging=self.ranging.union(variables)
+                )
+                return False if inner.holds(body) is False else None
+            case Apply(symbol=symbol, arguments=(*columns, whole)) if symbol in self.members:
+                return False if self._lacks(whole, columns) else None
+            case Operation(operator="contains", arguments=(whole, *columns)):
+                return False if self._lacks(whole, columns) else None
+            case Var() | Element() | Apply() | Iff() | Quantified():
+                return None
+            case Number() | Arithmetic() | AtMost() | Sum() | Operation() | Join():
+                return None
+            case _:
+                assert_never(term)
+
+    def _value(self, term: Term) -> Term:
+        """Return the initial value for a read at the new value, if that is a constant."""
+        if isinstance(term, Apply) and term.symbol in self.initial:
+            first = self.initial[term.symbol].value
+            varies = free_variables(first) or any(one.mutable for one in symbols_of(first))
+            if self.new.intersection(term.arguments) and not varies:
+                return first
+        return term
+
+    def _differ(self, new: Term, old: Term) -> bool:
+        return new in self.new and self._is_old(old)
+
+    def _lacks(self, whole: Term, columns: Iterable[Term]) -> bool:
+        return not self.new.isdisjoint(columns) and self._is_old(whole)
+
+    def _is_old(self, term: Term) -> bool:
+        """Whether a term is a value that the step has. No function makes new ones."""
+        if isinstance(term, Ite):
+            return self._is_old(term.then) and self._is_old(term.otherwise)
+        return term not in self.ranging and self.new.isdisjoint(free_variables(term))
 
 
 def _all(values: Iterable[bool | None]) -> bool | None:
@@ -154,5 +196,6 @@ def swept(model: Model) -> frozenset[Sort]:
     """Return the sorts at whose new values a step may already have changed a ghost.
 
     A run's structure has only the values mentioned so far, so a new one forces a replay of the run.
+    It has all values of a counter up to the highest.
     """
-    return frozenset(sort for sorts in sweeps(model).values() for sort in sorts)
+    return frozenset(sort for sorts in sweeps(model, appending=True).values() for sort in sorts)
