@@ -6,12 +6,27 @@ from random import Random
 
 import pytest
 from accordant.finite.domains.integers import OTHER, is_keyed, lookup
+from accordant.finite.runs import incremental
 from accordant.finite.runs.incremental import Properties
 from accordant.finite.runs.mutable_state import LiveState
+from accordant.finite.runs.unused_values import widened
 from accordant.finite.steps.stepping import Change
 from accordant.finite.steps.successors import Machine
 from accordant.model.system import Property
-from accordant.model.term import BOOL, INT, Apply, Equal, Not, Var, conjunction, exists, forall
+from accordant.model.term import (
+    BOOL,
+    FALSE,
+    INT,
+    TRUE,
+    Apply,
+    Equal,
+    Not,
+    Var,
+    conjunction,
+    disjunction,
+    exists,
+    forall,
+)
 from msgspec.structs import replace
 
 from tests.finite import collection_vocabulary, integer_vocabulary, vocabulary
@@ -40,6 +55,15 @@ def closed(rng, language, terms):
     for variable in (node, *(v for v in scope if v not in computed)):
         body = rng.choice((forall, exists))((variable,), body)
     return body
+
+
+def about_other_values(rng, language, terms):
+    """Return that some other value has rows wherever a random condition fails."""
+    node, other, one, value = Var("n", NODE), Var("m", NODE), Var("v", VALUE), Var("w", VALUE)
+    row = Apply(vocabulary.NOTE, (other, value, FALSE))
+    everywhere = forall((other,), disjunction((terms.formula(1, (node, other, one)), row)))
+    noted = Apply(vocabulary.NOTE, (node, one, TRUE))
+    return exists((node, one, value), conjunction((noted, Not(Equal(one, value)), everywhere)))
 
 
 def step(rng, language, state):
@@ -73,7 +97,7 @@ def step(rng, language, state):
             state.move({symbol: Change({row} - rows, lost)})
 
 
-def compare(kind, seeds):
+def compare(kind, seeds, closed=closed):
     model, language, make = KINDS[kind]
     flips = 0
     for seed in seeds:
@@ -102,6 +126,18 @@ def compare(kind, seeds):
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_formula_that_becomes_false_is_found(kind):
     assert compare(kind, range(200 if kind == "plain" else 40)) > 5
+
+
+def test_one_case_stands_for_all_unused_values(monkeypatch):
+    results = []
+
+    def noting(negated, opaque):
+        results.append((wide := widened(negated, opaque)) != negated)
+        return wide
+
+    monkeypatch.setattr(incremental, "widened", noting)
+    assert compare("plain", range(40), about_other_values) > 5
+    assert sum(results) > 10
 
 
 @pytest.mark.soak("test_a_formula_that_becomes_false_is_found")

@@ -25,8 +25,10 @@ from accordant.finite.fast.rows import projection
 from accordant.finite.runs.journal import Event, Journal
 from accordant.finite.runs.mutable_state import LiveState
 from accordant.finite.runs.triggers import Trigger, triggers, violation
+from accordant.finite.runs.unused_values import widened
 from accordant.finite.steps.successors import Machine
 from accordant.finite.structure import Row
+from accordant.model.sorts import OpaqueSort
 from accordant.model.term import Symbol, Term, negation, subterms, symbols_of
 
 PATIENCE: Final = 300e-6
@@ -45,6 +47,7 @@ class _Property:
 
     `seconds` and `calls` are those of its timed evaluations. With triggers, `saved`
     is the estimated time of the evaluations that were skipped, less that of the triggers.
+    If `holds` has become stricter than the formula, it is evaluated `exactly` where that fails.
     """
 
     name: str
@@ -60,6 +63,7 @@ class _Property:
     derived: bool = False
     incremental: bool = False
     settled: bool = False
+    exactly: Callable[..., Any] | None = None
 
 
 @dataclass(slots=True, eq=False)
@@ -114,7 +118,7 @@ class Properties:
             else:
                 holds = self._timed(one)
             one.settled = holds and one.incremental
-            if not holds:
+            if not holds and not (one.exactly and one.exactly(structure)):
                 found.append(one.name)
         if self._journaling:
             self._state.journal = Journal()
@@ -130,8 +134,8 @@ class Properties:
         one.excess += _STRIDE * max(0.0, seconds - _CHEAP)
         if one.excess >= one.budget:
             self._use_triggers(one)
-        else:
-            one.untimed = _STRIDE - 1
+            return one.holds(self._state.structure) if one.exactly else holds
+        one.untimed = _STRIDE - 1
         return holds
 
     def _property(self, name: str) -> _Property:
@@ -154,6 +158,10 @@ class Properties:
             model = self._machine.model
             computed = computed_sorts(model)
             negated = violation(one.formula, computed)
+            wide = widened(negated, {d.sort for d in model.sorts_of(OpaqueSort)})
+            if wide != negated:
+                negated = violation(negation(wide), computed)
+                one.exactly = one.holds
             for trigger in triggers(negated, {d.sort for d in model.sorts if d.grows} - computed):
                 search = _Search(one, trigger, projection(trigger.columns))
                 self._searches.setdefault(trigger.event, []).append(search)
