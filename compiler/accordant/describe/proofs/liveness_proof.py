@@ -89,7 +89,11 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
     if isinstance(added, Addition):
         return doc.LivenessProof(0, f"{subject} {words}", where, None)
     words = f"{subject} is not proved{handler and f' for {handler}'}"
-    return doc.LivenessProof(0, f"{words}, and no small counterexample was found", where, None)
+    words += ", and no small counterexample was found"
+    if step is None and handler:
+        words += ". Say what lasts until the goal with `meanwhile`, or add an `invariant` that "
+        words += "shows that the goal holds by then"
+    return doc.LivenessProof(0, words, where, None)
 
 
 def proof_text(model: Model, steps: Sequence[OutlineStep]) -> str:

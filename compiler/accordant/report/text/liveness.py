@@ -5,11 +5,28 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from accordant.document.proofs import UnshownProgress
+from accordant.document.proofs import LivenessProof, UnshownProgress
 from accordant.report.text.layout import WIDTH, wrapped
 
 _WIDTH: Final = WIDTH - 6
 """What the margin of a claim's remarks leaves."""
+
+
+_WITH_A_STATE: Final = (
+    "If this state cannot occur, exclude it with an earlier `inductive` or `always` step. If it "
+    "can, add a `never` for the event that is due next, or a `shrinks` for what is used up."
+)
+_WITHOUT_A_STATE: Final = (
+    "State what it takes for granted, in an earlier `inductive` or `always` step. If some code "
+    "does break it, but only finitely often, add a `shrinks` for what that code uses up."
+)
+
+
+def repair_lines(proof: LivenessProof) -> list[str]:
+    """Return what to try if a step of a written proof fails, unless the failure says it already."""
+    if proof.place is None or ". " in (proof.failure or ""):
+        return []
+    return wrapped(_WITH_A_STATE if proof.counterexample else _WITHOUT_A_STATE, _WIDTH, "- ", "  ")
 
 
 def unshown_lines(name: str, unshown: UnshownProgress) -> Iterator[str]:

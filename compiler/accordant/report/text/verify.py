@@ -48,7 +48,7 @@ from accordant.report.text.instances import (
     with_lemmas,
 )
 from accordant.report.text.layout import WIDTH, wrapped
-from accordant.report.text.liveness import unshown_lines
+from accordant.report.text.liveness import repair_lines, unshown_lines
 from accordant.report.text.obligations import profile_lines, undecided, violation
 from accordant.report.text.outlines import WAITING_NOTE, is_waiting, joined, outline_of
 from accordant.report.text.plurals import plural
@@ -283,7 +283,8 @@ def _property(one: Property) -> str:
 def _instances(one: ModelChecked, details: bool) -> Iterator[str]:
     """Yield the instances of a verdict. Of many, those that it decides are folded by size."""
     plain = sorted((i for i in one.instances if not i.lacks), key=lambda i: i.states)
-    folds = not details and (one.status != "unknown" or one.unshown is not None)
+    has_attempt = one.unshown is not None or one.proof is not None
+    folds = not details and (one.status != "unknown" or has_attempt)
     small = plain[:-2] if plain[3:] and folds else []
     yield from (seen(instance) for instance in one.instances if instance not in small)
     yield from [f"and {len(small)} instances with fewer states"] * bool(small)
@@ -311,6 +312,7 @@ def _model_checked(document: Verification, one: ModelChecked, details: bool) -> 
             failure = f"its proof {one.proof.outcome}: {one.proof.failure}"
             remarks += failure.replace(". ", ".\n").splitlines()
             remarks += (f"  {line}" for line in (one.proof.counterexample or "").splitlines())
+            remarks += repair_lines(one.proof)
         if one.unshown is not None:
             remarks += unshown_lines(one.name, one.unshown)
         if one.outline is not None and details:
