@@ -123,6 +123,14 @@ def test_only_liveness_claims_can_be_named(option, message):
     assert message in told.err
 
 
+def test_verify_says_what_to_try_for_an_undecided_claim(undecided):
+    Path("spec.accord").write_text(SAFE + FINISHES, "utf-8")
+    told = run("verify", "spec.accord", "--jobs=1")
+    assert told.code == 3
+    assert "append a `proof:`" in told.out
+    assert "--leave-open finishes" in told.out
+
+
 def test_a_refusal_for_lack_of_time_names_the_option(monkeypatch):
     def late(self, claim, decide):
         raise OutOfTime

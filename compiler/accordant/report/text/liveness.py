@@ -20,6 +20,10 @@ _WITHOUT_A_STATE: Final = (
     "State what it takes for granted, in an earlier `inductive` or `always` step. If some code "
     "does break it, but only finitely often, add a `shrinks` for what that code uses up."
 )
+_WITHOUT_A_PROOF: Final = (
+    "To prove it, append a `proof:` that begins with a `never` for the last event before the goal. "
+    "`accordant guide proving-liveness` has recipes, and `accordant infer` finds simple proofs."
+)
 
 
 def repair_lines(proof: LivenessProof) -> list[str]:
@@ -39,4 +43,13 @@ def unshown_lines(name: str, unshown: UnshownProgress) -> Iterator[str]:
     for suggestion in unshown.advice:
         yield from wrapped(suggestion.text, _WIDTH, "- ", "  ")
         yield from (f"      {line}" for line in suggestion.lines)
-    yield f"- To build without a proof, give `accordant build` the option `--leave-open {name}`."
+    yield _leaving_open(name)
+
+
+def unproved_lines(name: str) -> list[str]:
+    """Return what to try for an undecided claim that has neither a proof nor an outline."""
+    return [*wrapped(_WITHOUT_A_PROOF, _WIDTH, "- ", "  "), _leaving_open(name)]
+
+
+def _leaving_open(name: str) -> str:
+    return f"- To build without a proof, give `accordant build` the option `--leave-open {name}`."

@@ -48,7 +48,7 @@ from accordant.report.text.instances import (
     with_lemmas,
 )
 from accordant.report.text.layout import WIDTH, wrapped
-from accordant.report.text.liveness import repair_lines, unshown_lines
+from accordant.report.text.liveness import repair_lines, unproved_lines, unshown_lines
 from accordant.report.text.obligations import profile_lines, undecided, violation
 from accordant.report.text.outlines import WAITING_NOTE, is_waiting, joined, outline_of
 from accordant.report.text.plurals import plural
@@ -315,6 +315,8 @@ def _model_checked(document: Verification, one: ModelChecked, details: bool) -> 
             remarks += repair_lines(one.proof)
         if one.unshown is not None:
             remarks += unshown_lines(one.name, one.unshown)
+        elif one.status == "unknown" and one.proof is None and one in document.eventualities:
+            remarks += [] if _has_unproved(document) else unproved_lines(one.name)
         if one.outline is not None and details:
             remarks.append("append this outline to the claim, and finish it:")
             remarks += one.outline.splitlines()
