@@ -273,7 +273,8 @@ def test_the_page_has_the_warnings_and_says_why_a_claim_is_left_open() -> None:
     assert run("verify", "stuck.accord", "--jobs", "1", "--report", "report.html").code == 1
     warning, note = (one for one in part()["remarks"] if not one.startswith("Assumed"))
     assert warning.startswith("Warning W104 in line 6: a crash disarms timer `finish`")
-    assert note.startswith("Inference stops when a claim is refuted, so in_order may be true or")
+    assert note.startswith("The searches stop when a claim is refuted, so in_order may be true or")
+    assert "`--only in_order`" in " ".join(note.split())
 
 
 @pytest.mark.slow

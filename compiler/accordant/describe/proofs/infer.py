@@ -60,8 +60,8 @@ def postponed_notes(report: Report) -> tuple[str, ...]:
         return ()
     listed = ", ".join(names) if len(names) <= _LISTED else "the open claims"
     text = (
-        f"Inference stops when a claim is refuted, so {listed} may be true or false. "
-        "Fix or remove what is refuted, and verify again."
+        f"The searches stop when a claim is refuted, so {listed} may be true or false. Fix what is "
+        f"refuted and verify again, or look for another bug now, as with `--only {names[0]}`."
     )
     return tuple(wrapped(text, 96))
 

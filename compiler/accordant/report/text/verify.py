@@ -244,7 +244,7 @@ def _entry(document: Verification, one: _Verdict, details: bool) -> tuple[str, s
         case Fact():
             return "quorums", "proved" * (one.status == "proved"), _fact(one, document.quorums)
         case Property():
-            words, plain = _property(one), one.status != "refuted" and not one.fails
+            words, plain = _property(document, one), one.status != "refuted" and not one.fails
             warnings = (f"  warning: {warning}" for warning in one.warnings)
             advice = [f"  {_NOT_A_CLAIM}"] if one.status == "vacuous" else []
             return (
@@ -270,13 +270,16 @@ def _fact(one: Fact, quorums: list[str]) -> Iterator[str]:
         yield f"  the threshold is {one.threshold}"
 
 
-def _property(one: Property) -> str:
+def _property(document: Verification, one: Property) -> str:
     if one.status == "vacuous":
         return f"vacuous: {TAUTOLOGY}"
     words = one.status + under(one.rests_on) + with_lemmas(one.lemmas)
     if one.status == "unknown":
         words = "not proved" if one.fails else "not proved: depends on an unproved claim"
-        words += "; no violating execution was found" * (one.checked is not None)
+        # The search ends at the first refuted claim, so it says nothing of the others.
+        is_cut_short = any(other.status == "refuted" for other in document.properties)
+        if one.checked is not None and not is_cut_short:
+            words += "; no violating execution was found"
     return words
 
 
