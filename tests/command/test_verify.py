@@ -501,5 +501,5 @@ def test_each_execution_is_told_once(work: Path) -> None:
 @pytest.mark.slow
 def test_a_fact_is_asked_for_where_no_invariant_helps() -> None:
     told = run("verify", SPECS / "seats_not_provable.accord", "--search=2", "--infer-time=2").out
-    assert "The proof needs a `fact` about these quorums." in told
+    assert "The proof needs a `fact` about these quorums" in " ".join(told.split())
     assert "needs another invariant" not in told

@@ -1,9 +1,11 @@
 """The first advice names the open claim and step, and the form of the line to write."""
 
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from accordant.cache import Cache
 from accordant.describe.proofs.failure import failure_of
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
@@ -79,11 +81,12 @@ def test_the_advice_comes_from_the_failing_step(name, claim, premise):
 
 
 @pytest.mark.slow
-def test_assertions_in_the_named_branch_close_the_proof():
+def test_assertions_in_the_named_branch_close_the_proof(tmp_path):
+    options = replace(OPTIONS, cache=Cache(tmp_path))
     text = (SPECS / "scholten.accord").read_text()
     branch = "            if parent is some p:\n"
     line = text[: text.index(branch)].count("\n") + 1
-    report = prove_without_inference(compile_text(text), OPTIONS)
+    report = prove_without_inference(compile_text(text), options)
     advice = failure_of(report, "a.accord").advice
     assert "the conjunct `c.parent = some a`" in advice
     assert f"At the start of the branch of line {line}, write `assert " in advice
@@ -92,5 +95,5 @@ def test_assertions_in_the_named_branch_close_the_proof():
         "                assert forall n: Node: n.parent != none implies self not in n.above\n"
     )
     closed = compile_text(edited(text, (branch, branch + assertions)))
-    report = prove_without_inference(closed, OPTIONS)
+    report = prove_without_inference(closed, options)
     assert {result.status for result in report.properties} == {"proved"}

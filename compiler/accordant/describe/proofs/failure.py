@@ -15,7 +15,7 @@ from accordant.describe.proofs.late_effects import late_effects
 from accordant.describe.proofs.next_line import (
     assert_to_write,
     invariant_to_write,
-    outline_to_write,
+    named_for_task,
     step_name,
 )
 from accordant.describe.proofs.open_claims import failing_steps, stated_name
@@ -137,7 +137,7 @@ def _is_late(report: Report, chosen: ObligationResult | None) -> bool:
 
 
 def _unsearched(report: Report, search: NotReached | None) -> str:
-    """Say which code the search for a bug has left out, if any."""
+    """Say which code the search for a bug in long executions has left out, if any."""
     bounds = filter(None, (report.deep, None if search is None else search.deep))
     if (deep := max(bounds, key=lambda bound: bound.steps, default=None)) is None:
         return "There was no search for a bug in long executions."
@@ -267,8 +267,8 @@ def _line_for(report: Report, chosen: ObligationResult, nodes: Mapping[str, Node
         )
     if lacks_fact(chosen):
         return (
-            "Add a `fact` about these quorums. No invariant is missing: no small state like this "
-            "has quorums that meet the thresholds."
+            "The proof needs a `fact` about these quorums, so add one. No invariant is missing: no "
+            "small state like this has quorums that meet the thresholds."
         )
     if action is None:
         return "Correct the claim or the initial values."
@@ -281,7 +281,7 @@ def _line_for(report: Report, chosen: ObligationResult, nodes: Mapping[str, Node
     if advice == ADD:
         return f"{condition} exclude it. {invariant_to_write(model, obligation, found)}"
     later = _later_violation(report, node, nodes)
-    sentences = later, f"{condition} {advice}.", outline_to_write(model, obligation), _OUTLINES
+    sentences = later, f"{condition} {advice}.", named_for_task(model, obligation), _OUTLINES
     return " ".join(filter(None, sentences))
 
 

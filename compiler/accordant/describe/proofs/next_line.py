@@ -49,17 +49,16 @@ def invariant_to_write(model: Model, obligation: Obligation, found: Counterexamp
     action = obligation.action
     assert action is not None
     if title(model, action) is not None:
-        return outline_to_write(model, obligation)
+        return named_for_task(model, obligation)
     always = (*conjuncts(action.above), *conjuncts(action.sets))  # there always are such values
     known = [one for one in conjuncts(action.guard) if one not in always]
     known += () if found is None else _taken(action, found)
     return f"At the end of the spec, write {_form(model, obligation, known)}."
 
 
-def outline_to_write(model: Model, obligation: Obligation) -> str:
-    """Return a sentence with the forms for a step of a task, whose guard users do not write."""
-    named = _form(model, obligation, ())
-    return f"Write `invariant …` in the code, or at the end of the spec {named}."
+def named_for_task(model: Model, obligation: Obligation) -> str:
+    """Return that sentence for a step of a task, whose guard users do not write."""
+    return f"At the end of the spec, you can write {_form(model, obligation, ())}."
 
 
 def _form(model: Model, obligation: Obligation, known: Sequence[Term]) -> str:
@@ -68,10 +67,11 @@ def _form(model: Model, obligation: Obligation, known: Sequence[Term]) -> str:
     claim, changed = _claim(model, obligation), obligation.action.changed
     _, body = _opened(claim)
     premises = conjuncts(body.left) if isinstance(body, Implies) else ()
-    kept = (one for one in premises if changed.isdisjoint(symbols_of(one)))
-    start = _premises(model, (f for f in (*known, *kept) if any(s.mutable for s in symbols_of(f))))
+    kept = conjunction(one for one in premises if changed.isdisjoint(symbols_of(one)))
+    given = (one for one in (*known, *conjuncts(kept)) if any(s.mutable for s in symbols_of(one)))
     return (
-        f"`invariant NAME: {start}…`, with what must hold{_of(symbols_of(claim))} before this step "
+        f"`invariant NAME: {_premises(model, given)}…`, with what must hold"
+        f"{_of(symbols_of(claim) - symbols_of(kept))} before this step "
         "(`accordant try-lemmas` tests candidates)"
     )
 
