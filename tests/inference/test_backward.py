@@ -69,3 +69,15 @@ def test_a_literal_with_too_many_variables_for_a_table_finds_no_state():
     same = [Equal(*values[i : i + 2]) for i in range(0, 10, 2)]
     assert evidence.counterexample(as_query([*same, Or(tuple(same[:4]))]))
     assert not evidence.counterexample(as_query([*same, Or(tuple(same))]))
+
+
+@pytest.mark.slow
+def test_the_general_search_has_the_first_turn(monkeypatch):
+    """This spec sends sets of numbered rows, and the backward search does not get far with it."""
+    begun = []
+    monkeypatch.setattr(Backward, "_search", lambda source: begun.append(source) or "no proof")
+    one = compile_spec("tests/inference/backward/ordered_outbox.accord")
+    found = infer(one.model)
+    assert found.complete, found.reason
+    assert decide_claims(extended(one, found.invariants).model, CHECK).status == "proved"
+    assert not begun

@@ -62,18 +62,6 @@ def _has_numbers(model: Model, options: Options) -> bool:
     return has_computed_values(model)
 
 
-def _sends_tagged_sets(model: Model, options: Options) -> bool:
-    """Whether a model without integers sends sets of numbered things, and has no quorums.
-
-    Small instances of it have too many such sets for the IC3-style search to sample well.
-    """
-    columns = (declaration.member.arguments for declaration in model.sorts_of(SetSort))
-    tagged = any(
-        len(sorts) > 2 and not model.counters.keys().isdisjoint(sorts) for sorts in columns
-    )
-    return tagged and not model.quorums
-
-
 def _lacks_bounded_language(model: Model, options: Options) -> bool:
     return not (options.native and is_applicable(model))
 
@@ -87,7 +75,6 @@ _SHAPES = (
     _Shape(_has_clocks, (Backward, Mined)),
     _Shape(_has_tagged_sets, (Replicated, Backward, Mined)),
     _Shape(_has_numbers, (Replicated, Mined, Backward)),
-    _Shape(_sends_tagged_sets, (Backward, General, Mined)),
     _Shape(_lacks_bounded_language, (General,), (Backward, Mined)),
     _Shape(_suits_bounded_language, (Bounded, General), (Backward, Mined)),
     _Shape(lambda model, options: True, (General, Bounded), (Backward, Mined)),
