@@ -8,6 +8,7 @@ values that are not negative gets a lower bound.
 `places.py` finds the values that are handed out once, and the columns to which steps copy them.
 From that graph, `fresh.py` tells where a task's value cannot be yet, `agreement.py` guesses that
 rows with the same value agree, and `consumed.py` that a value which is still in one place has not
-reached the next. Except for the absences of `fresh` values, these candidates are only made after a
-proof has failed without them.
+reached the next. `locks.py` guesses that what a task has read under a lock is current. Except for
+the absences of `fresh` values, these candidates are only made after a proof has failed without
+them.
 """
