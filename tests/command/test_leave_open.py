@@ -131,11 +131,24 @@ def test_verify_says_what_to_try_for_an_undecided_claim(undecided):
     assert "--leave-open finishes" in told.out
 
 
-def test_a_refusal_for_lack_of_time_names_the_option(monkeypatch):
+NEEDS_A_LEMMA = SAFE.replace(
+    "role Node never crashes:", "message Begun\nrole Node never crashes:"
+).replace(
+    "        done := true",
+    "        send Begun to self\n    on Begun from other when other = self: done := true",
+)
+
+
+@pytest.mark.parametrize(
+    "safe",
+    [SAFE, pytest.param(NEEDS_A_LEMMA, marks=pytest.mark.slow)],
+    ids=["written", "with a lemma"],
+)
+def test_a_refusal_for_lack_of_time_names_the_option(safe, monkeypatch):
     def late(self, claim, decide):
         raise OutOfTime
 
     monkeypatch.setattr(Liveness, "_checked", late)
-    told = build(SAFE + FINISHES)
+    told = build(safe + FINISHES)
     assert told.code == 2
     assert "--leave-open finishes" in told.err

@@ -30,7 +30,7 @@ from accordant.options.settings import BuildSettings, VerifySettings
 from accordant.pipeline.calls import Call, Extras, Warnings, worker_pool
 from accordant.pipeline.checks.validator_run import Validated, validated
 from accordant.pipeline.files.overwriting import MODULE, may_write
-from accordant.pipeline.left_open import check_names, flags, undecided_liveness
+from accordant.pipeline.left_open import check_names, flags, late_liveness, undecided_liveness
 from accordant.pipeline.sizes import known_names, sized_for
 from accordant.pipeline.spec_run import SpecRun
 from accordant.pipeline.upgrades.plan import Plan, plan_of
@@ -432,9 +432,8 @@ def _refusal(
     if report.status == "unknown" and late:
         message += f": {late[0]}"
         advice = f"raise it with --timeout, or run `accordant verify {one.source.path}` for details"
-        live = undecided_liveness(report)
-        is_safe = all(result.status == "proved" for result in report.properties)
-        if is_safe and not set(named).issuperset(live):
+        live = late_liveness(report, late[0])
+        if not set(named).issuperset(live):
             advice += f". To build it with its liveness undecided, give {flags(live)}"
     if report.status == "vacuous" and report.vacuity is None:
         name = next(result.property.name for result in report.properties if result.is_vacuous)

@@ -6,6 +6,7 @@ and nothing in the cache can make a build without the option pass.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 from difflib import get_close_matches
 
@@ -17,8 +18,7 @@ from accordant.verdict import Report
 
 def check_names(names: Iterable[str], models: Sequence[Model]) -> None:
     """Raise `UsageError` unless each name is that of a liveness claim that `build` checks."""
-    live = [claim.name for model in models for claim in model.eventualities]
-    live += (claim.name for model in models for claim in model.possibilities)
+    live = [name for model in models for name in _liveness_of(model)]
     for name in names:
         if name in live:
             continue
@@ -40,6 +40,19 @@ def undecided_liveness(report: Report) -> tuple[str, ...]:
         *(one.possibility.name for one in report.possibilities if one.status == "unknown"),
         *(one.eventuality.name for one in report.eventualities if one.is_open),
     )
+
+
+def late_liveness(report: Report, message: str) -> tuple[str, ...]:
+    """Return the liveness claims that have used up the time, given the `message` on its limit."""
+    if all(result.status == "proved" for result in report.properties):
+        return undecided_liveness(report)
+    # A proof with lemmas is lost when time runs out, but `build` checks liveness only after it.
+    names = _liveness_of(report.model)
+    return tuple(name for name in names if re.search(rf" (of|that) {re.escape(name)}\b", message))
+
+
+def _liveness_of(model: Model) -> list[str]:
+    return [one.name for one in model.possibilities] + [one.name for one in model.eventualities]
 
 
 def flags(names: Iterable[str]) -> str:
