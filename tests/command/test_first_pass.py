@@ -9,7 +9,7 @@ from accordant.pipeline.proof.stages import budget, first_pass, searches
 from accordant.pipeline.proof.stages.of_spec import first_state
 from accordant.prove.options import VerifyOptions
 
-from tests.compiling import compile_text
+from tests.compiling import ROOT, compile_text
 
 RIGHT = """protocol Relay
 request Begin
@@ -110,3 +110,21 @@ def test_a_bug_ends_the_selection_with_the_same_report_for_one_job_and_two(tmp_p
 def test_with_two_jobs_a_proof_does_not_wait_for_the_pass(tmp_path, monkeypatch, no_head_start):
     monkeypatch.setattr("accordant.modelcheck.background.Beside.wait", None)
     assert verify(tmp_path, RIGHT, jobs=2).status == "proved"
+
+
+def test_a_failing_step_that_candidates_exclude_does_not_start_the_pass(turns):
+    with first_pass.beside_selection(state_after_a_failed_proof()) as search:
+        spend(100.0)
+        search.between_attempts(False, is_excluded=True)
+        assert not turns
+        search.between_attempts(True, is_excluded=True)
+    assert turns == PASS
+
+
+@pytest.mark.slow
+def test_a_hard_proof_with_derived_lemmas_needs_no_first_pass(monkeypatch):
+    begun = []
+    monkeypatch.setattr(first_pass.FirstPass, "_begin", lambda search: begun.append(search))
+    path = ROOT / "tests/inference/derived/one_height.accord"
+    assert accordant.verify(path, jobs=1, cache=False).status == "proved"
+    assert not begun

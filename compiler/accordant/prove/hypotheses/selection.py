@@ -140,7 +140,8 @@ class Selector:
             return (not own, -len(mentioned & near), len(mentioned - near))
 
         chosen = set(self._theory.axioms)
-        for hypothesis in sorted(self._theory.properties, key=distance):
+        given = (h for h in self._theory.properties if h in usable)
+        for hypothesis in sorted(given, key=distance):
             new = self._alternations[hypothesis.digest]
             own = hypothesis.name == task.obligation.name
             if own or adds_no_cycle(new, edges):

@@ -134,6 +134,7 @@ class OnDemand(Fixpoint[str, Goal]):
         """The claims that each proof depends on. A goal that has failed depends on none."""
         self._passes: dict[Goal, Pass] = {}
         self._ended = False
+        self._has_hard_proof = False
         self.dropped: set[str] = set()
         self.failed: list[Obligation] = []
         self.postponed: set[str] = set()
@@ -257,6 +258,12 @@ class OnDemand(Fixpoint[str, Goal]):
         """Whether the claims are proved."""
         return not self.failed and self._ended
 
+    @property
+    def may_exclude_suspects(self) -> bool:
+        """Whether brief attempts have proved, or may yet prove, the goals that failed before."""
+        hard = (goal for goal, due in self._passes.items() if due is Pass.NORMAL)
+        return self._findings.suspects.isdisjoint(goal.obligation.key for goal in hard)
+
     def open_labels(self, roots: Sequence[str]) -> frozenset[str]:
         """Return digests of the goals of some claims that have failed or have no proof yet.
 
@@ -370,13 +377,17 @@ class OnDemand(Fixpoint[str, Goal]):
         latest ones leading: a long proof of a claim is wasted if a lemma in it is dropped.
         """
         goals = [goal for _, goal in self._open_goals(needed)]
+        suspects = self._findings.suspects
+        for goal in goals:  # whether these hold decides whether to search for a bug first
+            due = self._passes.get(goal, Pass.LIGHT)
+            if goal.obligation.key in suspects and due is not Pass.NORMAL:
+                return due, [goal]
         due = min((self._passes.get(goal, Pass.LIGHT) for goal in goals), default=Pass.LIGHT)
         goals = [goal for goal in goals if self._passes.get(goal, Pass.LIGHT) is due]
         lemmas = [goal for goal in goals if goal.obligation.name in self._candidates]
         claims = [goal for goal in goals if goal.obligation.name not in self._candidates]
         # A quick round may have only one long attempt that fails, so new goals go first there.
         is_reversed = due is Pass.NORMAL and self._policy.is_rationed
-        suspects = self._findings.suspects
         claims.sort(key=lambda goal: goal.obligation.key not in suspects, reverse=is_reversed)
         if due is Pass.NORMAL:
             return due, (lemmas[::-1] or claims)[:1]
@@ -510,8 +521,12 @@ class OnDemand(Fixpoint[str, Goal]):
         else:
             live = self._candidates.keys() & self._relevant(goal)
             was_hard = self._policy.was_too_hard(self._light.label(goal))
-            if (core := attempt("low" if was_hard else "normal", live)) is not None:
+            effort: Effort = "low" if was_hard else "normal"
+            # Hard goals mostly need the same lemmas, and the other candidates only mislead.
+            core = attempt(effort, given) if self._has_hard_proof else None
+            if core is None and (core := attempt(effort, live)) is not None:
                 core = self._shrunk(goal, core, given, live - given, briefly)
+            self._has_hard_proof |= core is not None
         if core is None:
             return "open" if due is Pass.MINIMAL else "fails"
         self._cache.store(goal.task.digest, cores[core], self._seals.of(goal.task))

@@ -163,7 +163,7 @@ def _first_order() -> Iterator[Attempt]:
 
     # Larger budgets.
     # Needed by tests/survey/paxos_register.accord:
-    yield Attempt(NORMAL, "all", "model-based", WORK, seed=1)
+    yield Attempt(NORMAL, "all", "model-based", WORK, seed=1, movable=True)
     # Needed by specs/consistent_hashing.accord:
     yield Attempt(HIGH, "stratified", "z3", LARGE, repeated=True)
     # Needed by tests/survey/etcd_raft.accord:

@@ -63,7 +63,7 @@ class Prover:
         self._theory, self._seed, self._counts = theory, seed, counts
         self._engines = engines or Engines(theory, seed, counts)
         self._selector = Selector(theory)
-        self._worked: dict[str, Attempt] = {}  # the movable row that last proved one, by action
+        self._worked: dict[str, Attempt] = {}  # the movable row that last proved one, by name
         self._latest: tuple[Task, Prover | None] | None = None  # see `_for_parts`
 
     @cached_property
@@ -162,7 +162,7 @@ class Prover:
             and self._applies(row, task, usable, bool(left_out))
         ]
         if table == "first-order":
-            rows = self._reordered(rows, _action(task))
+            rows = self._reordered(rows, task)
         status: Literal["sat", "unknown"] = "unknown"
         reason, total = "the solver gave up", False  # total: all functions are so in that state
         too_few = 0  # the depth of lemmas about sums with which the solver has found a state
@@ -215,7 +215,7 @@ class Prover:
                 outcome = engines.run(task, hypotheses, attempt, left)
             if outcome.status == "unsat":
                 if attempt.movable:
-                    self._worked[_action(task)] = attempt
+                    self._worked[_action(task)] = self._worked[task.obligation.name] = attempt
                 return Finding("unsat", outcome.core, "", 0.0)
             # One that the clock has ended may yet succeed.
             if deadline.seconds_left > 0:
@@ -286,13 +286,14 @@ class Prover:
             for hypotheses in self._selector.select(row.hypotheses, task, among, cores):
                 yield row, hypotheses
 
-    def _reordered(self, rows: list[Attempt], action: str) -> list[Attempt]:
+    def _reordered(self, rows: list[Attempt], task: Task) -> list[Attempt]:
         """Permute the movable rows, so that the one that last proved something of an action leads.
 
-        What a proof takes depends more on its action than on its property.
+        What a proof takes depends more on its action than on its property, whose row comes next.
         """
         movable = (row for row in rows if row.movable)
-        moved = iter(sorted(movable, key=lambda row: row != self._worked.get(action)))
+        worked = [self._worked.get(key) for key in (_action(task), task.obligation.name)]
+        moved = iter(sorted(movable, key=lambda row: [row != one for one in worked]))
         return [next(moved) if row.movable else row for row in rows]
 
 

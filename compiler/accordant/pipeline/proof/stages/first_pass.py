@@ -50,11 +50,14 @@ class FirstPass:
         self._aside: Beside | None = None
         self._end = Deadline(None)
 
-    def between_attempts(self, has_failed: bool) -> None:
-        """Give the search its turn if that is due. A claim `has_failed` with the lemmas so far."""
+    def between_attempts(self, has_failed: bool, is_excluded: bool = False) -> None:
+        """Give the search its turn if that is due. A claim `has_failed` with the lemmas so far.
+
+        The written proof's failing step is no sign of a bug while it `is_excluded` by candidates.
+        """
         state = self._state
         self._has_failed |= has_failed
-        if self._is_waiting and self._is_due:
+        if self._is_waiting and self._is_due and (self._has_failed or not is_excluded):
             self._is_waiting = False
             with uncounted(), budget(state.budget.first_pass_seconds()) as self._end:
                 self._begin()

@@ -70,14 +70,15 @@ def select(
     *,
     optional: Sequence[str] = (),
     earlier: Sequence[Declaration] = (),
-    between_attempts: Callable[[bool], None] = lambda has_failed: None,
+    between_attempts: Callable[[bool, bool], None] = lambda has_failed, is_excluded: None,
 ) -> Selected:
     """Return the lemmas that the claims use. They are proved, unless they are postponed.
 
     The `optional` invariants of the spec stay in its model only where no derived lemma will do.
     The `earlier` invariants, of another version of the spec, are candidates too. The facts among
     them must be proved; they are kept if any of these invariants is. `between_attempts` is called
-    before each attempt at an obligation, and with True when one of a claim has failed.
+    before each attempt at an obligation. It is told whether one of a claim has failed, and whether
+    candidates may exclude the steps that are known to fail without them.
     """
     budget = Budget(options)
     deadline = Deadline(budget.seconds(Stage.DERIVED))
@@ -126,7 +127,7 @@ class _Selector:
         observer: Observer,
         findings: Findings,
         deadline: Deadline,
-        between_attempts: Callable[[bool], None],
+        between_attempts: Callable[[bool, bool], None],
     ) -> None:
         self._one = one
         self._options = options
@@ -165,7 +166,7 @@ class _Selector:
 
         def examine(obligation: Obligation, assumed: Set[str]) -> Set[str] | None:
             false = self._states.false_candidates(model, facts, obligation, assumed)
-            self._between_attempts(True)
+            self._between_attempts(True, False)
             return false
 
         selection = self._selection(model, offers, reserve)
@@ -177,11 +178,11 @@ class _Selector:
         return selection
 
     def _run(self, selection: OnDemand, roots: Sequence[str]) -> set[str]:
-        return selection.select(roots, self._deadline, self._advance, self._examine)
+        def advance(activity: str) -> None:
+            self._between_attempts(False, selection.may_exclude_suspects)
+            self._progress(0, 1, activity)
 
-    def _advance(self, activity: str) -> None:
-        self._between_attempts(False)
-        self._progress(0, 1, activity)
+        return selection.select(roots, self._deadline, advance, self._examine)
 
     def _abstraction(self, offers: _Offers) -> Model | None:
         """Return the model with opaque payloads, without the terms that read a payload."""
