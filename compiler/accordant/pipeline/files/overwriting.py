@@ -15,9 +15,6 @@ SCHEDULE = re.compile(rb'\A\{\s*"protocol": "\w+",\s*"spec_sha256": ')
 ITF = re.compile(rb'\A\{\s*"#meta": \{\s*"generator": "accordant"')
 """How every saved ITF trace begins."""
 
-OUTLINE = re.compile(rb"\A    proof:\s")
-"""How every saved outline of a liveness proof begins."""
-
 CERTIFICATE = re.compile(rb'\A\s*\{\s*"format":\s*"accordant-certificate"')
 """How every certificate begins."""
 

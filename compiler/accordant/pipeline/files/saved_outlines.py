@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 
 from accordant.document.proofs import Verification
-from accordant.pipeline.files.overwriting import OUTLINE, schedule_path
+from accordant.pipeline.files.overwriting import schedule_path
 from accordant.pipeline.files.saved_executions import write_file
 
 
@@ -15,7 +16,9 @@ def save_outlines(directory: Path, document: Verification, warn: Callable[[str],
     spec = Path(document.file).stem
     for claim in document.eventualities:
         if claim.outline is not None:
-            path = schedule_path(directory / f"{spec}-{claim.name}.outline", OUTLINE)
+            # An outline is there to be finished, so a file that differs may have somebody's work.
+            same = re.compile(rb"\A%b\Z" % re.escape(claim.outline.encode()))
+            path = schedule_path(directory / f"{spec}-{claim.name}.outline", same)
             write_file(path, claim.outline)
             warn(f"note: {path} is written; append it to `{claim.name}`, and finish it\n")
         elif claim.status in ("unknown", "holds") and claim.proof is None:
