@@ -9,7 +9,7 @@ import pytest
 from accordant.conformance import CheckingError, Monitor, Violation
 from accordant.conformance.abstraction import Abstraction
 from accordant.conformance.actions import followed
-from accordant.finite.runs.sweeps import swept
+from accordant.finite.runs.sweeps import swept, swept_above
 from accordant.model.term import Sort, conjuncts
 from accordant_runtime.contract import Effects, Role
 from accordant_runtime.membership import make_cluster
@@ -115,6 +115,7 @@ role Node:
         ("map Key to Stamp", "stamps", set()),
         ("set (Key, Key)", "{a: Key, b: Key where a = b}", {"Key"}),
         ("set (Index, Index)", "{i: Index, j: Index where i < j}", {"Index"}),
+        ("set Key", "{a: Key where exists b: Key: a in [b]}", {"Key"}),
     ],
 )
 def test_a_run_is_replayed_only_for_a_ghost_that_a_step_changes_at_new_values(
@@ -123,6 +124,18 @@ def test_a_run_is_replayed_only_for_a_ghost_that_a_step_changes_at_new_values(
     spec = tmp_path / "ghosts.accord"
     spec.write_text(GHOSTS.format(type=type, value=value))
     assert {str(sort) for sort in swept(model_of(spec))} == sorts
+
+
+def test_a_ghost_is_swept_in_each_sort_that_reaches_it(tmp_path: Path) -> None:
+    """`kept` has rows at new keys by itself, and at further stamps only through `above`."""
+    spec = tmp_path / "ghosts.accord"
+    spec.write_text(
+        GHOSTS.format(type="set (Key, Stamp)", value="{k: Key, s: Stamp where s = stamp}")
+        + "        above := {s: Stamp where s > stamp}\n"
+        "    on request Copy(key): kept := {k: Key, s: Stamp where k = key and s in above}\n"
+        "request Copy(key: Key)\nghost above: set Stamp\n"
+    )
+    assert {one.name for one in swept_above(model_of(spec))} == {"ghost.kept", "ghost.above"}
 
 
 def test_picks_that_a_step_does_not_reach_are_not_combined(tmp_path: Path) -> None:

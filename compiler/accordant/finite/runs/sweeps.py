@@ -49,32 +49,23 @@ def sweeps(model: Model, *, appending: bool = False) -> Mapping[Symbol, frozense
 
     `appending`: a new value of a counter lies above every value that a step has seen.
     """
-    initial = {update.symbol: update for update in model.initial}
-    growing = {d.sort for d in model.sorts if d.grows} - computed_sorts(model)
     orders = frozenset(d.less for d in model.sorts_of(OrderedSort) if appending and d.next)
     members = frozenset(d.member for d in model.sorts_of(SetSort))
+    at_new, own = partial(_AtNew, orders=orders, members=members), ghosts(model)
+    updates = [one for action in model.actions for one in action.updates if one.symbol in own]
     found: dict[Symbol, frozenset[Sort]] = {}
-    waiting = ghosts(model)
-    while waiting:
-        new: dict[Symbol, frozenset[Sort]] = {}
-        for action in model.actions:
-            for update in action.updates:
-                if update.symbol in waiting:
-                    formals = frozenset(update.formals)
-                    at_new = partial(_AtNew, formals, initial, orders, members)
-                    sorts = {
-                        formal.sort
-                        for formal in formals
-                        if formal.sort in growing and at_new(frozenset((formal,))).changes(update)
-                    }
-                    if sorts:
-                        new[update.symbol] = new.get(update.symbol, frozenset()) | sorts
-        if not new:
-            break
-        # Another ghost may be given what is in one of these.
-        found |= new
-        waiting -= new.keys()
-        initial = {symbol: first for symbol, first in initial.items() if symbol not in new}
+    for sort in {d.sort for d in model.sorts if d.grows} - computed_sorts(model):
+        initial = {update.symbol: update for update in model.initial}
+        waiting = [(one, new) for one in updates for new in one.formals if new.sort == sort]
+        while changed := {
+            one.symbol
+            for one, new in waiting
+            if at_new(frozenset(one.formals), initial, new=frozenset((new,))).changes(one)
+        }:
+            # Another ghost may be given what is in one of these.
+            found |= {symbol: found.get(symbol, frozenset()) | {sort} for symbol in changed}
+            waiting = [(one, new) for one, new in waiting if one.symbol not in changed]
+            initial = {symbol: first for symbol, first in initial.items() if symbol not in changed}
     return found
 
 
@@ -177,10 +168,18 @@ class _AtNew:
         return not self.new.isdisjoint(columns) and self._is_old(whole)
 
     def _is_old(self, term: Term) -> bool:
-        """Whether a term is a value that the step has. No function makes new ones."""
+        """Whether a term is a value that the step has.
+
+        No constant or unswept function makes new ones. But `[b]` has whatever `b` ranges over.
+        """
         if isinstance(term, Ite):
             return self._is_old(term.then) and self._is_old(term.otherwise)
-        return term not in self.ranging and self.new.isdisjoint(free_variables(term))
+        free, sorts = free_variables(term), {one.sort for one in self.new}
+        if term in self.ranging or not self.new.isdisjoint(free):
+            return False
+        if isinstance(term, Apply) and (term.symbol in self.initial or not term.symbol.mutable):
+            return True
+        return not any(one.sort in sorts for one in free & self.ranging)
 
 
 def _all(values: Iterable[bool | None]) -> bool | None:
