@@ -12,7 +12,6 @@ from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.prove.effort.policy import Policy
 
 from tests.compiling import compile_text
-from tests.upgrade.verified import edited
 
 SPECS = Path(__file__).parent / "unfinished"
 
@@ -81,19 +80,7 @@ def test_the_advice_comes_from_the_failing_step(name, claim, premise):
 
 
 @pytest.mark.slow
-def test_assertions_in_the_named_branch_close_the_proof(tmp_path):
-    options = replace(OPTIONS, cache=Cache(tmp_path))
-    text = (SPECS / "scholten.accord").read_text()
-    branch = "            if parent is some p:\n"
-    line = text[: text.index(branch)].count("\n") + 1
-    report = prove_without_inference(compile_text(text), options)
-    advice = failure_of(report, "a.accord").advice
-    assert "the conjunct `c.parent = some a`" in advice
-    assert f"At the start of the branch of line {line}, write `assert " in advice
-    assertions = (
-        "                assert forall c: Node: c.parent != some self\n"
-        "                assert forall n: Node: n.parent != none implies self not in n.above\n"
-    )
-    closed = compile_text(edited(text, (branch, branch + assertions)))
-    report = prove_without_inference(closed, options)
+def test_a_claim_with_many_variables_can_use_a_count_at_the_nodes_of_the_step(tmp_path):
+    spec = compile_text((SPECS / "scholten.accord").read_text())
+    report = prove_without_inference(spec, replace(OPTIONS, cache=Cache(tmp_path)))
     assert {result.status for result in report.properties} == {"proved"}

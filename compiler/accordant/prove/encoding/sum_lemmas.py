@@ -353,8 +353,12 @@ class _Lemmas:
                 if isinstance(part, Equal) and not self._is_ground(part):
                     for side in filter(self._is_ground, children(part)):
                         self._note(side)
-        for constant in sorted(self._constants, key=lambda v: (len(v.name), v.name)):
-            self._note(constant)
+        # Only the first few terms get instances. A task without sums needs those at what its step
+        # touches, rather than at the constants of its claim, which is its last formula.
+        has_sums = any(any(outermost_sums(formula)) for formula in own)
+        for constants in [self._constants] if has_sums else map(free_variables, own):
+            for constant in sorted(constants, key=lambda v: (len(v.name), v.name)):
+                self._note(constant)
         for part in chain.from_iterable(map(subterms, (*own, *hypotheses))):
             if isinstance(part, Apply):
                 for term in (*part.arguments, *([part] if part.sort != INT else [])):
