@@ -219,10 +219,10 @@ class _Search:
                 graph.compile(self._compiling)
                 self._compiling = budget.work_left
             return graph.counterexample(candidate)
+        except TooLarge:
+            self.obstacle = _NO_INSTANCE
         except NoCompiler as error:
             self.obstacle = f"{error}; `pip install ziglang` provides one"
-        except TooLarge:
-            return None
         except OutOfTime:
             self._survey.deadline.check()
             self.obstacle = _NO_INSTANCE

@@ -14,11 +14,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace as changed
 from functools import cache
 from random import Random
+from time import thread_time
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from accordant.deadline import allowance, spend
+from accordant.deadline import OutOfTime, allowance, spend
 from accordant.finite.structure import Row, Structure
 from accordant.model.system import Action, Eventuality, Recovered, Started, Ticked
 from accordant.model.term import BOOL, Symbol
@@ -42,6 +43,10 @@ _SHORTENING: Final = 3.0
 
 _GRAPH, _STEP = 0.005, 1e-4
 """The work of beginning a graph, and that of finding successors or of packing a variable."""
+
+_SLOW: Final = 0.1
+"""Seconds for the successors of one state, a thousand times the usual. Comparisons of many times
+can take that long in compiled code, where they do not count as work."""
 
 
 class _Change(NamedTuple):
@@ -124,7 +129,11 @@ class ProbeGraph:
 
     def _successors_of(self, state: int, actions: tuple[int, ...]) -> list[int]:
         self._survey.deadline.check(_STEP)
-        return self._instance.successors(state, actions)
+        started = thread_time()
+        found = self._instance.successors(state, actions)
+        if thread_time() - started > _SLOW:
+            raise OutOfTime
+        return found
 
     def _followed(self, changes: Sequence[_Change]) -> _Path:
         """Return the execution that is closest to some changes. It leaves out impossible ones."""
