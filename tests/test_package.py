@@ -190,6 +190,6 @@ def test_a_projects_own_modules_are_its_own(from_wheel: Path, tmp_path: Path) ->
 @pytest.mark.slow
 def test_a_git_url_will_do(source: Path, tmp_path: Path) -> None:
     programs = install(tmp_path / "environment", f"git+{source.as_uri()}")
-    assert ": ReliableBroadcast, for the numbers of " in run(
+    assert ": ReliableBroadcast, for any number of " in run(
         tmp_path, programs / "accordant", "verify", "reliable_broadcast"
     )

@@ -441,6 +441,7 @@ class PossibilityResult(Struct, frozen=True):
 class LivenessProof(Struct, frozen=True):
     """A written proof: its `obligations`, all proved; or the first that `failed`; or a `reason`.
 
+    It has both of the last two if the time limit came before that obligation was decided.
     `rests_on` are the assumptions that its own obligations use. It was not checked if it
     `waits_for` other claims, which are not proved. `abstracted` is as in `Report`. The obligations
     are those of the proof with its `additions`. If the claim has no written proof, these are the

@@ -66,7 +66,7 @@ def test_every_report_of_verify_has_the_list():
 
 def test_the_verdict_says_which_numbers_of_nodes_are_covered():
     result = accordant.verify(written(KEEP), jobs=1)
-    sizes = "for any number of Other nodes, and for the numbers of Node nodes that line 2 allows"
+    sizes = "for any number of Other nodes, and for any number of Node nodes for which line 2 holds"
     assert str(result).splitlines()[-1].startswith(f"proved: Keep, {sizes}")
     assert result.data["restricted_roles"] == {"Node": [2]}
 

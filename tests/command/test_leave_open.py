@@ -51,7 +51,7 @@ def undecided(monkeypatch):
     """Let model checking decide nothing. Return the seconds that each check was given."""
     given = []
 
-    def checked(self, claim, decide):
+    def checked(self, claim, decide, work):
         given.append(time_left())
         return EventualityResult(claim, Unknown("it is not model checked"))
 
@@ -145,7 +145,7 @@ NEEDS_A_LEMMA = SAFE.replace(
     ids=["written", "with a lemma"],
 )
 def test_a_refusal_for_lack_of_time_names_the_option(safe, monkeypatch):
-    def late(self, claim, decide):
+    def late(self, claim, decide, work):
         raise OutOfTime
 
     monkeypatch.setattr(Liveness, "_checked", late)

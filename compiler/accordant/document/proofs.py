@@ -222,6 +222,7 @@ class LivenessProof(Record, frozen=True):
     - `failure` says why the proof is not accepted. `place` is the line of the proof that fails, and
       `counterexample` describes a state in which it fails.
     - `waits_for` lists unproved claims that the proof needs. If there are any, it was not checked.
+    - `is_late` says that the time limit ended the check at that line, which may well be right.
     """
 
     obligations: int
@@ -229,10 +230,13 @@ class LivenessProof(Record, frozen=True):
     place: Place | None
     counterexample: str | None
     waits_for: list[str] = []
+    is_late: bool = False
 
     @property
     def outcome(self) -> str:
         """What is said of a proof that does not count."""
+        if self.is_late:
+            return "was not checked to the end"
         return "was not checked" if self.waits_for else "fails"
 
 

@@ -67,6 +67,8 @@ class VerifyOptions:
     """The liveness claims that may stay undecided, and so must not use up the time."""
     wants_outlines: bool = False
     """Whether the usual argument always comes first, and its outline replaces model checking."""
+    hurries_after_proofs: bool = False
+    """Whether a liveness claim gets only a short model check if a step of its proof fails."""
     vacuity: bool = True
     """False only where the caller checks a larger system for it."""
     left_out_assertions: bool = True

@@ -41,7 +41,7 @@ _SEARCH_TOO = (
     "To look for a bug, run:"
 )
 
-_OUTLINES = "See docs/backend/service-proofs.md."
+_OUTLINES = "See `accordant guide prove-a-service`."
 
 _FACT_FOUND = (
     "The proof needs a `fact` about these quorums. The fact below is proved from their "

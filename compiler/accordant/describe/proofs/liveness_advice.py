@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -12,7 +13,7 @@ from accordant.describe.proofs.liveness_proof import name_of
 from accordant.document.proofs import Suggestion, UnshownProgress
 from accordant.inference.printing.declare import folded
 from accordant.model.system import Model
-from accordant.verdict import EventualityResult, Gap, OutlineStep
+from accordant.verdict import Cause, EventualityResult, Gap, OutlineStep, Unknown
 
 _IF_IT_GROWS: Final = (
     "If that code can do so for ever, the claim may be false: limit it in the spec. If not, write "
@@ -32,6 +33,10 @@ def unshown_progress(model: Model, path: str, result: EventualityResult) -> Unsh
         found = _of_gap(model, result.eventuality.name, result.gap, result.outline)
     save = command("verify", path, "--save-outlines", ".")
     finish = Suggestion("To write the proof yourself, start from its outline:", [save])
+    if isinstance(result.verdict, Unknown) and result.verdict.cause is Cause.NOT_TRIED:
+        check = command("verify", path, "--quick", "--only", result.eventuality.name)
+        text = "Append the saved outline to the claim, and repair its first failing step with:"
+        finish = Suggestion(text, [check])
     return replace(found, advice=[*found.advice, finish])
 
 
@@ -56,7 +61,18 @@ def _of_gap(model: Model, name: str, gap: Gap, outline: Sequence[OutlineStep]) -
     if is_event:
         reason = f"This step of the proof fails, since {code} may bring no progress:"
     advice = Suggestion(_IF_IT_IS_IDLE if is_event else _IF_IT_GROWS)
-    return UnshownProgress(state, reason, [advice], failing.text)
+    return UnshownProgress(state, reason, [advice], _with_choices(failing, outline))
+
+
+def _with_choices(step: OutlineStep, outline: Sequence[OutlineStep]) -> str:
+    """Return the text of a step, below the `choose` lines that define its names."""
+    text = step.text
+    for earlier in reversed(outline[: outline.index(step)]):
+        chosen = re.match(r"choose (.*?) where ", earlier.text)
+        names = re.findall(r"(\w+)[,:]", chosen[1]) if chosen else []
+        if not {*names}.isdisjoint(re.findall(r"(?<![.\w])\w+", text)):
+            text = f"{earlier.text}\n{text}"
+    return text
 
 
 def _outlines(gap: Gap) -> Iterator[Suggestion]:

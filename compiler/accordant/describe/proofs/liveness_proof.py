@@ -86,10 +86,14 @@ def liveness_proof(model: Model, claim: Eventuality, proof: LivenessProof) -> do
     if isinstance(verdict, Refuted):
         state = "\n".join(_lines(model, claim, verdict.counterexample))
         return doc.LivenessProof(0, f"{subject} {words}", where, state)
+    place_in_code = handler and f" for {handler}"
+    if proof.reason:
+        words = f"{proof.reason} at {subject}{place_in_code}"
+        return doc.LivenessProof(0, words, where, None, is_late=True)
     if isinstance(added, Addition):
         return doc.LivenessProof(0, f"{subject} {words}", where, None)
-    words = f"{subject} is not proved{handler and f' for {handler}'}"
-    words += ", and no small counterexample was found"
+    words = f"{subject} is not proved{place_in_code}"
+    words += ": the solver gave up, and no small counterexample was found"
     if step is None and handler:
         words += ". Say what lasts until the goal with `meanwhile`, or add an `invariant` that "
         words += "shows that the goal holds by then"
@@ -130,7 +134,8 @@ def _of_an_answer(model: Model, added: Addition, handler: str, *, refuted: bool)
     else:
         when = f"if that runs after {handler}"
     verb = "can be broken by" if refuted else "is not proved for"
-    return f"{verb} {code}, {when}. {_ANSWER_ADVICE}"
+    gave_up = "" if refuted else ". The solver gave up on it, so smaller steps may help too"
+    return f"{verb} {code}, {when}. {_ANSWER_ADVICE}{gave_up}"
 
 
 def _has_copy(model: Model, step: ProofStep, found: Counterexample) -> bool:

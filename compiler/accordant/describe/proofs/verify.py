@@ -27,6 +27,7 @@ from accordant.model.layout import symbols_in
 from accordant.model.system import Axiom, Eventuality, Linearizability, Model, Possibility
 from accordant.model.term import Symbol, symbols_of
 from accordant.model.text import show_condition
+from accordant.prove.effort.stopped_checks import LONG_LOOK
 from accordant.report.text.instances import MONOTONE, seen, skipped
 from accordant.report.text.outlines import outline_of
 from accordant.report.text.plurals import plural
@@ -59,6 +60,7 @@ from accordant.verdict import (
 )
 
 _SETTLES = "that settles for less: a pass in this small instance says nothing about larger ones"
+_ONLY_REFUTES = "only if you doubt the claim: that looks longer for a counterexample"
 
 
 def verification(
@@ -471,6 +473,8 @@ def _checked(
         if verdict.smaller and (not needs_proof or result.status == "proved"):
             options = verdict.smaller
             caveat = _SETTLES
+        elif options == LONG_LOOK:
+            caveat = _ONLY_REFUTES
         only = () if "--only" in options else ("--only", claim.name)
         command = common.command("verify", path, *only, *options)
         if verdict.smaller and caveat is None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from accordant.deadline import Deadline
-from accordant.inference.derived import agreement, consumed, fresh, locks, places, rings
+from accordant.inference.derived import agreement, consumed, fresh, locks, places, rings, scopes
 from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.flow import Flow
 from accordant.inference.derived.late_calls import of_late_calls, of_outputs
@@ -42,7 +42,7 @@ def further(flow: Flow, deadline: Deadline, loops: Sequence[Candidate] = ()) -> 
     found = [*fresh.lemmas(flow, numbered)]
     for supply in (*places.of_fresh(flow), *numbered):
         found += (*agreement.lemmas(flow, supply), *consumed.lemmas(flow, supply))
-    found += locks.lemmas(flow)
+    found += (*locks.lemmas(flow), *scopes.lemmas(flow.model))
     outputs = [*of_outputs(flow, flow.model.outlines)]
     if outputs:
         found += (*outputs, *preconditions(flow, outputs))

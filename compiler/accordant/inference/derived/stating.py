@@ -139,7 +139,7 @@ def declarations(
             continue
         text = writer.text(formula)
         term = ""
-        if _is_guarded(formula, computed) and (not text or symbols_of(formula) <= plain):
+        if is_guarded(formula, computed) and (not text or symbols_of(formula) <= plain):
             with suppress(ValueError):
                 term = json.dumps(to_json(formula))
         if not (content := text or term):
@@ -173,7 +173,7 @@ def _declared(name: str, text: str) -> str:
     return text and f"invariant {name}:\n{folded(f'    {text}')}\n"
 
 
-def _is_guarded(formula: Term, computed: Set[Sort]) -> bool:
+def is_guarded(formula: Term, computed: Set[Sort]) -> bool:
     """Whether each bound integer, list or map has its values from rows or from other terms.
 
     Otherwise the evaluators could not check a counterexample against the formula.

@@ -139,6 +139,15 @@ def are_all(
     return len(meanings) <= _limit(model, carriers, faulty)
 
 
+def widest_constant(model: Model, carriers: Mapping[Sort, Sequence[Value]]) -> Symbol | None:
+    """Return the constant with the most interpretations, or one that has too many by itself."""
+    counts = {
+        symbol: len([*islice(_meanings(model, symbol, carriers, {}), _CONSTANTS + 1)])
+        for symbol in constants(model)
+    }
+    return max(counts, key=counts.__getitem__, default=None)
+
+
 def _meanings_of_all(
     model: Model,
     carriers: Mapping[Sort, Sequence[Value]],

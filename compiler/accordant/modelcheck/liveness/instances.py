@@ -47,7 +47,7 @@ from accordant.modelcheck.instances.enumeration import (
     paired_scopes,
     small_instances,
 )
-from accordant.modelcheck.instances.initial_states import are_all, starts
+from accordant.modelcheck.instances.initial_states import are_all, starts, widest_constant
 from accordant.modelcheck.instances.scope import (
     BUDGETS,
     REQUESTS,
@@ -820,9 +820,10 @@ class Survey:
                 cause=Cause.TOO_LARGE,
             )
         if not are_all(model, known, dict(scope.parameters), deadline=self.deadline):
-            return Skipped(
-                sizes, "the constants have too many possible values", cause=Cause.TOO_LARGE
-            )
+            reason = "the constants have too many possible values"
+            if (widest := widest_constant(model, known)) is not None:
+                reason += f" (`{widest.declared or widest.name}` has the most)"
+            return Skipped(sizes, reason, cause=Cause.TOO_LARGE)
         count, lacks, left, cut = 0, set[str](), self.states, False
         parameters = dict(scope.parameters)
         ran: set[str] = set()

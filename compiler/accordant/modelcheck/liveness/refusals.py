@@ -27,6 +27,7 @@ _REFUSING: Final = (
 """The causes that lie in the spec, so that more time or more states do not help."""
 
 _PROVE: Final = "if the claim is true, end it with a `proof:`"
+_FINISH: Final = "only its `proof:` can show that it holds"
 _RESTATE: Final = "state it as a `scenario` that ends in `expect`"
 
 
@@ -46,7 +47,9 @@ def placed(verdict: _Other | Unknown, claim: Eventuality | Possibility) -> _Othe
     fields = asdict(verdict)
     span = fields.pop("span", None) or claim.span
     problem, _, advice = verdict.reason.partition("; ")
-    usual = _PROVE if isinstance(claim, Eventuality) else _RESTATE
+    usual = _RESTATE
+    if isinstance(claim, Eventuality):
+        usual = _FINISH if claim.proof else _PROVE
     fields["reason"] = f"{problem}{_place(span, claim.span)}; {advice or usual}"
     cause = fields.pop("cause")
     return Unknown(**fields, cause=cause)

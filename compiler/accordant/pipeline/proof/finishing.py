@@ -87,6 +87,7 @@ def options_of(
     """Return the prover's options."""
     cached = settings.cache is not False and not settings.profile
     directory = default_directory() if isinstance(settings.cache, bool) else settings.cache
+    has_more_states = settings.liveness_states > VerifySettings.liveness_states
     policy = QUICK if settings.quick else FULL
     return VerifyOptions(
         timeout=settings.timeout,
@@ -103,6 +104,8 @@ def options_of(
         is_rechecked=settings.rechecks,
         left_open=settings.left_open,
         wants_outlines=settings.save_outlines is not None,
+        # `build` has no `search`, and looks as long as ever: only a refutation withholds a module.
+        hurries_after_proofs=search and not (settings.search or settings.size or has_more_states),
         advisor=advice,
         skipped=frozenset(settings.skip),
     )

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from accordant.cache import Cache
 from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import SpecError
+from accordant.inference.derived import scopes
 from accordant.inference.derived.candidate import Kind
 from accordant.inference.derived.derivation import candidates
 from accordant.inference.derived.stating import Writer, declarations
@@ -77,6 +78,8 @@ class AdditionSearch:
         self._added: list[Addition] = []
         self._tried: set[Addition] = set()
         self._guessed: set[tuple[int, str]] = set()
+        self.has_failed = False
+        """Whether some step was still open when the search ended."""
 
     def run(self, unproved: Sequence[Obligation], *, derive: bool) -> Additions:
         """Return the additions. As the proof is written, some obligations are `unproved`.
@@ -90,6 +93,7 @@ class AdditionSearch:
         while (failures := self._attempt()) and self._deadline.remaining > 0:
             if not (self._repair(failures) or self._retract(failures)):
                 break
+        self.has_failed = bool(failures) or self._deadline.remaining <= 0
         formulas = tuple(lemma.formula for lemma in self._needed)
         return Additions(tuple(self._added), formulas, "".join(one.text for one in self._needed))
 
@@ -247,7 +251,7 @@ def _groups(longer: Extended) -> Iterator[list[str]]:
 def _derived(model: Model, deadline: Deadline) -> list[_Lemma]:
     """Return the derived lemmas that can be written, since a certificate has them as text."""
     try:
-        found = candidates(model, deadline.after_work(_DERIVATION))
+        found = [*candidates(model, deadline.after_work(_DERIVATION)), *scopes.lemmas(model)]
     except OutOfTime:
         return []
     writer = Writer(model)

@@ -23,6 +23,7 @@ from accordant.pipeline.proof.induction import Induction, unproved_in
 from accordant.pipeline.proof.time_limit import name_of
 from accordant.prove.effort.stopped_checks import (
     AFTER_FIRST_LOOK,
+    after_failed_step,
     cut_short,
     with_usual_limits,
 )
@@ -43,6 +44,7 @@ from accordant.verdict import (
 )
 
 if TYPE_CHECKING:
+    from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
     from accordant.pipeline.proof.liveness_proof import Tools
     from accordant.pipeline.proof.raising_code import LeftOut
     from accordant.pipeline.proof.usual_proof import UsualProof
@@ -60,6 +62,12 @@ _LIVENESS_IF_UNSAFE = 2.0
 
 _POSSIBLE_SHARE = 2.0
 """Visiting all states takes more work than a search: so many times as much is allowed."""
+
+_SHORT_LOOK = 6.0
+"""The work for a claim whose written proof fails at a step. Its author waits to repair that."""
+
+_SHORT_SECONDS = 15.0
+"""The most time for that, since some searches count little of their work."""
 
 _TRIAL = 10.0
 """The work of trying larger sizes before they are advised."""
@@ -140,7 +148,7 @@ class Liveness:
                 continue
             self._progress(0, 1, f"checking that {possibility.name} stays reachable")
             with self._share(possibility):
-                result = self._checked(possibility, decide)
+                result = self._checked(possibility, decide, self._most[0])
             confirmed(self._model, result.verdict)
             confirmed(self._model, result.with_loss)
             self._observer.verdict(result)
@@ -156,9 +164,7 @@ class Liveness:
         """
         if not self._model.eventualities:
             return
-        from accordant.modelcheck.liveness.eventually import decide
         from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
-        from accordant.pipeline.proof.rising_values import refutation
 
         refuted = [one.property.name for one in self._properties if one.status == "refuted"]
         missing = refuted or sorted(unproved_in(results))
@@ -205,12 +211,11 @@ class Liveness:
                     early = EventualityResult(eventuality, unfinished, proof, outline, gap)
                     self._observer.early(early)
                 self._progress(0, 1, f"checking liveness of {eventuality.name}")
-                check = partial(decide, paused=self._induction.findings.paused)
-                with self._share(eventuality):
-                    checked = concrete.around(partial(self._checked, eventuality, check))
-                    is_undecided = isinstance(checked.verdict, Unknown)
-                    if is_undecided and not (self._is_brief or self._options.sizes):
-                        checked = refutation(self._model, eventuality, self._most[0]) or checked
+                if proof and proof.failed and self._options.hurries_after_proofs:
+                    checked = self._short_look(eventuality)
+                else:
+                    with self._share(eventuality):
+                        checked = self._look(eventuality, concrete, self._most[0])
                 result = structs.replace(checked, proof=proof)
                 confirmed(self._model, result.verdict)
                 self._observer.early(result)  # in case the time limit ends a later stage
@@ -225,10 +230,33 @@ class Liveness:
             self._observer.verdict(result)
             yield result
 
+    def _short_look(self, claim: Eventuality) -> EventualityResult:
+        from accordant.pipeline.proof.concrete_refutation import ConcreteRefutation
+
+        work, findings = min(self._most[0], _SHORT_LOOK), self._induction.findings
+        concrete = ConcreteRefutation(findings, self._model, claim, self._options, work)
+        with budget(_SHORT_SECONDS):
+            checked = self._look(claim, concrete, work)
+        return structs.replace(checked, verdict=after_failed_step(checked.verdict))
+
+    def _look(
+        self, claim: Eventuality, concrete: ConcreteRefutation, work: float
+    ) -> EventualityResult:
+        """Model check a claim with so much work, and look for other counterexamples."""
+        from accordant.modelcheck.liveness.eventually import decide
+        from accordant.pipeline.proof.rising_values import refutation
+
+        check = partial(decide, paused=self._induction.findings.paused)
+        checked = concrete.around(partial(self._checked, claim, check, work))
+        if isinstance(checked.verdict, Unknown) and not (self._is_brief or self._options.sizes):
+            return refutation(self._model, claim, work) or checked
+        return checked
+
     def _checked(
         self,
         claim: Eventuality | Possibility,
         decide: Callable[..., _Checked],
+        work: float,
     ) -> _Checked:
         """Model check a claim, also with the sizes that its code needs.
 
@@ -240,7 +268,7 @@ class Liveness:
         from accordant.pipeline.proof.unrun_code import UnrunCode
         from accordant.pipeline.sizes import instance_sizes
 
-        work, seconds = self._most
+        seconds = self._most[1]
         end = Deadline(min(seconds, time_left())).after_work(work)
         proved = {one.property.name for one in self._properties if one.status == "proved"}
         code = UnrunCode(self._model, claim, proved, self._induction.axioms, self._options.cache)

@@ -3,26 +3,40 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import groupby
 
 from msgspec.structs import replace
 
 from accordant.cache import Cache, RunCache
 from accordant.deadline import Deadline, time_left
+from accordant.finite.domains.collections import computed_sorts
 from accordant.finite.domains.integers import has_computed_values
+from accordant.heuristics import ReplayError, heuristic
 from accordant.model.added_steps import Addition, Additions
 from accordant.model.fairness import row_of
 from accordant.model.liveness.additions import Extended, extended
 from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Axiom, Eventuality, Model, Property, Update
-from accordant.model.term import FALSE, Symbol, Term, conjunction, forall, negation, symbols_of
+from accordant.model.term import (
+    FALSE,
+    Symbol,
+    Term,
+    conjunction,
+    exists,
+    forall,
+    negation,
+    symbols_of,
+)
 from accordant.prove.hypotheses.used_assumptions import assumptions, work_of
 from accordant.prove.obligations import Obligations
 from accordant.prove.solve import Answer
 from accordant.prove.theory import Effort
 from accordant.verdict import (
+    Cause,
     LivenessProof,
     Obligation,
     ObligationResult,
@@ -34,6 +48,7 @@ from accordant.verdict import (
 
 _ADDITIONS_SHARE = 0.5  # of the time that is left, for choosing additions
 _COUNTEREXAMPLE_WORK = 10.0
+_SHALLOW_WORK = 3.0  # with integers, before the solver's long attempts
 _LIKELY_WORK = 3.0  # for another counterexample, which satisfies the derived lemmas
 _WALK_WORK = 3.0  # for a random execution in which the goal is due, before the other engines
 
@@ -120,7 +135,7 @@ def _with_additions(
     added = search.run(written.unproved, derive=derive)
     if added == Additions():
         return written.result_with(search.likely)
-    longer = _Check(model, claim, added, facts, tools, unproved)
+    longer = _Check(model, claim, added, facts, tools, unproved, stepwise=search.has_failed)
     # A written step that fails with more hypotheses has failed without them too.
     if longer.fails_at_an_addition and written.result.obligations:
         return written.result
@@ -154,8 +169,11 @@ class _Check:
         unproved: Collection[str],
         *,
         explains: bool = True,
+        stepwise: bool = False,
     ) -> None:
+        """`stepwise` is for a proof that will hardly pass: it stops at the first failing step."""
         self._explains = explains
+        self._claim = claim
         self._added = added
         self._facts = facts
         self._tools = tools
@@ -167,10 +185,18 @@ class _Check:
         self._work = work_of(self._problem, facts, only={*own, *unproved})
         if not model.calls:  # the steps' witnesses need larger models than the light attempts try
             self._work.light.omit_models()
-        self._answers = tools.solve(self._work, "normal")
-        if added.steps:
-            order = _reporting_order(claim, longer)
-            self._answers.sort(key=lambda answer: order.get(answer.obligation.name, 0))
+        self._order = _reporting_order(claim, longer) if added.steps else {}
+        self._stepwise = stepwise
+
+    @cached_property
+    def _answers(self) -> list[Answer]:
+        answers = self._tools.solve(self._work, "normal")
+        return sorted(answers, key=lambda answer: self._order.get(answer.obligation.name, 0))
+
+    def _answers_by_step(self) -> Iterator[Answer]:
+        goals = sorted(self._work.goals, key=lambda goal: self._order.get(goal.obligation.name, 0))
+        for _, own in groupby(goals, lambda goal: goal.obligation.name):
+            yield from self._tools.solve(dataclasses.replace(self._work, goals=(*own,)), "normal")
 
     @property
     def unproved(self) -> list[Obligation]:
@@ -192,18 +218,23 @@ class _Check:
     def result(self) -> LivenessProof:
         """All obligations, or the first that fails."""
         results = []
-        for answer in self._answers:
+        # With integers a search costs more than most proofs, so only a shallow one comes first.
+        is_costly = has_computed_values(self._problem)
+        for answer in self._answers_by_step() if self._stepwise else self._answers:
             if not isinstance(answer.outcome, Proved):
-                found = None
-                if self._explains:
-                    limit = self._tools.limit()
-                    found = _counterexample(self._problem, self._facts, answer.obligation, limit)
+                found = self._refutation(answer.obligation, shallow=is_costly)
                 if found is None and answer.obligation.name not in self._added_names:
                     alone = dataclasses.replace(self._work, goals=(answer.goal,))
                     (answer,) = self._tools.solve(alone, "highest")
                 if not isinstance(answer.outcome, Proved):
                     if found is None and time_left() < 1:
-                        return LivenessProof(reason="the time limit was reached")
+                        late = Unknown("the time limit was reached", cause=Cause.TIME)
+                        failed = ObligationResult(answer.obligation, late, 0.0)
+                        return LivenessProof(
+                            failed=failed, reason=late.reason, additions=self._added
+                        )
+                    if found is None and is_costly:
+                        found = self._refutation(answer.obligation, shallow=False)
                     verdict = found or Unknown(answer.outcome.reason, cause=answer.outcome.cause)
                     failed = ObligationResult(answer.obligation, verdict, 0.0)
                     return LivenessProof(failed=failed, additions=self._added)
@@ -212,6 +243,12 @@ class _Check:
         used = frozenset[str]().union(*(result.uses for result in results))
         places = tuple(dict.fromkeys(assumptions(self._problem, used)))
         return LivenessProof(tuple(results), places, additions=self._added)
+
+    def _refutation(self, obligation: Obligation, *, shallow: bool) -> Refuted | None:
+        if not (self._explains and _can_be_evaluated(self._problem, self._claim)):
+            return None
+        limit = self._tools.limit().after_work(_SHALLOW_WORK if shallow else _COUNTEREXAMPLE_WORK)
+        return _counterexample(self._problem, self._facts, obligation, limit, shallow=shallow)
 
     def result_with(self, likely: Sequence[Term]) -> LivenessProof:
         """Return the `result`, if possible with a counterexample in which some lemmas hold too.
@@ -241,16 +278,35 @@ def _reporting_order(claim: Eventuality, longer: Extended) -> dict[str, int]:
     return {step_name(claim, number): rank for rank, number in enumerate((*numbers, 0), 1)}
 
 
+def _can_be_evaluated(model: Model, claim: Eventuality) -> bool:
+    """Whether a proof has the guards for integers that the evaluator needs, and the prover not."""
+    if not has_computed_values(model):
+        return True
+    from accordant.inference.derived.stating import is_guarded
+
+    formulas = [exists(step.variables, step.formula) for step in claim.proof]
+    formulas += (forall(claim.variables, s.formula) for s in claim.proof if s.kind == "inductive")
+    computed = computed_sorts(model)
+    return all(is_guarded(formula, computed) for formula in formulas)
+
+
 def _counterexample(
-    problem: Model, facts: Sequence[Axiom], obligation: Obligation, deadline: Deadline
+    problem: Model,
+    facts: Sequence[Axiom],
+    obligation: Obligation,
+    deadline: Deadline,
+    *,
+    shallow: bool = False,
 ) -> Refuted | None:
     from accordant.prove.counterexample import Context, CounterexampleFinder
 
-    if has_computed_values(problem):  # the evaluator needs guards, which a proof may lack
-        return None
     alone = replace(problem, actions=() if obligation.action is None else (obligation.action,))
     finder = CounterexampleFinder(Context(alone, alone.properties, tuple(facts)))
-    found = finder.find(obligation, min(_COUNTEREXAMPLE_WORK, deadline.work_left))
+    finder, found = finder.shallow() if shallow else finder, None
+    # The rule's own formulas may lack guards too. The evaluator then rejects the state.
+    rejections = [ReplayError] if has_computed_values(problem) else []
+    with heuristic("the search for a state in which a proof fails"), suppress(*rejections):
+        found = finder.find(obligation, min(_COUNTEREXAMPLE_WORK, deadline.work_left))
     return None if found is None else Refuted(found)
 
 

@@ -144,9 +144,10 @@ class UsualProof:
         from accordant.inference.liveness.usual.oracle import Failure
 
         self._argument = argument._replace(is_complete=False)
+        failed = None if proof.reason else proof.failed  # the time limit refutes no step
         for number, guess in enumerate(argument.steps, 1):
-            if proof.failed and proof.failed.obligation.name == step_name(self._claim, number):
-                failure = Failure(proof.failed.obligation.action)
+            if failed and failed.obligation.name == step_name(self._claim, number):
+                failure = Failure(failed.obligation.action)
                 self._argument = self._argument._replace(open={guess: failure})
 
     @property

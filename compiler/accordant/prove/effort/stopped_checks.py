@@ -11,6 +11,8 @@ from accordant.searches import LATE, MORE_TIME, RAISE_LIMITS
 from accordant.verdict import Cause, Unknown
 
 AFTER_FIRST_LOOK: Final = "stopped after a first look"
+LONG_LOOK: Final = "--search", "60"
+"""The options with which a claim is model checked at length, although its proof fails."""
 
 _Verdict = TypeVar("_Verdict")
 
@@ -28,6 +30,16 @@ def cut_short(verdict: _Verdict, name: str, why: str) -> _Verdict | Unknown:
         return stopped
     reason = stopped.reason.replace(LATE, why, 1).removesuffix(RAISE_LIMITS)
     return replace(stopped, reason=reason, cause=Cause.STOPPED_EARLY)
+
+
+def after_failed_step(verdict: _Verdict) -> _Verdict | Unknown:
+    """Return the verdict of the short model check that follows a failing step of a proof."""
+    if not isinstance(verdict, Unknown):
+        return verdict
+    problem = verdict.reason.partition("; ")[0].replace(LATE, "stopped", 1)
+    reason = f"model checked only briefly, since its proof is unfinished: {problem}"
+    cause = Cause.STOPPED_EARLY if verdict.out_of_time else verdict.cause
+    return replace(verdict, reason=reason, cause=cause, options=LONG_LOOK, smaller=())
 
 
 def with_usual_limits(late: Unknown, name: str) -> Unknown:

@@ -53,6 +53,6 @@ def covered_sizes(document: Verification) -> str:
         parts.append(f"for any number of {listed(free)} nodes")
     if bound := [role for role in document.roles if role in restricted]:
         lines = [str(line) for line in sorted({n for role in bound for n in restricted[role]})]
-        allowed = f"lines {listed(lines)} allow" if len(lines) > 1 else f"line {lines[0]} allows"
-        parts.append(f"for the numbers of {listed(bound)} nodes that {allowed}")
+        hold = f"lines {listed(lines)} hold" if len(lines) > 1 else f"line {lines[0]} holds"
+        parts.append(f"for any number of {listed(bound)} nodes for which {hold}")
     return ", and ".join(parts)

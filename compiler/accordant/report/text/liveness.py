@@ -17,8 +17,12 @@ _WITH_A_STATE: Final = (
     "can, add a `never` for the event that is due next, or a `shrinks` for what is used up."
 )
 _WITHOUT_A_STATE: Final = (
-    "State what it takes for granted, in an earlier `inductive` or `always` step. If some code "
-    "does break it, but only finitely often, add a `shrinks` for what that code uses up."
+    "Smaller steps help: state what this one takes for granted, in `always` lines above it. If "
+    "some code does break it, but only finitely often, add a `shrinks` for what that code uses up."
+)
+_IF_LATE: Final = (
+    "Run it again, since what is proved is cached. If it stops at the same step, split that with "
+    "`always` lines above it, or raise `--timeout`."
 )
 _WITHOUT_A_PROOF: Final = (
     "To prove it, append a `proof:` that begins with a `never` for the last event before the goal. "
@@ -30,7 +34,8 @@ def repair_lines(proof: LivenessProof) -> list[str]:
     """Return what to try if a step of a written proof fails, unless the failure says it already."""
     if proof.place is None or ". " in (proof.failure or ""):
         return []
-    return wrapped(_WITH_A_STATE if proof.counterexample else _WITHOUT_A_STATE, _WIDTH, "- ", "  ")
+    advice = _WITH_A_STATE if proof.counterexample else _WITHOUT_A_STATE
+    return wrapped(_IF_LATE if proof.is_late else advice, _WIDTH, "- ", "  ")
 
 
 def unshown_lines(name: str, unshown: UnshownProgress) -> Iterator[str]:
@@ -39,7 +44,8 @@ def unshown_lines(name: str, unshown: UnshownProgress) -> Iterator[str]:
         yield "Progress is not shown in this state, which may be unreachable:"
         yield from (f"    {formula}" for formula in unshown.state)
     yield from wrapped(unshown.reason, _WIDTH)
-    yield from wrapped(unshown.step or "", _WIDTH, " " * 4, " " * 8)
+    for step in (unshown.step or "").splitlines():
+        yield from wrapped(step, _WIDTH, " " * 4, " " * 8)
     for suggestion in unshown.advice:
         yield from wrapped(suggestion.text, _WIDTH, "- ", "  ")
         yield from (f"      {line}" for line in suggestion.lines)

@@ -161,7 +161,8 @@ def _failed_proof(document: Verification, width: int) -> Iterator[Block | str]:
     for one in document.eventualities:
         proof = one.proof
         if proof and proof.failure and not proof.waits_for and one.status != "refuted":
-            yield from ("", *wrapped(f"The proof of {one.name} fails: {proof.failure}", width))
+            text = f"The proof of {one.name} {proof.outcome}: {proof.failure}"
+            yield from ("", *wrapped(text, width))
             parts: dict[str, list[str]] = {}
             label = ""
             for line in (proof.counterexample or "").splitlines():

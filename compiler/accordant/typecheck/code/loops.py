@@ -43,10 +43,14 @@ _REPEATED_ELEMENTS = (
     "with `+=`, or use `sum(… for y in xs where y = x)`; a loop over `set(xs)` takes them only once"
 )
 _ONE_CHOICE = "handle one element per step; ahead of the loop, all iterations would share one value"
+_NEW_VALUE = "name the new value with `let`, and use that"
+_IN_A_LATER_LOOP = "move this statement into a second loop, after this one"
 _OLD_VALUE = (
     "iterations run in parallel, so none can see what another does. If each needs that, handle "
-    "one element per step; if the value from before the loop will do, read it there with `let`"
+    "one element per step; if the value from before the loop will do, "
 )
+_WITH_LET = "read it there with `let`"
+_IN_A_GHOST = "copy it there into a ghost of its own, with `:=`"  # a `let` cannot read ghosts
 
 
 def check_loops(body: tuple[checked.Statement, ...], diagnostics: Diagnostics) -> None:
@@ -209,14 +213,14 @@ def _no_history(loop: checked.For, diagnostics: Diagnostics) -> None:
                         diagnostics,
                         f"the iterations of this loop send `{part.subject.name}` themselves",
                         part.span,
-                        _OLD_VALUE,
+                        _OLD_VALUE + _IN_A_GHOST,
                     )
                 if isinstance(part, checked.Deadline) and part.timer in timers:
                     _report(
                         diagnostics,
                         f"the iterations of this loop change `{part.timer.name}` themselves",
                         part.span,
-                        _OLD_VALUE,
+                        _OLD_VALUE + _WITH_LET,
                     )
 
 
@@ -456,11 +460,12 @@ def _read_is_own(
         own = write.own and write.statement.keys == keys
         if own and not write.repeated:
             continue
+        keeping = _IN_A_GHOST if write.statement.variable.kind == "ghost" else _WITH_LET
         _report(
             diagnostics,
             f"an iteration of this loop would read `{name}` while another writes it",
             span,
-            _REPEATED_ELEMENTS if own else _OLD_VALUE,
+            _REPEATED_ELEMENTS if own else _OLD_VALUE + keeping,
             Label(write.statement.span, "written here"),
         )
         return
@@ -486,12 +491,15 @@ def _reads_come_first(
             for read, span in _reads(expression):
                 entry = _entry(read)
                 if entry in written:
+                    is_ghost = any(
+                        one.span == written[entry] and one.variable.kind == "ghost" for one in own
+                    )
                     _report(
                         diagnostics,
                         f"this would read `{entry[1]}` after the same iteration has written it",
                         span,
-                        "iterations run in parallel and see the state before the loop: name the "
-                        "new value with `let`, and use that",
+                        "iterations run in parallel and see the state before the loop: "
+                        + (_IN_A_LATER_LOOP if is_ghost else _NEW_VALUE),
                         Label(written[entry], "written here"),
                     )
         after = [
