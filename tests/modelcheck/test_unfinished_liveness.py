@@ -140,7 +140,7 @@ def test_a_small_instance_is_not_advised_under_a_failed_proof(tmp_path, monkeypa
     _, found = verified(tmp_path, ECHO + WRONG_PROOF)
     assert found["instances"]
     assert found["proof"]["failure"]
-    assert found["next"] is None
+    assert found["next"].endswith("echo.accord --only live --search 60")
 
 
 def test_a_single_node_is_not_advised_but_the_least_budget(tmp_path, monkeypatch):
