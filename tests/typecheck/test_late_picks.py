@@ -113,3 +113,16 @@ def test_following_the_advice_keeps_the_meaning(tmp_path: Path) -> None:
         followed += f"    n: request Put(i, {take})\n    expect {goal}\n"
     result = accordant.verify(spec(tmp_path, HEAD + followed), jobs=1)
     assert [claim.status for claim in result.claims] == ["proved", "happens", "happens"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("pick", "status"), [("p in Node", "proved"), ("p in Node where k < 0", "unreachable handler")]
+)
+def test_a_periodic_task_need_never_be_refused(tmp_path: Path, pick: str, status: str) -> None:
+    text = (
+        "protocol Gossip\nrole Node:\n    k: int\n"
+        f"    every 50:\n        pick {pick}\n        k += 1\n"
+        "safety counts: forall n: Node: n.k >= 0\n"
+    )
+    assert accordant.verify(spec(tmp_path, text), jobs=1).status == status

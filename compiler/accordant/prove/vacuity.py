@@ -126,13 +126,16 @@ def _implied(model: Model) -> frozenset[str]:
 
     Of the actions of a call only its unknown outcome counts, which is enabled whenever the task
     waits there. A handler that only starts the timer of an `every` has that task's place.
+    So has the one that starts it again after a pass is refused, which need never happen.
     """
     events = {name for c in model.calls for name in (c.runs, c.answered, c.delayed, c.lands)}
     periodic = {(a.role, a.span) for a in model.actions if isinstance(a.trigger, TimedOut)}
+    refusals = {(f"{a.name}_refused", a.span) for a in model.actions}
     return marked_unreachable(model) | {
         action.name
         for action in model.actions
-        if (isinstance(action.trigger, Requested) and action.trigger.request in events)
+        if (action.name, action.span) in refusals
+        or (isinstance(action.trigger, Requested) and action.trigger.request in events)
         or (
             isinstance(action.trigger, Started | Recovered)
             and (action.role, action.span) in periodic
