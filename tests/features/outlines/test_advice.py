@@ -75,5 +75,5 @@ def test_a_failed_inference_points_to_outlines(failure, monkeypatch):
     monkeypatch.setattr(inference, "_find", lambda *arguments: found)
     failed = failure(INTERFERENCE, infer_time=5)
     assert "additions" not in failed
-    assert "docs/backend/service-proofs.md" in failed["advice"]
+    assert "`accordant guide prove-a-service`" in failed["advice"]
     assert "--timeout" not in failed["command"]

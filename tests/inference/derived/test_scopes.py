@@ -27,7 +27,7 @@ CLAIM = "safety only_in_the_loop: forall w: Worker, j: Job: {} implies w.every.a
 def verified(tmp_path, text):
     path = tmp_path / "sweep.accord"
     path.write_text(text, "utf-8")
-    return accordant.verify(path, jobs=1, infer=False, cache=False)
+    return accordant.verify(path, jobs=1, infer=False, cache=False, check=True)
 
 
 def test_only_the_locals_that_a_formula_reads_get_a_lemma():
@@ -63,4 +63,5 @@ eventually ends:
     step = "        always forall v: Worker, j: Job: j in v.every.remaining implies "
     step += "v.every.awaits = Db.finish\n"
     text = SWEEP + claim.replace("    proof:\n", f"    proof:\n{step}")
-    assert verified(tmp_path, text).data["eventualities"][0]["status"] == "proved"
+    result = verified(tmp_path, text)
+    assert (result.ok, result.claim("ends").status) == (True, "proved")
