@@ -62,6 +62,7 @@ ARGUMENTS = {
     "python -m benchmarks.kv.ratios": "--seconds 0.2 --rounds 1",
     "python -m benchmarks.kv.ratios --only store --seconds 0.8 --rounds 5": "--rounds 1",
     "python -m benchmarks.checking": "--baseline . --rounds 1 --seeds 8",
+    "python -m benchmarks.long_runs": "--steps 200 --seeds 1 specs/paxos.accord",
     "python -m benchmarks.streams": "raft multi_paxos",
     "python -m benchmarks.simulator": "generated/two_phase_commit.py",
     "python -m benchmarks.logs": "8",
@@ -115,6 +116,7 @@ VALUES = {
         "accordant certs init certs && accordant certs node certs a1 a2 && "
         "accordant certs client certs alice && accordant certs renew"
     ),
+    "accordant store confirm": "accordant store put alice 1 && accordant store confirm",
     "mutations.py specs/paxos.accord": "mutations.py specs/two_phase_commit.accord",
 }
 """What replaces a placeholder, a long list of files, or a command that needs others first."""

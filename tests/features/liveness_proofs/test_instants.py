@@ -116,9 +116,9 @@ def test_a_step_fails(case):
 
 
 @pytest.mark.ci
-def test_a_node_stays_down_in_simulation_and_model_checking_cannot_pass(tmp_path):
+def test_a_node_stays_down_in_simulation_and_in_the_deep_search(tmp_path):
     spec = written(tmp_path, NEEDS_THE_SERVER.partition("    proof:")[0])
-    assert accordant.verify(spec, jobs=1).claim("ends").status == "unknown"
+    assert accordant.verify(spec, jobs=1).claim("ends").status == "refuted"
     assert "has stopped" in accordant.simulate(spec, seeds=40, steps=10, jobs=1).text
 
 

@@ -21,7 +21,7 @@ ends in the shifted copy of its first state. So does every later one.
 
 The search is not complete. An instance whose values run out before the goal is reported as open.
 
-Needed by tests/modelcheck/liveness/livelock.accord.
+Needed by tests/modelcheck/liveness/livelock_passes.accord.
 """
 
 from __future__ import annotations
