@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from accordant.deadline import OutOfTime
 from accordant.describe.proofs.liveness_advice import unshown_progress
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
@@ -104,6 +105,17 @@ def test_the_time_limit_is_no_failure_and_names_the_step(given_work, monkeypatch
         "was not checked to the end: the time limit was reached at `never` in line 13" in result.out
     )
     assert "fails" not in result.out
+
+
+@pytest.mark.slow
+def test_no_proof_is_advised_if_time_runs_out_before_the_written_one(monkeypatch):
+    def late(*_, **__):
+        raise OutOfTime
+
+    monkeypatch.setattr(Liveness, "_liveness_proof", late)
+    out = command("verify").out
+    assert "its proof was not checked to the end: the time limit was reached" in out
+    assert "append a `proof:`" not in out
 
 
 @pytest.mark.slow

@@ -56,6 +56,7 @@ from accordant.verdict import (
     Skipped,
     Step,
     Unknown,
+    has_cause,
     report_so_far,
 )
 
@@ -492,6 +493,8 @@ def _checked(
     proof = None
     if isinstance(result, EventualityResult) and result.proof is not None:
         proof = liveness_proof(model, result.eventuality, result.proof)
+    elif isinstance(claim, Eventuality) and claim.proof and has_cause(verdict, Cause.TIME):
+        proof = doc.LivenessProof(0, "the time limit was reached", None, None, is_late=True)
     outline = unshown = None
     if isinstance(result, EventualityResult) and result.status == "unknown" and result.outline:
         from accordant.describe.proofs.liveness_advice import unshown_progress

@@ -17,12 +17,14 @@ _WITH_A_STATE: Final = (
     "can, add a `never` for the event that is due next, or a `shrinks` for what is used up."
 )
 _WITHOUT_A_STATE: Final = (
-    "Smaller steps help: state what this one takes for granted, in `always` lines above it. If "
-    "some code does break it, but only finitely often, add a `shrinks` for what that code uses up."
+    "Smaller steps help: state what this one takes for granted, in `always` lines above it, and "
+    "name its witness with `choose`. If some code does break it, but only finitely often, add a "
+    "`shrinks` for what that code uses up. With `--quick` the solver gives up early, so first run "
+    "without that."
 )
 _IF_LATE: Final = (
-    "Run it again, since what is proved is cached. If it stops at the same step, split that with "
-    "`always` lines above it, or raise `--timeout`."
+    "Run it again, since what is proved is cached; `--quick` names a hard step sooner. If it stops "
+    "at the same step, split that with `always` lines above it, or raise `--timeout`."
 )
 _WITHOUT_A_PROOF: Final = (
     "To prove it, append a `proof:` that begins with a `never` for the last event before the goal. "
@@ -32,7 +34,7 @@ _WITHOUT_A_PROOF: Final = (
 
 def repair_lines(proof: LivenessProof) -> list[str]:
     """Return what to try if a step of a written proof fails, unless the failure says it already."""
-    if proof.place is None or ". " in (proof.failure or ""):
+    if (proof.place is None and not proof.is_late) or ". " in (proof.failure or ""):
         return []
     advice = _WITH_A_STATE if proof.counterexample else _WITHOUT_A_STATE
     return wrapped(_IF_LATE if proof.is_late else advice, _WIDTH, "- ", "  ")
