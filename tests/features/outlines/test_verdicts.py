@@ -186,7 +186,7 @@ def test_an_outline_after_a_call_is_reported_with_the_step_that_comes_before_the
     assert "Db.reset" in text.partition("does not preserve invariant at line 17 while")[0]
     assert "n1.Go awaits Db.prepare in line 16, which has run" in text
     assert "derived_" not in text
-    assert ".answered" not in text
+    assert ".answered" not in text.partition("invariant NAME")[0]  # only the advice is a formula
 
 
 GREETING = """protocol Greeting

@@ -13,7 +13,7 @@ def spec(name, *edits):
     return edited((HERE / "locks" / f"{name}.accord").read_text(), *edits)
 
 
-FLAG = spec("flag")
+FLAG = spec("lock_flag")
 KEYS = spec("locked_keys")
 EARLY_RELEASE = (
     "        let amount",
@@ -25,7 +25,7 @@ CASES = {
     "a flag": (FLAG, SKIPPED_TEST),
     "a flag that says free": (
         spec(
-            "flag",
+            "lock_flag",
             ("taken: bool", "free: bool = true"),
             ("if taken", "if not free"),
             ("taken := true", "free := false"),
@@ -35,7 +35,7 @@ CASES = {
     ),
     "an enum": (
         spec(
-            "flag",
+            "lock_flag",
             ("service Registry", "enum Door: Open, Shut\nservice Registry"),
             ("taken: bool", "door: Door = Open"),
             ("if taken", "if door = Shut"),
