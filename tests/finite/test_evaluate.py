@@ -5,7 +5,7 @@ from __future__ import annotations
 from random import Random
 
 import pytest
-from accordant.finite.evaluate import carrier, evaluate
+from accordant.finite.evaluate import TooManyIntegers, carrier, evaluate
 from accordant.finite.fast.compiled import compile_formula
 from accordant.finite.fast.indexes import Indexes
 from accordant.finite.operations import sliced
@@ -13,19 +13,23 @@ from accordant.finite.structure import Structure
 from accordant.model.term import (
     BOOL,
     FALSE,
+    INT,
     TRUE,
     And,
     Apply,
+    AtMost,
     Element,
     Equal,
     Iff,
     Implies,
     Ite,
     Not,
+    Number,
     Or,
     Quantified,
     Term,
     Var,
+    exists,
 )
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -182,3 +186,10 @@ def test_a_negative_bound_of_a_slice_counts_as_zero() -> None:
     assert sliced(whole, 0, -1) == ()
     assert sliced(whole, -1, 2) == (("a",), ("b",))
     assert sliced(whole, -2, -1) == ()
+
+
+def test_billions_of_integers_between_two_bounds_are_not_listed():
+    n = Var("n", INT)
+    month = exists((n,), And((AtMost(Number(1000), n), AtMost(n, Number(2_678_400_000)))))
+    with pytest.raises(TooManyIntegers):
+        evaluate(month, Structure({}, {}, {}), {})

@@ -15,6 +15,7 @@ from functools import lru_cache
 from itertools import product
 from typing import Any, assert_never, cast
 
+from accordant.deadline import OutOfTime
 from accordant.finite import operations
 from accordant.finite.domains.collections import Range, first_value
 from accordant.finite.domains.integers import OTHER, Sources, is_keyed, lookup, sources
@@ -52,8 +53,16 @@ from accordant.model.term import (
     symbols_of,
 )
 
+_WIDEST = 10_000_000
+"""The most integers between two bounds. Real times and amounts can lie billions apart."""
+
 _CACHED = 2048
 """For how many binders the analysis of their variables is kept."""
+
+
+class TooManyIntegers(OutOfTime):
+    """A variable has so many values between its bounds that listing them would exhaust memory."""
+
 
 BOOLEANS: tuple[Value, ...] = (False, True)
 """The carrier of `BOOL`, the same in every structure."""
@@ -331,5 +340,7 @@ def _domain(
     for span in between:
         if all(evaluate(c, structure, {**outer, variable: OTHER}) for c in span.conditions):
             for low, high in values(span.low, span.high):
+                if high - low > _WIDEST:
+                    raise TooManyIntegers
                 found.update(range(low, high + 1))
     return found

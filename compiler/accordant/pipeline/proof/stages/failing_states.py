@@ -7,12 +7,13 @@ candidates are worth a try: one that is true there cannot exclude the step.
 from __future__ import annotations
 
 from collections.abc import Sequence, Set
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from msgspec import structs
 
 from accordant.deadline import meter
-from accordant.finite.evaluate import evaluate
+from accordant.finite.evaluate import TooManyIntegers, evaluate
 from accordant.model.system import Axiom, Model
 from accordant.pipeline.proof.induction import FIRST_LOOK
 from accordant.prove.observer import Observer
@@ -94,5 +95,7 @@ class FailingStates:
         truth = self._truth[key]
         for claim in model.properties:
             if claim.name not in truth:
-                truth[claim.name] = bool(evaluate(claim.formula, self._steps[key].before, {}))
+                truth[claim.name] = True  # unless it is shown to be false; this is only a hint
+                with suppress(TooManyIntegers):
+                    truth[claim.name] = bool(evaluate(claim.formula, self._steps[key].before, {}))
         return {name for name, holds in truth.items() if not holds}
