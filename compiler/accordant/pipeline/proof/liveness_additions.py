@@ -9,7 +9,7 @@ Needed by `READS_BACK` in tests/features/liveness_proofs/test_additions.py.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from itertools import groupby
 from typing import NamedTuple
 
@@ -19,7 +19,7 @@ from accordant.cache import Cache
 from accordant.deadline import Deadline, OutOfTime
 from accordant.diagnostics import SpecError
 from accordant.inference.derived import scopes
-from accordant.inference.derived.candidate import Kind
+from accordant.inference.derived.candidate import Candidate, Kind
 from accordant.inference.derived.derivation import candidates
 from accordant.inference.derived.stating import Writer, declarations
 from accordant.inference.derived.timers import timer_facts
@@ -86,13 +86,18 @@ class AdditionSearch:
 
         Unless it may `derive` lemmas, it gets only those about timers.
         """
+        reserve = []
         if derive:
             self._lemmas = _derived(self._model, self._deadline)
+            # Few proofs need these, and the others become harder to recheck with them.
+            reserve = _stated(self._model, scopes.lemmas(self._model))
         self._lemmas += (_Lemma(Kind.FACT, fact, "") for fact in timer_facts(self._model))
         self._guess(unproved)
         while (failures := self._attempt()) and self._deadline.remaining > 0:
             if not (self._repair(failures) or self._retract(failures)):
-                break
+                if not reserve:
+                    break
+                self._lemmas, reserve = self._lemmas + reserve, []
         self.has_failed = bool(failures) or self._deadline.remaining <= 0
         formulas = tuple(lemma.formula for lemma in self._needed)
         return Additions(tuple(self._added), formulas, "".join(one.text for one in self._needed))
@@ -251,9 +256,12 @@ def _groups(longer: Extended) -> Iterator[list[str]]:
 def _derived(model: Model, deadline: Deadline) -> list[_Lemma]:
     """Return the derived lemmas that can be written, since a certificate has them as text."""
     try:
-        found = [*candidates(model, deadline.after_work(_DERIVATION)), *scopes.lemmas(model)]
+        return _stated(model, candidates(model, deadline.after_work(_DERIVATION)))
     except OutOfTime:
         return []
+
+
+def _stated(model: Model, found: Iterable[Candidate]) -> list[_Lemma]:
     writer = Writer(model)
     lemmas: dict[str, _Lemma] = {}
     for candidate, written in declarations(model, (c for c in found if c.kind in _KINDS)).items():
