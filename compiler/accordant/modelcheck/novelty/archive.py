@@ -9,7 +9,7 @@ variables supply the states on the way from one group to the next.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Sequence
 from dataclasses import dataclass, field
 from heapq import heappush, heapreplace
 from itertools import count
@@ -95,10 +95,12 @@ class Archive:
         rng: Random,
         is_free: bool,
         line: Symbol | None = None,
+        given: Container[Point] = (),
     ) -> None:
         """`points`: to begin with; limits count from the first. `line`: that of a scenario.
 
-        `is_free`: whether walks are long, and leave out no kind of step.
+        `is_free`: whether walks are long, and leave out no kind of step. `given`: the points that
+        are kept even beyond the limits, such as the late ones of a scenario with a crash.
         """
         self._stepper, self._rng, start = stepper, rng, points[0].state
         self.steps = self.depth = self.stale = 0
@@ -120,7 +122,7 @@ class Archive:
         ]
         self._clocked = [symbol for symbol in self._symbols if symbol in self._abstraction.clocked]
         self._order = count()
-        for point in filter(self._walker.limits.allow, points):
+        for point in (one for one in points if one in given or self._walker.limits.allow(one)):
             self._offer(point, [self._abstraction.column(s, point) for s in self._symbols], None)
 
     def sample(self, number: int) -> list[Point]:

@@ -294,8 +294,9 @@ class NoveltySearch:
         self._number += 1
         stepper.watch(names)
         first = self._first(instance)
+        given = [*stepper.follow(first, instance.path)] if rare is None else []
         if rare is None:
-            known = [first, *stepper.follow(first, instance.path), *instance.points]
+            known = [first, *given, *instance.points]
             limit = min(rng.choice(_LENGTHS), max(_LEAST, self.steps // 4))
         else:
             instance.start, known = rare.start, rare.point.path()[-rng.choice(_LEADING) :]
@@ -303,7 +304,8 @@ class NoveltySearch:
         assert instance.start is not None
         note = partial(self._rare.note, instance, instance.start)
         is_free = self._script is not None or rng.random() < _FREE[self.steps > _EARLY]
-        archive = Archive(stepper, known, names, rng, is_free, self._script and self._script.line)
+        line = self._script and self._script.line
+        archive = Archive(stepper, known, names, rng, is_free, line, given)
         spend(_SEARCH)
         found = next((point for point in known if point.broken), None)
         while found is None and archive.steps < limit:
