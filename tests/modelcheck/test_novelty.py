@@ -196,6 +196,19 @@ def test_a_report_says_what_was_never_reached() -> None:
     assert unseen == ["never ran Bank.on_request_close", "never output Closed"]
 
 
+def test_a_search_without_a_step_names_its_instance() -> None:
+    model = model_of("""protocol Idle
+request Try(x: int)
+role N single:
+    found: bool
+    on request Try(x) when x > x: found := true
+safety never: not N.found
+""")
+    some = NoveltySearch(model)
+    assert some.violation("never", work=0.02) is None
+    assert next(deep_lines(deep(some.bound))) == "0 steps in executions of up to 0 steps, with 1 N"
+
+
 def test_a_drawn_constant_leaves_the_fields_of_other_cases_blank() -> None:
     model = model_of("""protocol Modes
 union Mode: Off, Limit(most: int)

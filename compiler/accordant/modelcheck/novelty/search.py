@@ -188,11 +188,11 @@ class NoveltySearch:
     @property
     def bound(self) -> DeepBound | None:
         """How far it has looked, if it has begun."""
-        if not self._number:
+        begun = [one for one in self._instances if one.start is not None] if self._number else []
+        if not begun:
             return None
-        searched = sorted(
-            (one.scope for one in self._instances if one.steps), key=lambda s: -s.total
-        )
+        stepped = [one for one in begun if one.steps] or begun  # no guard may have held
+        searched = sorted((one.scope for one in stepped), key=lambda s: -s.total)
         positions = self.model.positions
         scopes = (s if positions is None else s.without(positions.name) for s in searched)
         sizes = dict.fromkeys(scope.describe(self.model) for scope in scopes)
