@@ -14,7 +14,8 @@ WITHOUT = ["bucket_log", "fast_paxos", "reliable_broadcast", "table_commit"]
 
 OPTIONS = {
     "flexible_paxos": {"nodes": "q1=2,q2=2"},
-    "map_reduce": {"seeds": 40, "steps": 1000},  # for its slowest timer
+    "map_reduce": {"seeds": 40, "steps": 1000, "faults": "all"},  # for its slowest timer
+    "three_phase_commit": {"steps": 200, "faults": "all"},  # calm runs never need the backup
 }
 
 
@@ -33,9 +34,7 @@ def test_every_protocol_states_its_progress():
     "name", sorted({*NAMES} - {*WITHOUT, "job_queue", "raft", "sharded_documents"})
 )
 def test_it_recovers_on_a_stable_network(tmp_path, name):
-    result = simulate(
-        tmp_path, name, **{"seeds": 12, "steps": 200, "faults": "all"} | OPTIONS.get(name, {})
-    )
+    result = simulate(tmp_path, name, **{"seeds": 12} | OPTIONS.get(name, {}))
     assert result.exit_code == 0, result.text
 
 
