@@ -201,7 +201,7 @@ async def compare(service, url, random, calls, pool, monkeypatch):
     run, nodes = Declaration.run, by_role(service.module, service.cluster)
     writes, outputs, times = [], [], {}
 
-    def repeatable(self, code, name, arguments, now=0):
+    def repeatable(self, code, name, arguments, now=0, **_):
         times[name, arguments] = now
         return run(self, code, name, arguments, now=now, fresh=lambda: "fresh")
 
