@@ -20,6 +20,7 @@ from accordant_runtime.host.upgrades.service_overrides import find_unproved
 from accordant_runtime.node_command import run as node_command
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import Unreachable
+from accordant_runtime.services.copies.connections import PartnerConnections
 
 from tests.command.running import run
 from tests.compiling import compile_text
@@ -189,6 +190,30 @@ def test_a_group_is_replaced_only_on_purpose(spec):
     for options in (None, rebind):
         with pytest.raises(ServiceError, match="has recorded"):
             opens(spec, options=options, a="a", b="b")
+
+
+def test_a_late_witness_records_a_group_that_is_about_to_open(monkeypatch):
+    b_is_registered, a_is_registered = asyncio.Event(), asyncio.Event()
+    read, use = PartnerConnections.stored_identity, PartnerConnections.use
+
+    async def read_a_late(partners, declaration, *arguments):
+        if declaration.label == "Store.a":
+            await b_is_registered.wait()
+        return await read(partners, declaration, *arguments)
+
+    async def open_b_late(partners, label):
+        (b_is_registered if label == "Store.b" else a_is_registered).set()
+        await a_is_registered.wait()
+        await use(partners, label)
+
+    with monkeypatch.context() as patched:
+        patched.setattr(service_groups, "SILENCE", 0.05)
+        patched.setattr(PartnerConnections, "stored_identity", read_a_late)
+        patched.setattr(PartnerConnections, "use", open_b_late)
+        with node(ALONE, a="a", b="b") as client:
+            assert [add(client, group) for group in "ab"] == [1, 1]
+    with pytest.raises(ServiceError, match=r"Store\.a has recorded"):
+        opens(ALONE, a="a", b="empty")
 
 
 @both

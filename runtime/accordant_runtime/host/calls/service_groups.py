@@ -82,6 +82,7 @@ class ServiceGroups:
         self._groups: dict[str, _Group] = {}
         self._plain: dict[str, Connection] = {}  # the plain services that store an identity
         self._peers: dict[str, Connection] = {}  # the groups that are witnesses
+        self._registered: dict[str, Connection] = {}  # the groups that have told their witnesses
         self._may_open = asyncio.Event()
         self._note: Callable[[Mapping[str, str]], None] | None = None
 
@@ -225,9 +226,11 @@ class ServiceGroups:
         try:
             await warn_of_overrides(wanted.declaration, connection, self._host.logger)
             await self._register(group, connection)
+            self._registered[label] = connection
             await self._partners.use(label)
         except BaseException:
             self._peers.pop(label, None)
+            self._registered.pop(label, None)
             await connection.close()
             raise
         self._connections[label] = connection
@@ -275,7 +278,7 @@ class ServiceGroups:
         instance = str(connection.instance)
         needs_peers = self._needs_peers(group)
         if connection.instance != ADAPTED:
-            others = self._connections if needs_peers else self._plain
+            others = self._connections | self._registered if needs_peers else self._plain
             if needs_peers:
                 self._peers[label] = connection
             await self._tell(label, connection, {n: str(one.instance) for n, one in others.items()})
@@ -292,7 +295,8 @@ class ServiceGroups:
     async def _tell_peers(self, label: str, instance: str) -> None:
         """Tell the other groups in the order of their names, so that one of two rivals wins.
 
-        One that joins after the last turn of this loop finds the group among the connections.
+        One that joins after the last turn of this loop finds the group among the registered ones,
+        provided that nothing is awaited in between.
         """
         if self._records.witness_of(label) is None:
             answering = [one for one in self._groups.values() if one.was_read.is_set()]
