@@ -8,6 +8,7 @@ import accordant
 import pytest
 from accordant.diagnostics import Source, SpecError
 from accordant.emit.identity import spec_hash
+from accordant.finite.domains.integers import integer_range
 from accordant.frontend import compile_source
 from accordant_runtime import ConfigError, start
 from accordant_runtime.cluster.simulated import SimulatedCluster
@@ -297,6 +298,12 @@ eventually finishes: requested Go leads to output Done
 )
 def test_liveness_is_checked_at_the_default_and_the_ends(tmp_path, edits):
     assert verified(tmp_path, edited(STUCK, *edits)).claim("finishes").status == "refuted"
+
+
+def test_the_exhaustive_instances_have_the_default_and_the_ends():
+    """A verdict would not show that one is lacking, since the deep search draws them too."""
+    model = compiled(edited(STUCK, ("1 to 100 default 37", "500 to 1000000 default 54321"))).model
+    assert {500, 54321, 1000000} <= set(integer_range(model, {}))
 
 
 def test_a_pass_names_a_setting_unless_all_its_values_were_tried(tmp_path):
