@@ -42,9 +42,10 @@ def test_every_spec_that_the_source_names_exists(tmp_path):
 def test_a_verdict_is_lost_only_while_its_search_is_off(tmp_path):
     part = PARTS["livelocks"]
     path = spec_needing(part).file(tmp_path)
+    options = {"cache": False, "jobs": 1, "size": {"Peer": 2}}
     with part.off():
-        assert accordant.verify(path, cache=False, jobs=1).status == "unknown"
-    assert accordant.verify(path, cache=False, jobs=1).status == "refuted"
+        assert accordant.verify(path, **options).claim("agrees").status == "holds"
+    assert accordant.verify(path, **options).claim("agrees").status == "refuted"
 
 
 def test_a_row_is_switched_off_with_its_repetitions_and_in_its_own_table_only():
