@@ -82,7 +82,7 @@ class ServiceGroups:
         self._groups: dict[str, _Group] = {}
         self._plain: dict[str, Connection] = {}  # the plain services that store an identity
         self._peers: dict[str, Connection] = {}  # the groups that are witnesses
-        self._registered: dict[str, Connection] = {}  # the groups that have told their witnesses
+        self._registered: dict[str, Connection] = {}  # the groups that `_register` has recorded
         self._may_open = asyncio.Event()
         self._note: Callable[[Mapping[str, str]], None] | None = None
 
