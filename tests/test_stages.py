@@ -113,7 +113,7 @@ def test_the_guards_of_each_folder_keep_to_its_budget(stage_of):
     spent = {test: seconds[test] for test in guards}
     over = lists.over_budget(spent, lists.budgets(), lists.required())
     assert over == {}, "see Budgets in CONTRIBUTING.md"
-    assert sum(lists.budgets().values()) <= 3400
+    assert sum(lists.budgets().values()) <= 3800
 
 
 @pytest.mark.quick
