@@ -913,8 +913,6 @@ TYPES: Final[Mapping[str, tuple[object, ...]]] = {
 
 # --- earlier versions ---
 
-# fmt: off
-
 
 @_no_type_check
 def _version_0eaddcf6() -> Mapping[str, object]:
@@ -1203,7 +1201,15 @@ def _version_0eaddcf6() -> Mapping[str, object]:
                     "needed": ("set", "Partition"),
                     "wanted": ("set", "Partition"),
                 },
-                "handles": ["Declare", "Close", "Collect", "Fetched", "Holds", "MissingTimer", "Idle"],
+                "handles": [
+                    "Declare",
+                    "Close",
+                    "Collect",
+                    "Fetched",
+                    "Holds",
+                    "MissingTimer",
+                    "Idle",
+                ],
             },
         ),
         "Worker": (
@@ -1220,7 +1226,6 @@ def _version_0eaddcf6() -> Mapping[str, object]:
         ),
     }
     return locals()
-# fmt: on
 
 
 UPGRADES: Final[Mapping[str, Mapping[str, object]]] = {

@@ -1266,8 +1266,6 @@ TYPES: Final[Mapping[str, tuple[object, ...]]] = {
 
 # --- earlier versions ---
 
-# fmt: off
-
 
 @_no_type_check
 def _version_0a1157f2() -> Mapping[str, object]:
@@ -1528,7 +1526,11 @@ def _version_0a1157f2() -> Mapping[str, object]:
 
     # --- tables by the names of the spec, for tools that drive or check any protocol ---
 
-    ROLES: Final[Mapping[str, type]] = {"Proposer": Proposer, "Acceptor": Acceptor, "Learner": Learner}
+    ROLES: Final[Mapping[str, type]] = {
+        "Proposer": Proposer,
+        "Acceptor": Acceptor,
+        "Learner": Learner,
+    }
     CLUSTER_FIELDS: Final[Mapping[str, str]] = {
         "Proposer": "proposer",
         "Acceptor": "acceptor",
@@ -1632,7 +1634,6 @@ def _version_0a1157f2() -> Mapping[str, object]:
         ),
     }
     return locals()
-# fmt: on
 
 
 UPGRADES: Final[Mapping[str, Mapping[str, object]]] = {

@@ -10695,8 +10695,6 @@ DEFAULTS: Final[Mapping[str, Mapping[str, object]]] = {
 
 # --- earlier versions ---
 
-# fmt: off
-
 
 @_no_type_check
 def _version_33044ddc() -> Mapping[str, object]:
@@ -13500,11 +13498,19 @@ def _version_33044ddc() -> Mapping[str, object]:
         "MoverEveryAwaits": ("enum",),
         "MoverCopyAwaits": ("enum",),
         "Key": ("record", {"slot": "Slot", "page": "Page", "name": "Name"}),
-        "Lock": ("record", {"phase": "Phase", "partner": "Key", "version": "Version", "credit": "int"}),
+        "Lock": (
+            "record",
+            {"phase": "Phase", "partner": "Key", "version": "Version", "credit": "int"},
+        ),
         "Row": ("record", {"value": "int", "version": "Version", "lock": ("option", "Lock")}),
         "Route": (
             "record",
-            {"epoch": "Epoch", "source": "Group", "target": "Group", "boundary": ("option", "Page")},
+            {
+                "epoch": "Epoch",
+                "source": "Group",
+                "target": "Group",
+                "boundary": ("option", "Page"),
+            },
         ),
         "Put": ("request", {"id": "Id", "key": "Key", "value": "int"}),
         "Get": ("request", {"id": "Id", "key": "Key"}),
@@ -13538,7 +13544,10 @@ def _version_33044ddc() -> Mapping[str, object]:
             "request",
             {"caller": "RouterId", "by_id": "Id", "group": "Group", "key": "Key", "value": "int"},
         ),
-        "StorePutLands": ("request", {"call": "Call", "group": "Group", "key": "Key", "value": "int"}),
+        "StorePutLands": (
+            "request",
+            {"call": "Call", "group": "Group", "key": "Key", "value": "int"},
+        ),
         "RouterStorePutDelayed": (
             "request",
             {
@@ -13627,15 +13636,33 @@ def _version_33044ddc() -> Mapping[str, object]:
         ),
         "RouterStoreUnlockUnknown": (
             "request",
-            {"by_id": "Id", "group": "Group", "key": "Key", "version": "Version", "committed": "bool"},
+            {
+                "by_id": "Id",
+                "group": "Group",
+                "key": "Key",
+                "version": "Version",
+                "committed": "bool",
+            },
         ),
         "RouterStoreForgetAnswered": (
             "request",
-            {"by_id": "Id", "group": "Group", "payer": "Key", "payee": "Key", "prepared": "Version"},
+            {
+                "by_id": "Id",
+                "group": "Group",
+                "payer": "Key",
+                "payee": "Key",
+                "prepared": "Version",
+            },
         ),
         "RouterStoreForgetUnknown": (
             "request",
-            {"by_id": "Id", "group": "Group", "payer": "Key", "payee": "Key", "prepared": "Version"},
+            {
+                "by_id": "Id",
+                "group": "Group",
+                "payer": "Key",
+                "payee": "Key",
+                "prepared": "Version",
+            },
         ),
         "RouterStoreRead2Runs": (
             "request",
@@ -13732,7 +13759,13 @@ def _version_33044ddc() -> Mapping[str, object]:
         ),
         "StoreUnlockLands": (
             "request",
-            {"call": "Call", "group": "Group", "key": "Key", "version": "Version", "committed": "bool"},
+            {
+                "call": "Call",
+                "group": "Group",
+                "key": "Key",
+                "version": "Version",
+                "committed": "bool",
+            },
         ),
         "RouterStoreUnlockDelayed": (
             "request",
@@ -13759,7 +13792,13 @@ def _version_33044ddc() -> Mapping[str, object]:
         ),
         "StoreForgetLands": (
             "request",
-            {"call": "Call", "group": "Group", "payer": "Key", "payee": "Key", "prepared": "Version"},
+            {
+                "call": "Call",
+                "group": "Group",
+                "payer": "Key",
+                "payee": "Key",
+                "prepared": "Version",
+            },
         ),
         "RouterStoreForgetDelayed": (
             "request",
@@ -13854,11 +13893,23 @@ def _version_33044ddc() -> Mapping[str, object]:
         ),
         "RouterStoreForget2Answered": (
             "request",
-            {"by_key": "Key", "group": "Group", "payer": "Key", "payee": "Key", "prepared": "Version"},
+            {
+                "by_key": "Key",
+                "group": "Group",
+                "payer": "Key",
+                "payee": "Key",
+                "prepared": "Version",
+            },
         ),
         "RouterStoreForget2Unknown": (
             "request",
-            {"by_key": "Key", "group": "Group", "payer": "Key", "payee": "Key", "prepared": "Version"},
+            {
+                "by_key": "Key",
+                "group": "Group",
+                "payer": "Key",
+                "payee": "Key",
+                "prepared": "Version",
+            },
         ),
         "RouterStoreRead3Runs": (
             "request",
@@ -13981,7 +14032,13 @@ def _version_33044ddc() -> Mapping[str, object]:
         "DirectoryBeginLands": ("request", {"call": "Call", "slot": "Slot", "target": "Group"}),
         "MoverDirectoryBeginDelayed": (
             "request",
-            {"call": "Call", "caller": "MoverId", "by_slot": "Slot", "slot": "Slot", "target": "Group"},
+            {
+                "call": "Call",
+                "caller": "MoverId",
+                "by_slot": "Slot",
+                "slot": "Slot",
+                "target": "Group",
+            },
         ),
         "MoverDirectoryLocateAnswered": (
             "request",
@@ -14058,10 +14115,19 @@ def _version_33044ddc() -> Mapping[str, object]:
             "request",
             {"caller": "MoverId", "by_slot": "Slot", "slot": "Slot"},
         ),
-        "MoverStorePingRuns": ("request", {"caller": "MoverId", "by_slot": "Slot", "group": "Group"}),
+        "MoverStorePingRuns": (
+            "request",
+            {"caller": "MoverId", "by_slot": "Slot", "group": "Group"},
+        ),
         "MoverStoreFreezeRuns": (
             "request",
-            {"caller": "MoverId", "by_slot": "Slot", "group": "Group", "slot": "Slot", "move": "Epoch"},
+            {
+                "caller": "MoverId",
+                "by_slot": "Slot",
+                "group": "Group",
+                "slot": "Slot",
+                "move": "Epoch",
+            },
         ),
         "StoreFreezeLands": (
             "request",
@@ -14143,7 +14209,13 @@ def _version_33044ddc() -> Mapping[str, object]:
         ),
         "MoverDirectoryAdvanceRuns": (
             "request",
-            {"caller": "MoverId", "by_slot": "Slot", "slot": "Slot", "move": "Epoch", "page": "Page"},
+            {
+                "caller": "MoverId",
+                "by_slot": "Slot",
+                "slot": "Slot",
+                "move": "Epoch",
+                "page": "Page",
+            },
         ),
         "DirectoryAdvanceLands": (
             "request",
@@ -14202,11 +14274,23 @@ def _version_33044ddc() -> Mapping[str, object]:
         ),
         "RouterStoreUnlockCall": (
             "output",
-            {"by_id": "Id", "group": "Group", "key": "Key", "version": "Version", "committed": "bool"},
+            {
+                "by_id": "Id",
+                "group": "Group",
+                "key": "Key",
+                "version": "Version",
+                "committed": "bool",
+            },
         ),
         "RouterStoreForgetCall": (
             "output",
-            {"by_id": "Id", "group": "Group", "payer": "Key", "payee": "Key", "prepared": "Version"},
+            {
+                "by_id": "Id",
+                "group": "Group",
+                "payer": "Key",
+                "payee": "Key",
+                "prepared": "Version",
+            },
         ),
         "StorePrepareReturns": ("output", {"result": ("option", ("tuple", "bool", "Version"))}),
         "StoreDecideReturns": ("output", {"result": ("option", "bool")}),
@@ -14249,9 +14333,18 @@ def _version_33044ddc() -> Mapping[str, object]:
         ),
         "RouterStoreForget2Call": (
             "output",
-            {"by_key": "Key", "group": "Group", "payer": "Key", "payee": "Key", "prepared": "Version"},
+            {
+                "by_key": "Key",
+                "group": "Group",
+                "payer": "Key",
+                "payee": "Key",
+                "prepared": "Version",
+            },
         ),
-        "MoverDirectoryBeginCall": ("output", {"by_slot": "Slot", "slot": "Slot", "target": "Group"}),
+        "MoverDirectoryBeginCall": (
+            "output",
+            {"by_slot": "Slot", "slot": "Slot", "target": "Group"},
+        ),
         "DirectoryBeginReturns": ("output", {"result": ("option", "Route")}),
         "MoverDirectoryLocateCall": ("output", {"by_slot": "Slot", "slot": "Slot"}),
         "MoverDirectoryUnfinishedCall": ("output", {}),
@@ -14482,7 +14575,6 @@ def _version_33044ddc() -> Mapping[str, object]:
         ),
     }
     return locals()
-# fmt: on
 
 
 UPGRADES: Final[Mapping[str, Mapping[str, object]]] = {

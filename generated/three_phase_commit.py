@@ -1209,8 +1209,6 @@ TYPES: Final[Mapping[str, tuple[object, ...]]] = {
 
 # --- earlier versions ---
 
-# fmt: off
-
 
 @_no_type_check
 def _version_e72bdc6f() -> Mapping[str, object]:
@@ -1606,7 +1604,15 @@ def _version_e72bdc6f() -> Mapping[str, object]:
                     "yes": ("map", "Transaction", ("set", "ParticipantId")),
                     "ready": ("map", "Transaction", ("set", "ParticipantId")),
                 },
-                "handles": ["Begin", "Yes", "No", "GiveUpTimer", "Ack", "AgainTimer", "ConcludeTimer"],
+                "handles": [
+                    "Begin",
+                    "Yes",
+                    "No",
+                    "GiveUpTimer",
+                    "Ack",
+                    "AgainTimer",
+                    "ConcludeTimer",
+                ],
             },
         ),
         "Participant": (
@@ -1638,7 +1644,6 @@ def _version_e72bdc6f() -> Mapping[str, object]:
         ),
     }
     return locals()
-# fmt: on
 
 
 UPGRADES: Final[Mapping[str, Mapping[str, object]]] = {

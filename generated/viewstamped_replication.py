@@ -1012,8 +1012,6 @@ DEFAULTS: Final[Mapping[str, Mapping[str, object]]] = {"GetState": {"length": No
 
 # --- earlier versions ---
 
-# fmt: off
-
 
 @_no_type_check
 def _version_1e71bf79() -> Mapping[str, object]:
@@ -1306,7 +1304,6 @@ def _version_1e71bf79() -> Mapping[str, object]:
         ),
     }
     return locals()
-# fmt: on
 
 
 UPGRADES: Final[Mapping[str, Mapping[str, object]]] = {

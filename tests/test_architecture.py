@@ -28,6 +28,7 @@ from tests.packages import (
 
 LIBRARIES = {
     "lark": ("accordant.syntax",),
+    "ruff_api": ("accordant.emit",),
     "z3": (
         *("accordant.modelcheck", "accordant.prove", "accordant.validation"),
         *("accordant.proofcheck", "accordant.certify"),

@@ -18,7 +18,6 @@ from types import SimpleNamespace
 import pytest
 from accordant.diagnostics import Source
 from accordant.emit import emit
-from accordant.emit.python.wrap import wrap
 from accordant.frontend import compile_source
 from accordant.pipeline.files.modules import module_of
 from accordant.validation.python import source
@@ -216,15 +215,6 @@ def test_the_generated_interface_has_typed_methods_and_yields_to_the_specs_names
         interface.take.__annotations__["return"] == "_Awaitable[ClientId | None] | ClientId | None"
     )
     assert not hasattr(interface, "unused")
-
-
-def test_a_long_method_is_wrapped() -> None:
-    names = f"self, {'a' * 35}: int, {'b' * 35}: int, /"
-    assert wrap(f"async def f({names}) -> None:", 0) == [
-        "async def f(",
-        f"    {names}",
-        ") -> None:",
-    ]
 
 
 @pytest.mark.parametrize(

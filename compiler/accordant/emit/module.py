@@ -7,6 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path, PurePosixPath
 from typing import assert_never
 
+from ruff_api import FormatOptions, format_string
+
 from accordant.diagnostics import Span
 from accordant.emit.code.effects import durability, given_up
 from accordant.emit.code.expressions import Expressions
@@ -33,6 +35,7 @@ from accordant.emit.python.limits import within_limits
 from accordant.emit.python.lint import compares_again, unconventional
 from accordant.emit.python.names import RARE_BUILTINS
 from accordant.emit.python.text import (
+    WIDTH,
     cleaned,
     comment,
     comments,
@@ -41,7 +44,6 @@ from accordant.emit.python.text import (
     has_doc,
     literal,
 )
-from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import build_names, events, hidden_events
 from accordant.typecheck.code.questions import answer_keys
 from accordant.typecheck.tree import checked
@@ -127,7 +129,8 @@ def emit(
     cautious = text(RARE_BUILTINS)
     words = set(_WORD.findall(cautious))
     unused = RARE_BUILTINS - words
-    return text(RARE_BUILTINS & words) if any(f"{n}_" in words for n in unused) else cautious
+    module = text(RARE_BUILTINS & words) if any(f"{n}_" in words for n in unused) else cautious
+    return format_string("module.py", module, FormatOptions("py311", WIDTH))
 
 
 class ModuleWriter:
@@ -166,7 +169,7 @@ class ModuleWriter:
         self.own_keys = {key: name for key, name in self.keys.items() if key != name}
 
     def write(self) -> str:
-        """Return the text."""
+        """Return the text, with each statement on one line."""
         body = [
             *self.constants(),
             "",
@@ -203,7 +206,7 @@ class ModuleWriter:
         """Return the earlier versions, the migrations from them, and the table of both."""
         if not self.previous:
             return []
-        lines = ["", "", "# --- earlier versions ---", "", "# fmt: off"]
+        lines = ["", "", "# --- earlier versions ---", ""]
         for previous in self.previous:
             old = ModuleWriter(previous.protocol, Path(previous.protocol.source.path).name, False)
             doc = f"Define the types and tables of {old.place}, and its roles without handlers."
@@ -212,7 +215,7 @@ class ModuleWriter:
                 body = ModuleWriter(previous.migration, self.spec_path, False).declarations(True)
                 doc = f"Define the migration from {old.place}, over the variables of both versions."
                 lines += upgrades.namespace(f"_migration_{previous.suffix}", doc, body)
-        return [*lines, "# fmt: on", "", "", *upgrades.table(self.free("UPGRADES"), self.previous)]
+        return [*lines, "", "", *upgrades.table(self.free("UPGRADES"), self.previous)]
 
     def declarations(self, handlers: bool = False) -> list[str]:
         """Return what the module defines beyond the prelude; requests' `handlers` on demand."""
@@ -291,9 +294,9 @@ class ModuleWriter:
         """Return what the module says of itself."""
         current, legacy = spec_hash(self.protocol), upgrades.legacy_hash(self.protocol)
         return [
-            *wrap(f"PROTOCOL: Final = {literal(self.protocol.name)}", 0),
+            f"PROTOCOL: Final = {literal(self.protocol.name)}",
             "# Relative to the directory of this file.",
-            *wrap(f"SPEC: Final = {literal(self.spec_path)}", 0),
+            f"SPEC: Final = {literal(self.spec_path)}",
             "# Of the checked program, without ghosts, properties, local names and timing.",
             f'SPEC_SHA256: Final = "{current}"',
             "# Identifies the same spec in the data, traces and handshakes of older modules.",
@@ -321,7 +324,7 @@ class ModuleWriter:
         lines = self.identities()
         for opaque in self.protocol.opaques:
             lines += ["", *self.above(opaque.span, self.docs.get(opaque.name))]
-            lines += wrap(f"{self.names.type(opaque)}: TypeAlias = Hashable", 0)
+            lines.append(f"{self.names.type(opaque)}: TypeAlias = Hashable")
         for ordered in self.protocol.ordereds:
             lines += ["", *([] if ordered.counts else [""]), *self.ordered(ordered)]
         for enum in self.protocol.enums:
@@ -358,7 +361,7 @@ class ModuleWriter:
                 *([] if index else [""]),
                 *self.above(union.span, self.docs.get(union.name)),
             ]
-            lines += wrap(f"{self.names.type(union)}: TypeAlias = {cases}", 0)
+            lines.append(f"{self.names.type(union)}: TypeAlias = {cases}")
         return ["", "", "# --- types ---", *lines] if lines else []
 
     def identities(self) -> list[str]:
@@ -366,7 +369,7 @@ class ModuleWriter:
         roles = [role.type for role in self.protocol.roles]
         if len(roles) < 2:
             return []
-        aliases = (wrap(f"{self.names.identity(r)}: TypeAlias = NodeId", 0) for r in roles)
+        aliases = ([f"{self.names.identity(r)}: TypeAlias = NodeId"] for r in roles)
         return ["", "# The nodes of each role.", *(line for lines in aliases for line in lines)]
 
     def ordered(self, type_: OrderedType) -> list[str]:
@@ -378,13 +381,13 @@ class ModuleWriter:
             alias = f"{class_}: TypeAlias = int"
             zero = f"{self.names.zero(type_)}: Final[{class_}] = 0"
             comment_ = self.above(type_.span, self.docs.get(type_.name))
-            return [*comment_, *wrap(alias, 0), *wrap(zero, 0)]
+            return [*comment_, alias, zero]
         lines = [*self.above(type_.span), f"class {class_}(NamedTuple):"]
         lines += [*docstring(doc, "    "), "", "    number: int"]
         if type_.owner is not None:
-            lines += wrap(f"owner: {self.names.identity(type_.owner)}", 4)
+            lines.append(f"    owner: {self.names.identity(type_.owner)}")
         zero = f"{class_}(0)" if type_.owner is None else f'{class_}(0, "")'
-        return [*lines, "", "", *wrap(f"{self.names.zero(type_)}: Final = {zero}", 0)]
+        return [*lines, "", "", f"{self.names.zero(type_)}: Final = {zero}"]
 
     def enum(
         self,
@@ -401,7 +404,7 @@ class ModuleWriter:
             member_doc = docs.get(member)
             if member_doc is not None and has_doc(member_doc):
                 lines += comments(member_doc, "    ")
-            lines += wrap(f"{self.names.members[key][member]} = {literal(member)}", 4)
+            lines.append(f"    {self.names.members[key][member]} = {literal(member)}")
         return lines
 
     def dataclass(
@@ -433,12 +436,12 @@ class ModuleWriter:
                 annotation += (
                     f" = _field(default_factory=lambda: {value})" if late else f" = {value}"
                 )
-            lines += wrap(f"{self.names.field(class_, name)}: {annotation}", 4)
+            lines.append(f"    {self.names.field(class_, name)}: {annotation}")
         named = ((self.names.field(class_, name), type_) for name, type_ in fields)
         if conversions := values.conversions(named, self.names, inner):
             lines += ["", "    def __post_init__(self) -> None:"]
             lines += docstring("Make collections immutable, so that nothing aliases them.", " " * 8)
-            lines += [line for statement in conversions for line in wrap(statement, 8)]
+            lines += [f"        {statement}" for statement in conversions]
         return lines
 
     # --- messages and the like ---
@@ -517,11 +520,11 @@ class ModuleWriter:
             lines.append("")
         for role in self.protocol.roles:
             nodes = f"tuple[{self.names.identity(role.type)}, ...]"
-            lines += wrap(f"{self.names.nodes_of(role.type)}: {nodes}", 4)
+            lines.append(f"    {self.names.nodes_of(role.type)}: {nodes}")
         for parameter in self.protocol.parameters:
             if parameter.doc is not None and has_doc(parameter.doc):
                 lines += comments(parameter.doc, "    ")
-            lines += wrap(f"{self.names.parameter(parameter.name)}: int", 4)
+            lines.append(f"    {self.names.parameter(parameter.name)}: int")
         lines += shared_constants.fields(self.protocol, self.names)
         lines += assumptions(self.protocol, self.names)
         lines += shared_constants.conversions(self.protocol, self.names)
@@ -534,16 +537,16 @@ class ModuleWriter:
             name, result = self.names.answer(question), types.fixed(question.result, self.names)
             plain, keyed = literal(question.name), question.name in self.own_keys.values()
             parameters = "answers: Answers" + f", key: str = {plain}" * keyed
-            lines += ["", "", *wrap(f"def {name}({parameters}) -> {result}:", 0)]
+            lines += ["", "", f"def {name}({parameters}) -> {result}:"]
             lines += docstring(f"Return the answer to {question.name}.", "    ")
             if keyed:
                 warning = "one answer stands for several questions; key each by `Ask.key`"
                 lines += ["    if key in answers:", "        answer = answers[key]", "    else:"]
-                lines += wrap(f"_warn({literal(warning)}, stacklevel=2)", 8)
-            lines += wrap(f"answer = answers[{plain}]", 8 if keyed else 4)
-            lines += wrap(f"if not {self.answer_test(question.result)}:", 4)
+                lines.append(f"        _warn({literal(warning)}, stacklevel=2)")
+            lines.append(" " * (8 if keyed else 4) + f"answer = answers[{plain}]")
+            lines.append(f"    if not {self.answer_test(question.result)}:")
             message = f"the answer to {question.name} must be of type {question.result}"
-            lines += wrap(f"raise TypeError({literal(message)})", 8)
+            lines.append(f"        raise TypeError({literal(message)})")
             checks = Lines()
             where = f"the answer to {question.name}"
             check_opaques(checks, self.names, question.result, "answer", where)
@@ -556,7 +559,7 @@ class ModuleWriter:
             checked_already = isinstance(content, TupleType)
             value = values.accepted("answer", question.result, self.names)
             value = f"cast({result}, {value})" if checked_already else value
-            lines += wrap(f"return {value}", 4)
+            lines.append(f"    return {value}")
         return lines
 
     def answer_test(self, type_: Type) -> str:
@@ -618,13 +621,13 @@ class ModuleWriter:
         lines.append("")
         for name, value_type, entries in tables:
             pairs = ", ".join(f"{literal(key)}: {value}" for key, value in entries)
-            lines += wrap(f"{name}: Final[Mapping[str, {value_type}]] = {{{pairs}}}", 0)
+            lines.append(f"{name}: Final[Mapping[str, {value_type}]] = {{{pairs}}}")
         timers = ", ".join(
             f"({literal(timer.role.name)}, {literal(timer.name)}): {names.timer(timer)}"
             for role in roles
             for timer in role.timers
         )
-        lines += wrap(f"TIMERS: Final[Mapping[tuple[str, str], type]] = {{{timers}}}", 0)
+        lines.append(f"TIMERS: Final[Mapping[tuple[str, str], type]] = {{{timers}}}")
         lines += _name_set("SINGLE", [r.type.name for r in roles if r.single])
         lines += _name_set("NEVER_CRASHES", [r.type.name for r in roles if r.never_crashes])
         if any(role.stops for role in roles):
@@ -653,7 +656,7 @@ class ModuleWriter:
                 pairs = (f"{literal(names.field(class_, n))}: {v}" for n, v in found.items())
                 entries.append(f"{literal(class_)}: {{{', '.join(pairs)}}}")
         head = f"{self.free('DEFAULTS')}: Final[Mapping[str, Mapping[str, object]]]"
-        return wrap(f"{head} = {{{', '.join(entries)}}}", 0) if entries else []
+        return [f"{head} = {{{', '.join(entries)}}}"] if entries else []
 
     def traffic(self) -> list[str]:
         """Return which messages the nodes of each role send, and to which roles."""
@@ -667,7 +670,7 @@ class ModuleWriter:
             sent = f"frozenset({{{ways}}})" if ways else "frozenset()"
             pairs.append(f"{literal(role.type.name)}: {sent}")
         table = f"{{{', '.join(pairs)}}}"
-        return wrap(f"SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {table}", 0)
+        return [f"SENDS: Final[Mapping[str, frozenset[tuple[str, str]]]] = {table}"]
 
     def faults(self) -> list[str]:
         """Return what faulty nodes can send to which roles, and how many of them there may be."""
@@ -680,23 +683,23 @@ class ModuleWriter:
             limits.append(f"{name}: {writer.threshold(byzantine.limit, '').text}")
         table = f"{{{', '.join(pairs)}}}"
         return [
-            *wrap(f"FORGEABLE: Final[Mapping[str, frozenset[tuple[str, str]]]] = {table}", 0),
+            f"FORGEABLE: Final[Mapping[str, frozenset[tuple[str, str]]]] = {table}",
             "",
             "",
             "def most_faulty(cluster: Cluster) -> Mapping[str, int]:",
             *docstring("Return how many nodes of a role may be Byzantine.", "    "),
-            *wrap(f"return {{{', '.join(limits)}}}", 4),
+            f"    return {{{', '.join(limits)}}}",
         ]
 
 
 def _name_set(name: str, members: list[str]) -> list[str]:
     content = f"{{{', '.join(map(literal, members))}}}" if members else ""
-    return wrap(f"{name}: Final[frozenset[str]] = frozenset({content})", 0)
+    return [f"{name}: Final[frozenset[str]] = frozenset({content})"]
 
 
 def _union(name: str, members: list[str]) -> list[str]:
     lines = ["", ""] if members else [""]
-    return lines + wrap(f"{name}: TypeAlias = {' | '.join(members) or 'Never'}", 0)
+    return [*lines, f"{name}: TypeAlias = {' | '.join(members) or 'Never'}"]
 
 
 def _imports(text: str, keywords: bool) -> Iterator[str]:

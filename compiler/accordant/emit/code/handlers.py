@@ -16,7 +16,6 @@ from accordant.emit.indexing.indexes import Indexes
 from accordant.emit.python import names as python_names
 from accordant.emit.python.names import Scope
 from accordant.emit.python.text import comment, comments, declared_at, docstring
-from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import Names
 from accordant.typecheck.code.questions import answer_keys
 from accordant.typecheck.tree import checked
@@ -24,8 +23,8 @@ from accordant.typecheck.tree.walk import all_statements, bindings
 
 
 def rendered(lines: Lines, indent: int) -> list[str]:
-    """Return lines wrapped to the width, the outermost at `indent`."""
-    return [line for depth, text in lines.items for line in wrap(text, indent + 4 * depth)]
+    """Return indented lines, the outermost at `indent`."""
+    return [" " * (indent + 4 * depth) + text for depth, text in lines.items]
 
 
 class HandlerWriter:
@@ -83,7 +82,7 @@ class HandlerWriter:
         name = self.names.handler(self.role.type, handler.name)
         return [
             comment(declared_at(handler.span, self.protocol.source, self.place), "    "),
-            *wrap(f"def {name}({', '.join(parameters)}) -> Effects | None:", 4),
+            f"    def {name}({', '.join(parameters)}) -> Effects | None:",
             *docstring(handler.doc or self.circumstances(handler), " " * 8),
             *self.assumptions(handler),
             *rendered(lines, 8),

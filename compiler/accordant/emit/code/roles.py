@@ -15,7 +15,6 @@ from accordant.emit.data.opaque import check_opaques
 from accordant.emit.data.values import accepted_constant
 from accordant.emit.indexing.indexes import Indexes
 from accordant.emit.python.text import comment, comments, declared_at, docstring, literal
-from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import Names
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import ListType, MapType, OpaqueType, OptionType, SetType, Type
@@ -95,11 +94,11 @@ class RoleWriter:
     def table(self) -> list[str]:
         """Return the table of variables, and the names of any public operations."""
         entries = ", ".join(f"{literal(name)}: {literal(a)}" for name, a in self.attributes())
-        lines = wrap(f"VARIABLES: ClassVar[Mapping[str, str]] = {{{entries}}}", 4)
+        lines = [f"    VARIABLES: ClassVar[Mapping[str, str]] = {{{entries}}}"]
         own = (one for one in self.protocol.public if one.service == self.role.type.name)
         if public := [literal(one.operation) for one in own]:
             listed = ", ".join(public) + "," * (len(public) == 1)
-            lines += wrap(f"PUBLIC: ClassVar[tuple[str, ...]] = ({listed})", 4)
+            lines.append(f"    PUBLIC: ClassVar[tuple[str, ...]] = ({listed})")
         return lines
 
     def slots(self) -> list[str]:
@@ -110,7 +109,7 @@ class RoleWriter:
             attributes += [attribute] if buffer is None else [buffer.items, buffer.whole]
         attributes += ["_sets"] if self.sets else []
         attributes += ["_lists"] if self.lists else []
-        return wrap(f"__slots__ = ({', '.join(literal(a) for a in attributes)})", 4)
+        return [f"    __slots__ = ({', '.join(literal(a) for a in attributes)})"]
 
     def constructor(self) -> list[str]:
         """Return `__init__`: the initial state, then what was made durable before."""
@@ -121,7 +120,7 @@ class RoleWriter:
         for variable in constants:
             name = self.names.variable(self.role.type, variable.name)
             parameters.append(f"{name}: {types.fixed(variable.type, self.names)}")
-        lines = wrap(f"def __init__({', '.join(parameters)}) -> None:", 4)
+        lines = [f"    def __init__({', '.join(parameters)}) -> None:"]
         body = Lines()
         body.add("self.id = id")
         body.add("self.cluster = cluster")
@@ -157,20 +156,20 @@ class RoleWriter:
         assert isinstance(variable.type, ListType)
         return [
             "",
-            *wrap(f"{items}: list[{types.fixed(variable.type.element, self.names)}]", 4),
-            *wrap(f"{whole}: {type_} | None", 4),
+            f"    {items}: list[{types.fixed(variable.type.element, self.names)}]",
+            f"    {whole}: {type_} | None",
             "",
             "    @property",
-            *wrap(f"def {name}(self) -> {type_}:", 4),
+            f"    def {name}(self) -> {type_}:",
             '        """The list as a tuple, which is made at most once after each append."""',
-            *wrap(f"if self.{whole} is None:", 8),
-            *wrap(f"self.{whole} = tuple(self.{items})", 12),
-            *wrap(f"return self.{whole}", 8),
+            f"        if self.{whole} is None:",
+            f"            self.{whole} = tuple(self.{items})",
+            f"        return self.{whole}",
             "",
             f"    @{name}.setter",
-            *wrap(f"def {name}(self, items: {type_}) -> None:", 4),
-            *wrap(f"self.{items} = list(items)", 8),
-            *wrap(f"self.{whole} = items", 8),
+            f"    def {name}(self, items: {type_}) -> None:",
+            f"        self.{items} = list(items)",
+            f"        self.{whole} = items",
         ]
 
     def initial(self, variable: checked.Variable, expressions: Expressions) -> str:
@@ -254,7 +253,7 @@ class RoleWriter:
         head = (
             f"def {name}(self{parameters}, answers: Answers = NO_ANSWERS{clock}) -> Effects | None:"
         )
-        return [*wrap(head, 4), *docstring(doc, " " * 8), *rendered(body, 8)]
+        return [f"    {head}", *docstring(doc, " " * 8), *rendered(body, 8)]
 
     def step(self) -> list[str]:
         """Return `step`, which takes any event."""

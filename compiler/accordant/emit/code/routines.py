@@ -15,7 +15,6 @@ from accordant.emit.indexing.scans import has_search, service_code
 from accordant.emit.python import names as python_names
 from accordant.emit.python.names import Scope
 from accordant.emit.python.text import comment, declared_at, docstring
-from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import Names
 from accordant.typecheck.tree import checked
 
@@ -92,7 +91,7 @@ def _definition(
     kind = type(routine).__name__.lower()
     return [
         comment(declared_at(routine.span, writer.protocol.source, writer.place), " " * indent),
-        *wrap(head, indent),
+        " " * indent + head,
         *docstring(routine.doc or f"The {kind} {routine.name}.", " " * (indent + 4)),
         *rendered(body, indent + 4),
     ]

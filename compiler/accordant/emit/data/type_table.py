@@ -7,7 +7,6 @@ from typing import assert_never
 
 from accordant.emit.interface.shared_constants import signature
 from accordant.emit.python.text import literal
-from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import Names
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree import types as t
@@ -19,7 +18,7 @@ def type_table(protocol: checked.Protocol, names: Names) -> list[str]:
     while name in names.globals:  # the spec's class keeps its name, which stored data contains
         name += "_"
     table = _dict(_entries(protocol, names))
-    return wrap(f"{name}: Final[Mapping[str, tuple[object, ...]]] = {table}", 0)
+    return [f"{name}: Final[Mapping[str, tuple[object, ...]]] = {table}"]
 
 
 def _entries(protocol: checked.Protocol, names: Names) -> Iterator[tuple[str, str]]:

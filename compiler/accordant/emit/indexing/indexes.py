@@ -41,7 +41,6 @@ from accordant.emit.indexing.scans import has_search, searches_in
 from accordant.emit.indexing.searches import Index, Kind, Node, Query, search_of
 from accordant.emit.python.precedence import Strength
 from accordant.emit.python.text import docstring, literal
-from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import Names
 from accordant.typecheck.tree import checked, terms
 from accordant.typecheck.tree.checked import Expression
@@ -185,7 +184,7 @@ class Indexes:
             *([f'"sums": [{", ".join(sums)}]'] if sums else ()),
         ]
         table = f"{{{', '.join(parts)}}}"
-        lines = ["", *wrap(f"_INDEXES: ClassVar[Mapping[str, object]] = {table}", 4)]
+        lines = ["", f"    _INDEXES: ClassVar[Mapping[str, object]] = {table}"]
         if self.searches:
             lines.append(
                 "    # A place that keeps these indexes sets this. Otherwise the code scans."
@@ -234,10 +233,10 @@ class Indexes:
         entry = f"[{writer.texts(index.group)}], [{writer.texts(index.key)}]"
         doc = "Return the group and key of a row in an index, or None if the index omits it."
         return [
-            *wrap(f"def {_method_name(number)}({', '.join(parameters)}) -> object:", 4),
+            f"    def {_method_name(number)}({', '.join(parameters)}) -> object:",
             *docstring(doc, " " * 8),
-            *wrap(f"if {writer.text(condition)}:", 8),
-            *wrap(f"return [{entry}]", 12),
+            f"        if {writer.text(condition)}:",
+            f"            return [{entry}]",
             "        return None",
         ]
 

@@ -10,7 +10,6 @@ from accordant.emit.code.simplify import called
 from accordant.emit.data import types
 from accordant.emit.python.names import Scope
 from accordant.emit.python.text import cleaned, docstring, literal
-from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import Names
 from accordant.typecheck.tree import checked
 
@@ -56,7 +55,7 @@ def adapters(protocol: checked.Protocol, names: Names, free: Callable[[str], str
     """Return a `typing.Protocol` for each service. Nothing uses it at run time."""
     lines: list[str] = []
     for role in (role for role in protocol.roles if role.service):
-        lines += ["", "", *wrap(f"class {free(f'{names.role(role.type)}Adapter')}(_Protocol):", 0)]
+        lines += ["", "", f"class {free(f'{names.role(role.type)}Adapter')}(_Protocol):"]
         doc = f"Your own implementation of {role.type.name}.\n\n"
         if role.doc:
             doc += f"{cleaned(role.doc)}\n\n"
@@ -64,7 +63,7 @@ def adapters(protocol: checked.Protocol, names: Names, free: Callable[[str], str
         lines += docstring(doc, " " * 4)
         for method in _methods(protocol, role, names):
             head, result = method.head(*["/"] * bool(method.parameters)), method.result
-            lines += ["", *wrap(f"{head} -> _Awaitable[{result}] | {result}:", 4)]
+            lines += ["", f"    {head} -> _Awaitable[{result}] | {result}:"]
             lines += docstring(method.doc, " " * 8)
     return ["", "", "# --- what an adapter of a service implements ---", *lines] if lines else []
 
@@ -86,18 +85,18 @@ def operation_classes(
 def _operation_class(name: str, service: str, methods: list[_Method], awaits: bool) -> list[str]:
     doc = f"The public operations of {service}. `accordant_runtime.operations` makes an instance."
     call = f"_Callable[[str, tuple[_Any, ...]], {'_Awaitable[_Any]' if awaits else '_Any'}]"
-    lines = [*wrap(f"class {name}:", 0), *docstring(doc, " " * 4), ""]
-    lines += wrap(f"_SERVICE: ClassVar[str] = {literal(service)}", 4)
+    lines = [f"class {name}:", *docstring(doc, " " * 4), ""]
+    lines.append(f"    _SERVICE: ClassVar[str] = {literal(service)}")
     lines += ['    __slots__ = ("__call",)']
-    lines += ["", *wrap(f"def __init__(self, call: {call}) -> None:", 4)]
-    lines += wrap("self.__call = call", 8)
+    lines += ["", f"    def __init__(self, call: {call}) -> None:"]
+    lines.append("        self.__call = call")
     for method in methods:
         arguments = ", ".join(method.parameters) + "," * (len(method.parameters) == 1)
         made = f"{'await ' * awaits}self.__call({literal(method.operation)}, ({arguments}))"
-        lines += ["", *wrap(f"{'async ' * awaits}{method.head()} -> {method.result}:", 4)]
+        lines += ["", f"    {'async ' * awaits}{method.head()} -> {method.result}:"]
         lines += docstring(method.doc, " " * 8)
         if method.result == "None":
-            lines += wrap(made, 8)
+            lines.append(f"        {made}")
         else:  # a parameter may hide any name in a `cast`, but an annotation is not evaluated
-            lines += [*wrap(f"_result: {method.result} = {made}", 8), "        return _result"]
+            lines += [f"        _result: {method.result} = {made}", "        return _result"]
     return lines

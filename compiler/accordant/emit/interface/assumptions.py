@@ -14,9 +14,7 @@ from dataclasses import replace
 
 from accordant.diagnostics import Span
 from accordant.emit.code.expressions import Expressions
-from accordant.emit.python.pretty_printer import INDENT
 from accordant.emit.python.text import WIDTH, docstring, literal
-from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import Names
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import RoleType
@@ -37,9 +35,9 @@ def assumptions(protocol: checked.Protocol, names: Names) -> list[str]:
     lines += docstring("Refuse what the spec excludes: no proof covers it.", " " * 8)
     if protocol.roles:
         every = ", ".join(f"*self.{names.nodes_of(role.type)}" for role in protocol.roles)
-        lines += wrap(f"nodes: list[NodeId] = [{every}]", 8)
+        lines.append(f"        nodes: list[NodeId] = [{every}]")
     for condition, message in checks:
-        lines += wrap(f"if {condition}:", 8)
+        lines.append(f"        if {condition}:")
         lines += _refusal(message, 12)
     return lines
 
@@ -91,10 +89,6 @@ def _said(span: Span) -> str:
 
 def _refusal(message: str, indent: int) -> list[str]:
     """Return the statement that raises, its message in as many pieces as it needs."""
-    statement = f"raise ValueError({literal(message)})"
-    if indent + INDENT + len(literal(message)) <= WIDTH:
-        return wrap(statement, indent)
-    room = WIDTH - indent - INDENT - len('""')
+    room = WIDTH - indent - len('    ""')
     pieces = textwrap.wrap(message, room, drop_whitespace=False, break_on_hyphens=False)
-    lines = ["raise ValueError(", *(f"{' ' * INDENT}{literal(piece)}" for piece in pieces), ")"]
-    return [" " * indent + line for line in lines]
+    return [" " * indent + f"raise ValueError({' '.join(map(literal, pieces))})"]

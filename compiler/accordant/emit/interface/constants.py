@@ -16,7 +16,6 @@ from msgspec.structs import replace
 from accordant.emit.code.expressions import Code, Expressions, Generator, ranges
 from accordant.emit.python.precedence import Strength
 from accordant.emit.python.text import comment, declared_at, docstring, literal
-from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import Names
 from accordant.typecheck.rules import undefined
 from accordant.typecheck.tree import checked
@@ -42,10 +41,9 @@ def broken_assumptions(protocol: checked.Protocol, names: Names, place: str) -> 
     classes = [names.role(role.type) for role in protocol.roles]
     writer = _Writer.of(protocol, names)
     lines = ["", ""]
-    lines += wrap(
+    lines.append(
         f"def broken_assumptions(nodes: Mapping[NodeId, {' | '.join(classes)}])"
-        " -> list[tuple[str, tuple[NodeId, ...]]]:",
-        0,
+        " -> list[tuple[str, tuple[NodeId, ...]]]:"
     )
     doc = "Return what the spec assumes of constants and these nodes break, with who they are."
     lines += docstring(doc, "    ")
@@ -53,7 +51,7 @@ def broken_assumptions(protocol: checked.Protocol, names: Names, place: str) -> 
         text = writer.nodes[role.type.name]
         if text != "nodes":
             chosen = f"id: node for id, node in nodes.items() if isinstance(node, {class_})"
-            lines += wrap(f"{text} = {{{chosen}}}", 4)
+            lines.append(f"    {text} = {{{chosen}}}")
     lines.append("    broken: list[tuple[str, tuple[NodeId, ...]]] = []")
     for assumption in protocol.assumptions:
         line = declared_at(assumption.span, protocol.source, place)
@@ -63,10 +61,12 @@ def broken_assumptions(protocol: checked.Protocol, names: Names, place: str) -> 
             members = f"({', '.join(who)}{',' if len(who) == 1 else ''})"
             depth = 4
             for name, type_ in loops:
-                lines += wrap(f"for {name} in {writer.domain(type_)}:", depth)
+                lines.append(" " * depth + f"for {name} in {writer.domain(type_)}:")
                 depth += 4
-            lines += wrap(f"if {condition}:", depth)
-            lines += wrap(f"broken.append(({literal(assumption.name)}, {members}))", depth + 4)
+            lines.append(" " * depth + f"if {condition}:")
+            lines.append(
+                " " * (depth + 4) + f"broken.append(({literal(assumption.name)}, {members}))"
+            )
     return [*lines, "    return broken"]
 
 

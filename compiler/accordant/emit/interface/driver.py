@@ -12,7 +12,6 @@ from accordant.emit.code.traits import needs_now
 from accordant.emit.interface.compared import compared_types
 from accordant.emit.interface.open_roles import fixed_roles, line_of, needing_cluster
 from accordant.emit.python.text import WIDTH, dict_text, literal
-from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import Names, events
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.walk import all_statements
@@ -85,7 +84,7 @@ def tables(protocol: checked.Protocol, names: Names) -> list[str]:
     def table(name: str, annotation: str, value: str) -> list[str]:
         while name in names.globals:  # the spec's class keeps its name
             name += "_"
-        return wrap(f"{name}: Final[{annotation}] = {value}", 0)
+        return [f"{name}: Final[{annotation}] = {value}"]
 
     lines: list[str] = []
     links = ", ".join(

@@ -10,7 +10,6 @@ from accordant.emit.data import types
 from accordant.emit.data.opaque import check_opaques
 from accordant.emit.data.values import accepted
 from accordant.emit.python.text import comments, docstring, has_doc, literal
-from accordant.emit.python.wrap import wrap
 from accordant.emit.scopes import Names
 from accordant.typecheck.tree import checked
 from accordant.typecheck.tree.types import IntType, MapType, OrderedType, RoleType, Type
@@ -90,7 +89,7 @@ def fields(protocol: checked.Protocol, names: Names) -> list[str]:
             annotation += " = ()" if isinstance(result, RoleType) else ""
         elif constant.name in defaults(protocol, "", names):
             annotation += f" = cast({literal(annotation)}, ...)"
-        lines += wrap(f"{names.shared(constant)}: {annotation}", 4)
+        lines.append(f"    {names.shared(constant)}: {annotation}")
     return lines
 
 
@@ -123,7 +122,7 @@ def conversions(protocol: checked.Protocol, names: Names) -> list[str]:
             message = literal(f"the shared constant `{constant.name}` needs at least one value")
             body.add(f"if not {place}:")
             body.items.append((1, f"raise ValueError({message})"))
-    return [line for depth, text in body.items for line in wrap(text, 8 + 4 * depth)]
+    return [" " * (8 + 4 * depth) + text for depth, text in body.items]
 
 
 def methods(protocol: checked.Protocol, names: Names) -> list[str]:
@@ -143,10 +142,12 @@ def methods(protocol: checked.Protocol, names: Names) -> list[str]:
         field, key = names.shared(constant), _key(arguments, names)
         lines += [
             "",
-            *wrap(f"def {field}_of(self, key: {key}) -> {types.fixed(result, names)}:", 4),
+            f"    def {field}_of(self, key: {key}) -> {types.fixed(result, names)}:",
         ]
         lines += docstring(f"Return the shared function {constant.name} at `key`.", " " * 8)
-        lines += wrap(f"return _apply(self.{field}, key, {number}, {_default(result, names)})", 8)
+        lines.append(
+            f"        return _apply(self.{field}, key, {number}, {_default(result, names)})"
+        )
     return lines
 
 

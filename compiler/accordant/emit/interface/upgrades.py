@@ -12,7 +12,6 @@ from typing import Literal, TypeAlias
 
 from accordant.emit.identity import spec_hash
 from accordant.emit.python.text import dict_text, docstring, literal
-from accordant.emit.python.wrap import wrap
 from accordant.syntax import digest
 from accordant.typecheck.tree import checked
 
@@ -84,7 +83,7 @@ def namespace(name: str, doc: str, body: Sequence[str]) -> list[str]:
 def table(name: str, upgrades: Sequence[Previous]) -> list[str]:
     """Return the lines of the table."""
     entries = {spec_hash(previous.protocol): _entry(previous) for previous in upgrades}
-    return wrap(f"{name}: Final[Mapping[str, Mapping[str, object]]] = {dict_text(entries)}", 0)
+    return [f"{name}: Final[Mapping[str, Mapping[str, object]]] = {dict_text(entries)}"]
 
 
 def _entry(previous: Previous) -> str:

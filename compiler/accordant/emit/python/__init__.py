@@ -1,4 +1,1 @@
-"""Python as text: its names, literals and operators, and the layout of lines.
-
-Read `wrap` first.
-"""
+"""Python as text: its names, literals and operators, and the limits of its compiler."""
