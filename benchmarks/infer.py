@@ -39,8 +39,8 @@ from benchmarks.proofless import without_proof
 _RUN = """
 import dataclasses, gc, json, os, sys
 from accordant.diagnostics import Source
-from accordant.infer.find import Options
-from accordant.infer.rivals import find_with_rivals
+from accordant.inference.find import Options
+from accordant.inference.portfolio import find_in_parallel
 from benchmarks.infer import compile_source, verdict
 
 gc.set_threshold(200_000)  # as the command does
@@ -48,7 +48,7 @@ path, text, seconds, seed, jobs, check = json.load(sys.stdin)
 one = compile_source(Source(path, text))
 one = dataclasses.replace(one, model=getattr(one.model, "with_marks", one.model))
 start = sum(os.times()[:4])
-found = find_with_rivals(one.model, Options(seconds, seed, jobs), jobs - 1)
+found = find_in_parallel(one.model, Options(seconds, seed, jobs), jobs - 1)
 end = sum(os.times()[:4])
 said = verdict(one, found) if check or not found.complete else "proved"
 texts = [d.text for d in found.invariants]

@@ -47,6 +47,7 @@ from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
 from accordant.prove.encoding.relational import relationalise
 from accordant.prove.obligations import obligations
 from accordant.prove.quorums.facts import prove_facts, usable
+from accordant.prove.request import Resources, Stopping
 from accordant.prove.solve import NOT_ASKED, solve
 from accordant.syntax import load, parse
 from accordant.syntax import tree as syntax
@@ -396,7 +397,11 @@ def first_open(model: Model, cache: Cache, seconds: float) -> Obligation | None:
         open_ = (one for one in report.obligations if not isinstance(one.verdict, Proved))
         return next((one.obligation for one in open_), None)
     work = obligations(model, relationalise(model), usable(model, prove_facts(model, cache)))
-    for answer in solve(work, timeout=seconds, cache=cache, first_failure=True):
+    for answer in solve(
+        work,
+        resources=Resources(cache=cache),
+        stopping=Stopping(timeout=seconds, first_failure=True),
+    ):
         if not isinstance(answer.outcome, Proved) and answer.outcome is not NOT_ASKED:
             return answer.obligation
     return None

@@ -34,6 +34,7 @@ from accordant.prove.encoding.relational import relationalise
 from accordant.prove.goals import Task
 from accordant.prove.obligations import obligations
 from accordant.prove.quorums.facts import prove_facts, usable
+from accordant.prove.request import Resources, Stopping, Strategy
 from accordant.prove.solve import Answer, solve
 from accordant.prove.solvers.attempts import Attempt
 from accordant.prove.solvers.engines import Engines, Outcome
@@ -47,14 +48,21 @@ def answers_of(model: Model, seed: int, jobs: int, timeout: float) -> tuple[list
     """Return the answer to every obligation of a model, and the seconds that all took."""
     start = time.monotonic()
     work = obligations(model, relationalise(model), usable(model, prove_facts(model)))
-    answers = solve(work, seed=seed, jobs=jobs, timeout=timeout)
+    answers = solve(
+        work, resources=Resources(seed=seed, jobs=jobs), stopping=Stopping(timeout=timeout)
+    )
     hard = [i for i, answer in enumerate(answers) if not isinstance(answer.outcome, Proved)]
     if hard:  # as `verify` does, after it has looked for counterexamples
         again = replace(work, goals=tuple(answers[i].goal for i in hard))
         left = max(0.1, timeout - (time.monotonic() - start))
         for i, answer in zip(
             hard,
-            solve(again, seed=seed, jobs=jobs, timeout=left, effort="highest"),
+            solve(
+                again,
+                resources=Resources(seed=seed, jobs=jobs),
+                strategy=Strategy(effort="highest"),
+                stopping=Stopping(timeout=left),
+            ),
             strict=True,
         ):
             answers[i] = replace(answer, seconds=answers[i].seconds + answer.seconds)

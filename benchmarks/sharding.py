@@ -13,7 +13,7 @@ import tempfile
 import time
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import aclosing, asynccontextmanager
+from contextlib import asynccontextmanager
 from itertools import count
 from pathlib import Path
 from statistics import median
@@ -22,11 +22,10 @@ from typing import Any, Final
 from accordant.frontend import compile_file
 from accordant.pipeline.files.modules import module_of
 from accordant_runtime import EmbeddedNode, HostOptions, start
+from accordant_runtime.sharded import rebalancing
+from accordant_runtime.sharded.command.folder import FolderStore
 from accordant_runtime.sharded.command.layout import new_layout
-
-from examples.sharding import rebalancing
-from examples.sharding.client import Client
-from examples.sharding.placement import SLOTS, moves, slot_and_page
+from accordant_runtime.sharded.placement import SLOTS, moves, slot_and_page
 
 GROUPS: Final = "a", "b", "c"
 ROUNDS: Final = 15
@@ -62,11 +61,12 @@ def _writer(folder: Path, *, is_routed: bool) -> EmbeddedNode:
 
 
 @asynccontextmanager
-async def _store(folder: Path, slots: int) -> AsyncIterator[Client]:
+async def _store(folder: Path, slots: int) -> AsyncIterator[FolderStore]:
     folder.mkdir()
-    async with aclosing(Client(folder, new_layout(slots=slots))) as client:
+    async with FolderStore(folder, new_layout(slots=slots), 30) as client:
+        await client.found()
         for group in GROUPS:
-            await rebalancing.add(client, group)
+            await client.add(group, client.default_url(group))
         yield client
 
 
@@ -132,17 +132,16 @@ async def waiting(folder: Path, keys: int) -> None:
                 work.append(time.process_time() - used)
                 await asyncio.sleep(0.1)
 
-        one_of_each_page = {client.key(name).page: name for name in names}.values()
+        one_of_each_page = {slot_and_page(name, 1)[1]: name for name in names}.values()
         began = time.monotonic()
-        move = asyncio.create_task(client.move(0, GROUPS[-1]))
+        move = asyncio.create_task(rebalancing.move(client.session, 0, GROUPS[-1]))
         await asyncio.gather(move, *map(write, one_of_each_page))
         print(f"a slot with {keys} keys moves in {time.monotonic() - began:.1f} s")
         print(f"the slowest of {len(waits)} writes to it takes {max(waits):.2f} s")
         print(f"the process uses at most {max(work):.2f} s of CPU during one")
-        async with client.store() as store:
-            began = time.monotonic()
-            used = time.process_time()
-            await store.backup(folder / "backup.jsonl")
+        began = time.monotonic()
+        used = time.process_time()
+        await client.backup(folder / "backup.jsonl")
         print(f"its backup takes {time.monotonic() - began:.1f} s")
         print(f"the process uses {time.process_time() - used:.1f} s of CPU for that")
 

@@ -55,7 +55,7 @@ OWN = {
     "conftest.py": "",  # has pytest find the modules beside it
     "tests/test_once.py": TESTS,
 }
-"""A project whose modules are called like Python's and like ours were."""
+"""A project whose modules are called like Python's and like the folders of this repository."""
 
 
 @pytest.fixture(scope="module")

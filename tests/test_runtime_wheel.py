@@ -113,22 +113,6 @@ clients = "127.0.0.1:7202"
 join = true
 """
 
-MISSING = """
-import accordant_runtime, inspect
-inspect.getmembers(accordant_runtime)
-from accordant_runtime import *
-for statement in (
-    "from accordant_runtime import Monitor",
-    "from accordant_runtime.playing import Context",
-    "import accordant_runtime.checking.trace",
-    "import runtime.testing",
-):
-    try:
-        exec(statement)
-    except ImportError as error:
-        print(error)
-"""
-
 
 def dependencies(project: Path) -> list[str]:
     return tomllib.loads((project / "pyproject.toml").read_text("utf-8"))["project"]["dependencies"]
@@ -282,7 +266,7 @@ def test_nodes_run_by_the_api_and_by_the_command(environment: Path, tmp_path: Pa
     shutil.copy(ROOT / "generated" / "raft.py", tmp_path / "mine.py")
     command = [str(environment / "bin" / "accordant-node"), "--id", "s1", "--data", "data"]
     command += ["--cluster", "cluster.toml", "--app"]
-    starts = [("kv", "mine.py"), ("runtime.kv.service:application", "raft")]
+    starts = [("kv", "mine.py"), ("accordant_runtime.kv.service:application", "raft")]
     for count, arguments in enumerate(starts, 1):
         with started([*command, *arguments], cwd=tmp_path, env={}) as node:
             assert run(tmp_path, python, "-c", CLIENT, str(clients)) == f":{count}\n"
@@ -380,18 +364,6 @@ def test_a_cluster_gets_certificates_a_backup_and_a_member(
     assert answer("cluster backup monday --data local")["protocol"] == "Raft"
     aside = answer("cluster restore monday --data local")["previous_data"]
     assert (tmp_path / aside / "s1").is_dir()
-
-
-@pytest.mark.slow
-def test_names_of_the_compiler_say_what_to_install(environment: Path, tmp_path: Path) -> None:
-    (tmp_path / "accordant").mkdir()  # a folder of that name is not the compiler
-    errors = run(tmp_path, environment / "bin" / "python", "-c", MISSING).splitlines()
-    assert [error.partition(" needs Accordant's compiler")[0] for error in errors] == [
-        "accordant_runtime.Monitor",
-        "accordant_runtime.playing",
-        "accordant_runtime.checking",
-        "runtime.testing",
-    ]
 
 
 @pytest.mark.slow

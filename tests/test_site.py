@@ -17,11 +17,6 @@ FILES = {
     PAGE: "# First\n\n## A `name`, and more\n\nSee [notes](../../NOTES.md#why).\n",
     "NOTES.md": f"# Notes\n\n## Why\n\n[Spec](a.accord) [back]({PAGE}#a-name-and-more)",
     "a.accord": "protocol Lamp\n",
-    "docs/redirects.toml": (
-        '"old/page.html" = "guide/first.html"\n'
-        '"old/page.html#reasons" = "repository/NOTES.html#why"\n'
-        '"guide/first.html#causes" = "repository/NOTES.html#why"\n'
-    ),
 }
 
 
@@ -56,21 +51,6 @@ def test_a_search_shows_excerpts_in_a_site_that_is_opened_from_disk(tmp_path):
         tab.wait("document.querySelector('p.context')")
         (excerpt,) = tab.texts("p.context")
     assert "Any two majorities overlap." in excerpt
-
-
-@needs_browser
-def test_a_former_address_leads_to_the_page_or_section_that_has_moved(tmp_path):
-    assert build(tmp_path, FILES) == 0
-    site = (tmp_path / "site").as_uri()
-    with browser_tab(tmp_path) as tab:
-        for former, address in (
-            ("old/page.html", "guide/first.html"),
-            ("old/page.html#a-name-and-more", "guide/first.html#a-name-and-more"),
-            ("old/page.html#reasons", "repository/NOTES.html#why"),
-            ("guide/first.html#causes", "repository/NOTES.html#why"),
-        ):
-            tab.open(f"{site}/{former}")
-            tab.wait(f"location.href == '{site}/{address}'")
 
 
 def test_each_broken_link_fails_the_build(tmp_path, capsys):

@@ -21,12 +21,13 @@ from typing import Any, cast
 
 from accordant_runtime.host.application import Node
 from accordant_runtime.host.process import run_as_processes_do
-from accordant_runtime.kv.keeper import Keeper
-from accordant_runtime.kv.loading import Loading
+from accordant_runtime.kv import snapshots
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.options import Options
 from accordant_runtime.kv.snapshot_format import files_of, read
 from accordant_runtime.replicated.log.batch import Header, pack
+from accordant_runtime.replicated.log.compaction import Compactor
+from accordant_runtime.replicated.log.loading import Loading
 from accordant_runtime.replicated.log.snapshot_files import Files
 
 from generated import raft
@@ -57,7 +58,7 @@ async def measure(count: int, directory: Path) -> None:
 
     node = cast(Node, SimpleNamespace(module=raft, request=request))
     files = Files(directory, lambda peer, body: False)
-    keeper = Keeper(node, loop, Options(log_bytes=1), files)
+    keeper = Compactor(node, loop, Options(log_bytes=1), files, snapshots)
     keeper.grow(machine, 1)  # there is a log now
     times = [process_time()]
     keeper.grow(machine, 1)  # the next entry begins the image
@@ -81,7 +82,13 @@ async def measure(count: int, directory: Path) -> None:
     if files_of(state):
         ended: asyncio.Future[None] = loop.create_future()
         Loading(
-            state, files, lambda _: None, print, lambda: ended.set_result(None), ended.set_exception
+            state,
+            files,
+            lambda _: None,
+            print,
+            lambda: ended.set_result(None),
+            ended.set_exception,
+            snapshots,
         )
         await ended
     else:  # a small snapshot is one value

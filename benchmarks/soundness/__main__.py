@@ -1,11 +1,12 @@
-"""How many bugs in the compiler does `verify --check` catch?
+"""How many bugs in the compiler does `verify --recheck` catch?
 
     python -m benchmarks.soundness [--only-prove | --unmutated] [NAME ...]
 
 Each mutant is an edit of the compiler, with a wrong spec that the edited compiler proves. Those in
 `reverts.toml` undo a fix from the git history; the other files have invented bugs, by package. A
 mutant is applied to a temporary copy of the source, where `verify` must exit with 0 on an empty
-cache. Then `verify --check` runs. A NAME is that of a mutant or of a file, and may have wildcards.
+cache. Then `verify --recheck` runs. A NAME is that of a mutant or of a file,
+and may have wildcards.
 
 The exit code is 1 if an edit no longer applies or no longer gives a proof. Survivors are only
 listed. With `--unmutated`, it is 1 unless the real compiler gives each spec its recorded verdict.
@@ -33,7 +34,7 @@ SOURCE: Final = Path(accordant.__file__).parent
 FAILURES: Final = ("stale", "not proved", "wrong verdict", "error")
 LIMITS: Final = ("--jobs=1", "--search=10", "--timeout=900")
 """No verdict may depend on the machine's load. `--search` counts work; the timeout ends a hang."""
-RECHECK: Final = ("--check", "--timeout=120")
+RECHECK: Final = ("--recheck", "--timeout=120")
 """The checker may use up its time on a false proof that it cannot refute."""
 
 Runner: TypeAlias = Callable[[list[str], Path], tuple[int, str, str]]
@@ -152,7 +153,7 @@ def outcome(mutant: Mutant, *, mutate: bool, check: bool) -> tuple[str, str]:
 
 
 def classified(code: int, report: Any) -> tuple[str, str]:
-    """Return which check has caught a false proof, from the report of `verify --check`."""
+    """Return which check has caught a false proof, from the report of `verify --recheck`."""
     status = report["status"]
     if "check" not in report:
         if status.startswith(("the proof checker (", "the proof checker refuses")):
@@ -172,7 +173,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("names", nargs="*", default=["*"], metavar="NAME")
     kind = parser.add_mutually_exclusive_group()
-    kind.add_argument("--only-prove", action="store_true", help="do not run `verify --check`")
+    kind.add_argument("--only-prove", action="store_true", help="do not run `verify --recheck`")
     kind.add_argument("--unmutated", action="store_true", help="check each spec's exact verdict")
     options, every = parser.parse_args(), mutants()
     selected = {

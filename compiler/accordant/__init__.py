@@ -6,8 +6,6 @@
 docs/reference/api.md lists the public names. Each is imported on first use.
 """
 
-from accordant_common import aliases
 from accordant_common.lazy import lazy_exports
 
-aliases.install()
 __getattr__, __dir__ = lazy_exports(__name__)

@@ -51,7 +51,7 @@ def compile_file(path: Path) -> Compiled:
     """Read a spec and compile it. Raises `SpecError` if it has errors.
 
     The result's `model` describes the states and steps that the spec allows. Pass it to
-    `accordant_runtime.Monitor` to compare a run with the spec.
+    `accordant.conformance.Monitor` to compare a run with the spec.
     """
     return compile_source(load(path))
 

@@ -3,21 +3,6 @@
 import sys
 from collections.abc import Callable
 from importlib import import_module
-from types import ModuleType
-
-
-def import_for(name: str, module: str) -> ModuleType:
-    """Import the module behind a public name; say what to install if it is the compiler's."""
-    try:
-        return import_module(module)
-    except ModuleNotFoundError as error:
-        if (error.name or "").partition(".")[0] != "accordant" or has_compiler():
-            raise
-        raise ModuleNotFoundError(
-            f"{name} needs Accordant's compiler, but only the runtime is installed; "
-            "install the complete package, `accordant`",
-            name=error.name,
-        ) from None
 
 
 def has_compiler() -> bool:
@@ -47,10 +32,6 @@ def lazy_exports(package: str) -> tuple[Callable[[str], object], Callable[[], li
             for alias in statement.names
         }
 
-    def available() -> list[str]:
-        complete, known = has_compiler(), sources()
-        return sorted(n for n in known if complete or not known[n][0].startswith("accordant."))
-
     def is_installed(name: str) -> bool:
         """A name may need an optional package, such as Hypothesis."""
         try:
@@ -63,11 +44,11 @@ def lazy_exports(package: str) -> tuple[Callable[[str], object], Callable[[], li
 
     def get(name: str) -> object:
         if name == "__all__":
-            return [*filter(is_installed, available())]
+            return [*filter(is_installed, sources())]
         if name not in (known := sources()):
             raise AttributeError(f"module {package!r} has no attribute {name!r}")
         module, original = known[name]
-        namespace[name] = getattr(import_for(f"{package}.{name}", module), original)
+        namespace[name] = getattr(import_module(module), original)
         return namespace[name]
 
-    return get, lambda: sorted({*namespace, *available()})
+    return get, lambda: sorted({*namespace, *sources()})

@@ -1,10 +1,7 @@
-from accordant.conformance import Monitor, Violation
-from accordant.testing.campaign import Plan, run_campaign
-from accordant.testing.state_machine import protocol_machine
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.cluster.cluster import Cluster
-from accordant_runtime.cluster.driver import Driver, NodeDown, NodeOutput, Told
+from accordant_runtime.cluster.driver import Driver, NodeDown, NodeOutput
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.simulated import SimulatedCluster
 from accordant_runtime.contract import Module
@@ -83,14 +80,12 @@ __all__ = [
     "Linearizable",
     "LoadError",
     "Module",
-    "Monitor",
     "Node",
     "NodeDown",
     "NodeOutput",
     "Observer",
     "OutputsMissed",
     "PayloadError",
-    "Plan",
     "Recorder",
     "RequestError",
     "RequestIgnored",
@@ -103,10 +98,8 @@ __all__ = [
     "StorageError",
     "Tables",
     "TaskEnded",
-    "Told",
     "Unavailable",
     "Unknown",
-    "Violation",
     "alembic_filter",
     "check_history",
     "connect",
@@ -118,11 +111,9 @@ __all__ = [
     "load_schedule",
     "make_cluster",
     "operations",
-    "protocol_machine",
     "read_config",
     "read_history",
     "replay_schedule",
-    "run_campaign",
     "shrink_schedule",
     "simulate",
     "start",

@@ -124,7 +124,7 @@ def test_explore():
     assert result.status == "holds"
     assert [(one.sizes, one.complete) for one in result.instances] == [(size, True)]
     broken = accordant.explore("forgetful.accord", size=size)
-    assert (broken.status, broken.violated) == ("refuted", broken.data["broken"])
+    assert (broken.status, broken.violated) == ("refuted", broken.data["violated"])
     assert broken.counterexample.steps
     renders(result)
     renders(broken)

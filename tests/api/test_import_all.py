@@ -13,7 +13,7 @@ import sys
 sys.modules["hypothesis"] = None
 from accordant_runtime import *
 from accordant.testing import *
-print(Tables.__name__, Monitor.__name__, "protocol_machine" in dir())
+print(Tables.__name__, Plan.__name__, "protocol_machine" in dir())
 """
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
-    assert (done.stdout, done.stderr) == ("Tables Monitor False\n", "")
+    assert (done.stdout, done.stderr) == ("Tables Plan False\n", "")

@@ -1,29 +1,19 @@
-"""docs/stability.md agrees with the code, and nothing that was public has vanished.
+"""docs/stability.md agrees with the code."""
 
-`stable/surface.json` records all that has ever been public. Refreshing the goldens only adds to it.
-`stable/modules.txt` has the internal modules that are kept, and never changes.
-"""
-
-import os
 import re
 from importlib import import_module
-from importlib.util import find_spec
 from pathlib import Path
 
-import pytest
 from accordant.command import main
 from accordant.document.common import SCHEMA_VERSION
 from accordant.document.status import EXIT_CODES
 from accordant.pytest_plugin import fixtures
-from accordant_common.former_paths import MOVED
 
 from docs.tooling.reference.api import PAGES
-from tests.api.surface import lacking, parsed, surface, written
 from tests.manual import ROOT, read
 from tests.packages import NAMES
 
 PAGE = "docs/stability.md"
-STABLE = Path(__file__).with_name("stable")
 CODE = re.compile(r"`([^`]+)`")
 LINK = re.compile(r"\]\(([^)]+)\)")
 
@@ -53,12 +43,6 @@ def listed_names():
         else:
             found[module] = CODE.findall(names)
     return found
-
-
-def kept_modules():
-    """Return each module of the frozen list, with the names that it exported."""
-    lines = (STABLE / "modules.txt").read_text("utf-8").splitlines()
-    return {module: names for module, *names in (x.split() for x in lines if x[0] != "#")}
 
 
 def test_a_listed_module_exports_exactly_the_listed_names():
@@ -104,36 +88,3 @@ def test_each_stored_format_is_listed_with_its_newest_version():
         paths = [Path(link.removeprefix("../")) for link in LINK.findall(places)]
         assert max(newest.pop(path) for path in paths) == int(version), name
     assert newest == {}, f"list these formats in {PAGE}"
-
-
-def test_nothing_public_has_vanished_and_all_of_it_is_recorded():
-    path = STABLE / "surface.json"
-    present = surface(listed_names())
-    if os.environ.get("ACCORDANT_UPDATE_GOLDENS") == "1":
-        path.write_text(written(parsed(path.read_text("utf-8")), present), "utf-8")
-    recorded = parsed(path.read_text("utf-8"))
-    assert lacking(present, recorded) == [], "these are public, and must keep working"
-    assert lacking(recorded, present) == [], "to make these public, set ACCORDANT_UPDATE_GOLDENS=1"
-
-
-@pytest.mark.parametrize(
-    ("now", "lost"),
-    [
-        ({"command fmt": {"--dry-run", "--new"}}, ["command fmt: --check"]),
-        ({}, ["command fmt"]),
-    ],
-)
-def test_refreshing_the_record_does_not_hide_a_loss(now, lost):
-    refreshed = parsed(written({"command fmt": {"--check", "--dry-run"}}, now))
-    assert lacking(now, refreshed) == lost
-
-
-def test_every_kept_module_path_leads_to_a_module():
-    """`test_names.py` imports the former paths. Importing all the others would take seconds."""
-    unknown = [name for name in kept_modules() if MOVED.get(name, name) not in NAMES]
-    assert [name for name in unknown if find_spec(name) is None] == []
-
-
-def test_a_kept_module_keeps_its_exports():
-    for name, names in kept_modules().items():
-        assert [one for one in names if not hasattr(import_module(name), one)] == [], name

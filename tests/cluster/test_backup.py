@@ -24,7 +24,7 @@ SERVICE = "accordant_runtime.kv.service:application"
 
 
 def service(directory: Path, **more: Any) -> Cluster:
-    return Cluster(RAFT, data=directory, app=SERVICE, tell=False, trace=False, **more)
+    return Cluster(RAFT, data=directory, app=SERVICE, collect_outputs=False, trace=False, **more)
 
 
 async def ended(cluster: Cluster, node: str) -> str:

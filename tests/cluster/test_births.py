@@ -40,7 +40,7 @@ def test_what_nodes_are_forked_from_is_kept_for_the_next_cluster(
 ) -> None:
     first = parent_of_a_cluster()
     assert parent_of_a_cluster() == first
-    assert parent_of_a_cluster(apart=True) != first
+    assert parent_of_a_cluster(separate_hash_seeds=True) != first
     assert parent_of_a_cluster(separate_hash_seeds=True) != first
     monkeypatch.syspath_prepend("elsewhere")
     assert parent_of_a_cluster() != first, "nodes would not find modules there"
@@ -79,7 +79,12 @@ def test_a_process_that_is_forked_has_clusters_of_its_own() -> None:
 def test_hashes_differ_between_nodes_that_are_apart(tmp_path: Path, apart: bool) -> None:
     async def run() -> list[list[str]]:
         async with Cluster(
-            SHARDS, 2, data=tmp_path, app=HASHES, environment={"TEA": "green"}, apart=apart
+            SHARDS,
+            2,
+            data=tmp_path,
+            app=HASHES,
+            environment={"TEA": "green"},
+            separate_hash_seeds=apart,
         ) as cluster:
             logs = [cluster.layout.node(id) / "log" for id in cluster.members]
             return [

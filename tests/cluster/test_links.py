@@ -90,7 +90,7 @@ def test_a_backup_holds_the_messages_in_flight(tmp_path: Path) -> None:
 
 @pytest.mark.ci
 def test_a_fifo_protocol_conforms_under_torture(tmp_path: Path) -> None:
-    faults = "kill,kill all,partition,weather"
+    faults = "kill,kill all,partition,messages"
     options = ("--seconds", "4", "--rate", "50", "--faults", faults, "--data", tmp_path / "run")
     result = run("torture", built(TICKETS, tmp_path), *options, "--seed", "2", "--json")
     data = json.loads(result.out)

@@ -111,7 +111,7 @@ def test_a_stale_read(tmp_path: Path) -> None:
 @pytest.mark.ci
 def test_a_log_truncated_without_conflict(tmp_path: Path) -> None:
     # It shows when an earlier entry comes after a later one, which a connection alone never does.
-    options = replace(SHORT, interval=0.3, faults=("weather",))
+    options = replace(SHORT, interval=0.3, faults=("messages",))
     options = replace(options, load=LoadOptions(clients=16, rate=400))
     module = broken.truncates_without_conflict(tmp_path)
     assert isinstance(caught(module, tmp_path, options).trace, Deviates)

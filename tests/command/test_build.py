@@ -87,7 +87,7 @@ def test_one_refusal_keeps_no_other_back(work: Path) -> None:
     assert result.err.count("is not proved") == 1
     assert (work / "generated/forgetful.py").read_text() == "old"
     (work / "generated/once.py").write_text("other")
-    result = run("build", "--check", "forgetful.accord", "once.accord")
+    result = run("build", "--dry-run", "forgetful.accord", "once.accord")
     assert (result.code, "generated/once.py: out of date" in result.out) == (2, True)
 
 
@@ -138,15 +138,15 @@ def test_building_twice_and_from_elsewhere_gives_the_same_bytes(
 
 
 def test_check_compares_and_writes_nothing(work: Path) -> None:
-    missing = run("build", "--check", "once.accord")
+    missing = run("build", "--dry-run", "once.accord")
     assert missing.code == 1
     assert not (work / "generated").exists()
     run("build", "once.accord")
-    same = run("build", "--check", "once.accord")
+    same = run("build", "--dry-run", "once.accord")
     assert (same.code, same.out, same.err) == (0, "", "")
     path = work / "generated/once.py"
     path.write_text(path.read_text() + "\n")
-    different = run("build", "--check", "once.accord")
+    different = run("build", "--dry-run", "once.accord")
     assert different.code == 1
     assert different.out == (
         "generated/once.py: out of date: differs from the output of `accordant build`\n"
@@ -155,8 +155,8 @@ def test_check_compares_and_writes_nothing(work: Path) -> None:
 
 def test_check_tells_a_module_that_was_not_proved_from_one_that_was(work: Path) -> None:
     run("build", "--unproved", "once.accord")
-    assert run("build", "--check", "once.accord").code == 1
-    assert run("build", "--check", "--unproved", "once.accord").code == 0
+    assert run("build", "--dry-run", "once.accord").code == 1
+    assert run("build", "--dry-run", "--unproved", "once.accord").code == 0
 
 
 def test_json_lists_the_modules_and_their_notes(work: Path) -> None:

@@ -36,7 +36,7 @@ def test_a_run_of_the_model(tmp_path: Path) -> None:
     module = module_path(PAXOS)
     result = run("check-trace", tmp_path, "--spec", PAXOS, "--module", module, "--json")
     assert result.code == 0
-    assert json.loads(result.out)["verdict"] == "conforms"
+    assert json.loads(result.out)["status"] == "conforms"
 
 
 def test_a_false_guard_is_shown_in_the_spec(tmp_path: Path) -> None:
@@ -57,7 +57,7 @@ def test_a_statement_that_did_something_else_is_shown(tmp_path: Path) -> None:
     assert result.code == 1
     assert "promised := ballot\n" in result.out
     data = json.loads(run("check-trace", tmp_path, "--spec", PAXOS, "--json").out)
-    assert data["verdict"] == "deviates"
+    assert data["status"] == "deviates"
     assert data["nearest"] == "Acceptor.on_prepare"
     assert data["place"]["event"]["step"] == "deliver"
     (place,) = data["spec"]

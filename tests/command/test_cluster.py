@@ -323,7 +323,7 @@ def test_torture_tells_what_came_of_it(tmp_path: Path) -> None:
     data.mkdir()
     (data / "c1.trace").write_text("not a trace of this run\n", "utf-8")
     options = ("--seconds", "3", "--seed", "4", "--rate", "60", "--data", data)
-    result = run("torture", raft, *options, "--faults", "pause,clog,weather", "--json")
+    result = run("torture", raft, *options, "--faults", "pause,clog,messages", "--json")
     assert result.code == 0, result
     told = json.loads(result.out)
     assert told["outcome"] == "right"

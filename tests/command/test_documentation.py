@@ -24,31 +24,6 @@ from tests.command.running import ONCE, ROOT, run
 from tests.manual import PAGES, fenced
 
 
-@pytest.mark.parametrize("command", ["infer", "explore"])
-def test_the_former_flag_for_the_time_limit_is_an_alias(command: str) -> None:
-    old, new = (command_line().parse_args([command, "x", f, "7"]) for f in ("--time", "--timeout"))
-    assert vars(old) | {"run": None} == vars(new) | {"run": None}
-    assert 7 in vars(new).values()
-
-
-@pytest.mark.parametrize(
-    ("command", "old", "new"),
-    [
-        ("verify x {}", "--check", "--recheck"),
-        ("build x {}", "--check", "--dry-run"),
-        ("fmt x {}", "--check", "--dry-run"),
-        ("simulate x {} off", "--check", "--evaluate"),
-        ("torture x {} 7", "--check-seconds", "--validation-timeout"),
-    ],
-)
-def test_a_flag_that_was_named_check_keeps_that_name_as_an_alias(command, old, new):
-    def parsed(text):
-        return vars(command_line().parse_args(text.split()))
-
-    assert parsed(command.format(old)) == parsed(command.format(new))
-    assert parsed(command.format(new)) != parsed(command.partition("{")[0])
-
-
 def test_the_help_leads_with_the_five_commands_that_everyone_needs():
     first_group = command_line().format_help().split("\n\n")[2]
     names = re.findall(r"(?m)^  (\S+)", first_group)
@@ -147,7 +122,7 @@ def test_every_command_in_the_manual_parses(page: Path) -> None:
         ("Run `accordant prove`.", 1),
         ("Run `accordant verify\n--jbos 2`.", 1),
         ("Run `accordant verify --jobs many`.", 1),
-        ("Run `accordant simulate --check never`.", 1),
+        ("Run `accordant simulate --evaluate never`.", 1),
         ("    accordant verify\n", 1),
         ("    accordant cluster heal|mend|status\n", 1),
         ("```console\n$ accordant verify a \\\n  --hasty\n```", 1),

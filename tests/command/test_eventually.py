@@ -34,7 +34,7 @@ def test_it_is_there_as_data() -> None:
     (report,) = json.loads(run("verify", str(SPEC), "--only", "ended", "--json").out)
     (result,) = report["eventualities"]
     assert (result["status"], result["without"]) == ("refuted", ["Coordinator"])
-    assert result["endless"] == {
+    assert result["lasso"] == {
         "since": 2,
         "again": 3,
         "values": {"p": "p1", "t": "t0"},

@@ -244,8 +244,7 @@ def test_the_advice_knows_whether_proofs_are_kept(upgrade, monkeypatch):
 @pytest.mark.parametrize("name", ["rollback_collapsed_under_commit", "two_parties_in_a_room"])
 @pytest.mark.parametrize("command", ["verify", "explore"])
 def test_a_deep_bug_in_a_spec_with_services_is_refuted(command, name, seed):
-    limit = "--timeout" if command == "verify" else "--time"
-    told = run(command, BROKEN / f"{name}.accord", "--seed", str(seed), limit, "900")
+    told = run(command, BROKEN / f"{name}.accord", "--seed", str(seed), "--timeout", "900")
     assert told.code == 1
     assert "is violated by this execution" in told.out
 

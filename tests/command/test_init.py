@@ -19,8 +19,8 @@ from tests.command.test_documentation import rejected
 def test_what_it_writes_is_proved_and_its_test_passes(work: Path, kind: str) -> None:
     result = run("init", "my_start", "--from", kind)
     assert result.code == 0, result.err
-    assert run("fmt", "--check", "my_start.accord").code == 0
-    assert run("build", "--check", "my_start.accord").code == 0
+    assert run("fmt", "--dry-run", "my_start.accord").code == 0
+    assert run("build", "--dry-run", "my_start.accord").code == 0
     done = subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "-k", "simulator", "test_my_start.py"],
         capture_output=True,
@@ -135,7 +135,7 @@ def test_names_that_make_no_file(work: Path, name: str) -> None:
 def test_formatting_in_place(work: Path) -> None:
     path = work / "untidy.accord"
     path.write_bytes(ONCE.replace("    ", "  ").replace("\n", "\r\n").encode())
-    assert run("fmt", "--check", path.name).code == 1
+    assert run("fmt", "--dry-run", path.name).code == 1
     assert run("fmt", path.name).out == "untidy.accord: formatted\n"
     assert path.read_bytes().decode().replace("\r\n", "\n") == ONCE
     assert run("fmt", path.name).out == ""
@@ -149,7 +149,7 @@ def test_all_specs_of_a_folder_are_formatted(work: Path) -> None:
     result = run("fmt", "specs")
     assert result.out == "specs/b.accord: formatted\nspecs/deep/a.accord: formatted\n"
     assert Path("specs/.hidden/c.accord").read_text() == untidy
-    assert run("fmt", "--check", "specs").code == 0
+    assert run("fmt", "--dry-run", "specs").code == 0
     Path("empty").mkdir()
     assert "there is no spec in empty" in run("fmt", "empty").err
 

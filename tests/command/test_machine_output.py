@@ -31,7 +31,7 @@ def test_json_is_all_of_standard_output(command):
         "verify contra.accord",
         "verify once.accord --only nothing",
         "verify forgetful.accord",
-        "build once.accord --check",
+        "build once.accord --dry-run",
         "infer contra.accord --jobs 1",
         "explore contra.accord --size Node=1,Id=2",
     ],

@@ -111,7 +111,7 @@ def test_what_an_editor_may_do_to_a_file_changes_nothing(work: Path) -> None:
         (["torture", "x.py", "--rate", "0"], "argument --rate: `0` is not a number above 0"),
         (["show", "once.accord", "--model", "--fragment"], "not allowed with argument --model"),
         (["simulate", "x.py", "--seeds", "0"], "argument --seeds: must be at least 1"),
-        (["simulate", "x.py", "--check", "some"], "invalid choice: 'some'"),
+        (["simulate", "x.py", "--evaluate", "some"], "invalid choice: 'some'"),
     ],
 )
 def test_options_that_make_no_sense(arguments: list[str], message: str) -> None:

@@ -41,15 +41,15 @@ def test_a_timer_that_nothing_starts() -> None:
         "nothing checked: no node took a step in any seed",
     ]
     data = json.loads(run("simulate", module, *FEW, "--json").out)
-    assert data["verdict"] == "nothing checked"
+    assert data["status"] == "nothing checked"
     assert data["handlers"] == {"Node.on_timeout_tick": 0, "Node.on_beat": 0}
-    assert set(data["untaken"]) == set(data["handlers"])
+    assert set(data["never_ran"]) == set(data["handlers"])
 
 
 @pytest.mark.parametrize("check", ["every", "off"])
 def test_steps_that_are_all_ignored(work: Path, check: str) -> None:
     Path("never.accord").write_text(NEVER)
-    result = run("simulate", built("never.accord"), *FEW, "--check", check)
+    result = run("simulate", built("never.accord"), *FEW, "--evaluate", check)
     assert result.code == 4
     assert result.out.endswith("nothing checked: no node took a step in any seed\n")
     assert ("its guard was false whenever the event occurred" in result.out) == (check == "every")
@@ -79,8 +79,8 @@ def test_constants_are_drawn_so_that_the_assumptions_hold() -> None:
     for nodes in (1, 5):
         result = run("simulate", module, *FEW, "--nodes", f"Node={nodes}", "--json")
         data = json.loads(result.out)
-        assert (result.code, data["verdict"]) == (0, "no violation")
-        assert data["put_off"] == []
+        assert (result.code, data["status"]) == (0, "no violation")
+        assert data["delayed"] == []
         assert data["handlers"]["Node.on_candidate_2"] > 0
 
 

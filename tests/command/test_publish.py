@@ -29,7 +29,7 @@ CASES = {
     "too small": (3, "explore", "--size", "Store=1,Value=1", "once.accord"),
     "broken on a visit": (1, "explore", "forgetful.accord"),
     "built": (0, "build", "once.accord"),
-    "other than built": (1, "build", "--check", "--unproved", "once.accord"),
+    "other than built": (1, "build", "--dry-run", "--unproved", "once.accord"),
     "refused": (2, "build", "--no-cache", "--timeout", "0.001", "weak.accord"),
 }
 
@@ -76,7 +76,7 @@ def test_simulations_and_traces(work: Path) -> None:
     few = ("--jobs", "1", "--seeds", "8")
     found = run("simulate", "generated/forgetful.py", *few, "--save", "found.json", *FORMATS)
     assert (found.code, "failure" in reported(1)[0]) == (1, True)
-    off = ("--check", "off")
+    off = ("--evaluate", "off")
     replay = run("simulate", "generated/forgetful.py", "--replay", "found.json", *FORMATS)
     assert (replay.code, "failure" in reported(1)[0]) == (1, True)
     found = run("simulate", "generated/forgetful.py", "--replay", "found.json", *FORMATS, *off)

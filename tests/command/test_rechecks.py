@@ -59,7 +59,7 @@ def hide_cvc5(monkeypatch):
 def test_check_adds_both_results_even_after_a_cached_run():
     assert "proof checker" not in run("verify", "once.accord").out
     for _ in range(2):
-        result = run("verify", "once.accord", "--check", "--junit", "report.xml")
+        result = run("verify", "once.accord", "--recheck", "--junit", "report.xml")
         assert result.code == 0
         assert re.search(r"proof checker: (\d+) of \1 obligations confirmed by cvc5 \d", result.out)
         assert re.search(r"interpreter: no violation in \d+ random executions", result.out)
@@ -82,7 +82,7 @@ def test_inferred_invariants_are_in_the_certificate():
 
 
 @pytest.mark.usefixtures("false_proof")
-@pytest.mark.parametrize("options", [("--check",), ("--certificate", "out.json")])
+@pytest.mark.parametrize("options", [("--recheck",), ("--certificate", "out.json")])
 def test_the_checker_stops_a_false_proof(options):
     assert run("verify", "forgetful.accord", "--no-cache").code == 0
     result = run("verify", "forgetful.accord", "--no-cache", "--junit", "report.xml", *options)
@@ -106,7 +106,7 @@ def test_a_refusal_of_the_provers_own_certificate_is_an_internal_error(monkeypat
         raise Refused("it declares too much")
 
     monkeypatch.setattr(rechecks, "certify", refuse)
-    result = run("verify", "once.accord", "--check")
+    result = run("verify", "once.accord", "--recheck")
     assert result.code == 70
     assert re.search(f"it declares too much\n.*{DISBELIEF}", result.err)
 
@@ -134,7 +134,7 @@ def test_what_the_interpreter_cannot_decide_is_only_named(monkeypatch):
 
 def test_only_selects_claims_but_not_handlers():
     assert accordant.verify("once.accord", only="one_value", check=True).data["check"]["checker"]
-    result = run("verify", "once.accord", "--only", "Store.on_request_put", "--check")
+    result = run("verify", "once.accord", "--only", "Store.on_request_put", "--recheck")
     assert (result.code, result.out) == (2, "")
     assert "selects the handler" in result.err
 
@@ -142,9 +142,9 @@ def test_only_selects_claims_but_not_handlers():
 def test_answers_are_remembered_in_the_cache_until_it_is_cleared(work, monkeypatch):
     monkeypatch.setenv("ACCORDANT_CACHE", str(work / "cache"))
     memory = work / "cache" / "confirmed"
-    assert run("verify", "once.accord", "--check", "--no-cache").code == 0
+    assert run("verify", "once.accord", "--recheck", "--no-cache").code == 0
     assert not memory.exists()
-    assert run("verify", "once.accord", "--check").code == 0
+    assert run("verify", "once.accord", "--recheck").code == 0
     assert memory.exists()
     assert run("cache", "clear").code == 0
     assert not memory.exists()
@@ -257,7 +257,7 @@ def test_claims_outside_the_certificate_are_named():
 
 def test_an_upgrade_is_checked():
     Path("old.accord").write_text(ONCE)
-    assert run(*CERTIFY, "--from", "old.accord", "--mode", "stop", "--check").code == 0
+    assert run(*CERTIFY, "--from", "old.accord", "--mode", "stop", "--recheck").code == 0
     result = accordant.check_proof("once.json", spec="once.accord", previous="old.accord")
     assert (result.status, {one.part for one in result.obligations}) == (
         "confirmed",
@@ -333,7 +333,7 @@ def test_build_check_does_not_depend_on_the_solver(monkeypatch):
     older = re.sub(r"Proof checked: .*\n", "", first.source)
     for text, code in ((second.source, 0), (older, 0), (first.source.replace("kept", "held"), 1)):
         first.path.write_text(text)
-        assert run("build", "--check", "once.accord").code == code
+        assert run("build", "--dry-run", "once.accord").code == code
     assert "Proof checked" not in accordant.build("once.accord", unproved=True).source
 
 
@@ -356,7 +356,7 @@ def test_build_writes_no_module_for_a_false_proof():
     assert [path.name for path in Path("generated").iterdir()] == ["once.py"]
 
 
-@pytest.mark.parametrize("command", [("verify", "--check"), ("build",)])
+@pytest.mark.parametrize("command", [("verify", "--recheck"), ("build",)])
 def test_the_checks_get_the_time_that_the_proof_has_left(monkeypatch, command):
     clock, certify, verify = time.monotonic, rechecks.certify, proof.run_stages
     left = []

@@ -93,7 +93,7 @@ def test_a_cluster_that_the_proof_does_not_cover(work: Path) -> None:
 def test_without_checks_neither_spec_nor_verdict_is_needed(work: Path) -> None:
     run("build", "once.accord")
     (work / "once.accord").unlink()
-    result = run("simulate", "generated/once.py", *FEW, "--check", "off")
+    result = run("simulate", "generated/once.py", *FEW, "--evaluate", "off")
     assert result.code == 0
     assert result.out.endswith("done\n")
 
@@ -126,7 +126,7 @@ def test_a_schedule_that_cannot_be_saved_does_not_hide_the_violation(
 def test_an_assertion_of_the_code_that_fails(work: Path, check: str) -> None:
     Path("asserting.accord").write_text(ASSERTING)
     assert run("build", "--unproved", "asserting.accord").code == 0
-    options = ("generated/asserting.py", "--check", check)
+    options = ("generated/asserting.py", "--evaluate", check)
     result = run("simulate", *options, *FEW, "--save", "found.json")
     assert (result.code, result.err) == (1, "")
     assert "violation in seed 0: assertion `Store.on_request_put`, step" in result.out
@@ -138,7 +138,7 @@ def test_an_assertion_of_the_code_that_fails(work: Path, check: str) -> None:
 
 def test_a_replay_without_checks_finds_nothing(work: Path, forgetful: str) -> None:
     run("simulate", forgetful, "--seeds", "20", "--jobs", "1", "--save", "found.json")
-    result = run("simulate", forgetful, "--replay", "found.json", "--check", "off")
+    result = run("simulate", forgetful, "--replay", "found.json", "--evaluate", "off")
     assert result.code == 0
 
 

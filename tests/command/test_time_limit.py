@@ -207,7 +207,7 @@ def test_an_interrupted_check_passes_nothing(specs, monkeypatch, capsys, functio
     assert main(["build", specs[0], "--jobs", "1"]) == 3
     assert message in capsys.readouterr().out
     assert "Proof checked: NO (the time limit" in Path("generated/first.py").read_text()
-    assert main(["verify", specs[0], "--check", "--certificate", "proof", "--jobs", "1"]) == 3
+    assert main(["verify", specs[0], "--recheck", "--certificate", "proof", "--jobs", "1"]) == 3
     assert message in capsys.readouterr().out
     assert not Path("proof").exists()
 

@@ -276,7 +276,7 @@ def test_build_writes_a_proved_module_and_names_what_is_open(within_thresholds):
     text = Path("generated/spec.py").read_text("utf-8")
     assert "Proved: yes.\nOpen: `finishes` is neither confirmed nor refuted." in text
     assert run("validate", "generated/spec.py").code == 0
-    assert run("build", path, "--check").code == 3
+    assert run("build", path, "--dry-run").code == 3
     result = accordant.build(path)
     assert (result.status, result.open, result.ok) == ("written", ("finishes",), False)
     assert run("build", path, "--size=Node=4", "--output=refuted").code == 2

@@ -329,7 +329,7 @@ def test_an_undecided_handler_is_named_and_the_module_is_built(monkeypatch, work
     line = re.search(rf"once.py:(\d+): {HANDLER}: undecided: the solver gave up", result.out)[1]
     assert "def on_request_put" in MODULE.read_text().splitlines()[int(line) - 1]
     assert not re.search("<failure|<error", Path("junit.xml").read_text())
-    assert run("build", "--check", "once.accord").code == 0
+    assert run("build", "--dry-run", "once.accord").code == 0
     assert run("validate", MODULE).code == 3
 
 
@@ -376,14 +376,14 @@ def test_a_time_limit_is_stated_and_never_cached(monkeypatch, work):
     result = building_late()
     assert (result.code, "raise it with --timeout" in result.out) == (3, True)
     assert header().endswith("Validated: NO (the time limit was reached).")
-    assert building_late("--check").code == 3
+    assert building_late("--dry-run").code == 3
     edit(MODULE, GUARD, "")
-    assert building_late("--check").code == 1
+    assert building_late("--dry-run").code == 1
     monkeypatch.setattr(validator, "validate", real)
     assert building_late().code == 0
     assert "Validated: yes." in header()
     answering(monkeypatch, late)
-    assert building_late("--check", "--no-cache").code == 3
+    assert building_late("--dry-run", "--no-cache").code == 3
 
 
 def test_no_time_is_unknown(once):

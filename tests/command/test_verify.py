@@ -167,7 +167,7 @@ def test_a_verdict_says_on_what_it_rests() -> None:
     result = run("verify", SPECS / "ring.accord", "--json")
     (report,) = json.loads(result.out)
     assert (result.code, report["status"]) == (0, "proved")
-    assert [one["place"]["line"] for one in report["rests_on"]] == [29, 33, 37]
+    assert [one["place"]["line"] for one in report["depends_on_assumptions"]] == [29, 33, 37]
     text = run("verify", SPECS / "ring.accord").out
     assert text.splitlines()[-1].startswith(
         "proved, under the assumptions in lines 29, 33 and 37: Ring, for any number"

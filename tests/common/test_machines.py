@@ -18,6 +18,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from accordant.prove.request import Resources, Strategy
 from accordant.prove.solve import Answer, solve
 from accordant_common.workers import dask_cluster as machines
 from accordant_common.workers.dask_cluster import Machines
@@ -68,11 +69,13 @@ def test_a_worker_that_is_lost_costs_no_result(cluster: Any) -> None:
 
     pool = Machines(*address(cluster))
     try:
-        there = solve(work, light=False, pool=pool, on_result=lose)
+        there = solve(
+            work, resources=Resources(pool=pool), strategy=Strategy(light=False), on_result=lose
+        )
     finally:
         pool.close()
     assert [(a.goal, a.outcome) for a in there] == [
-        (a.goal, a.outcome) for a in solve(work, light=False)
+        (a.goal, a.outcome) for a in solve(work, strategy=Strategy(light=False))
     ]
     assert len(seen) == len(there)
 

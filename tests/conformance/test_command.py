@@ -57,7 +57,7 @@ FORMS = {
 def test_forms_of_a_file(form: str) -> None:
     result = check(FORMS[form], "--json")
     data = json.loads(result.out)
-    assert (result.code, data["verdict"], data["steps"]) == (0, "conforms", 14)
+    assert (result.code, data["status"], data["steps"]) == (0, "conforms", 14)
     assert data["absent_fields"] == []
 
 

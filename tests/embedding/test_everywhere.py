@@ -9,7 +9,7 @@ import pytest
 from accordant_runtime import (
     NO_FAULTS,
     LoadError,
-    Told,
+    NodeOutput,
     dump_schedule,
     load_module,
     load_schedule,
@@ -55,7 +55,7 @@ def test_drivers_with_an_imported_module(accordant, imported):
             await cluster.until(lambda count=count: len(cluster.outputs) == count)
         await cluster.restart("b1")
         await cluster.until(lambda: len(cluster.outputs) > len(ITEMS))
-        expected = [Told("b1", m.Got(item)) for item in (*ITEMS, ITEMS[-1])]
+        expected = [NodeOutput("b1", m.Got(item)) for item in (*ITEMS, ITEMS[-1])]
         assert cluster.outputs[: len(expected)] == expected  # a redelivery may add one more
         await cluster.request("f1", m.PutAll(*ALL[:2], m.Box(BASKET, None)))
         await cluster.request("f1", M.Fetch([0]))

@@ -10,6 +10,7 @@ from typing import Any
 from accordant.finite.evaluate import carrier, evaluate
 from accordant.finite.steps.successors import initial_structure, rigid_structure, sized_carriers
 from accordant.finite.structure import Row, Structure, Value
+from accordant.model.sorts import EnumSort, OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Action, Model
 from accordant.model.term import BOOL, Sort, Symbol, Var
 
@@ -19,12 +20,12 @@ def small_starts(model: Model, random: Random, count: int) -> Iterator[Structure
     for _ in range(count):
         sizes: dict[str, int] = {}
         for declaration in model.sorts:
-            match declaration.kind:
-                case "role" if declaration.the is None:
+            match declaration:
+                case RoleSort(the=None):
                     sizes[declaration.sort.name] = random.choice((1, 2))
-                case "opaque":
+                case OpaqueSort():
                     sizes[declaration.sort.name] = random.choice((1, 2))
-                case "ordered":
+                case OrderedSort():
                     sizes[declaration.sort.name] = random.choice((2, 3))
                 case _:
                     pass
@@ -37,14 +38,9 @@ def small_starts(model: Model, random: Random, count: int) -> Iterator[Structure
 def _constants(
     model: Model, carriers: Mapping[Sort, Sequence[Value]], random: Random
 ) -> Iterator[tuple[Symbol, Any]]:
-    enums = {d.sort: d.elements for d in model.sorts if d.kind == "enum"}
+    enums = {d.sort: d.elements for d in model.sorts_of(EnumSort)}
     full: dict[Sort, Sequence[Value]] = {**carriers, **enums, BOOL: (False, True)}
-    defined = {
-        symbol
-        for d in model.sorts
-        for symbol in (d.less, d.zero, d.owner, d.member, d.the)
-        if symbol is not None
-    }
+    defined = {symbol for d in model.sorts for symbol in d.symbols}
     for symbol in model.symbols:
         if not symbol.mutable and symbol not in defined:
             yield symbol, _meaning(symbol, full, random)

@@ -14,6 +14,7 @@ from accordant.conformance import Monitor
 from accordant.finite.evaluate import evaluate
 from accordant.finite.steps.successors import machine
 from accordant.model.formulas.substitute import bound_variables
+from accordant.model.sorts import OpaqueSort, OrderedSort
 from accordant.model.system import Model, Property
 from accordant.model.term import BOOL
 from accordant.modelcheck.replay import is_initial
@@ -108,7 +109,7 @@ def executions_run(built: Built, report: Report) -> int:
 def _about_all_values(model: Model, property_: Property) -> bool:
     """Whether a property may fail of a value that a run never speaks of."""
     sorts = {v.sort for v in bound_variables(property_.formula)} - {BOOL}
-    return any(model.sort(sort.name).kind in ("opaque", "ordered") for sort in sorts)
+    return any(isinstance(model.sort(sort.name), OpaqueSort | OrderedSort) for sort in sorts)
 
 
 def check_proofs(first: int, count: int, limit: int) -> None:

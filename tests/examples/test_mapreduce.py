@@ -10,12 +10,13 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from examples.batch.errors import BadInput, JobFailed
-from examples.batch.inputs import Input, divide, read
-from examples.batch.job import Job
+from accordant_runtime.mapreduce import runs, tasks
+from accordant_runtime.mapreduce.errors import BadInput, JobFailed
+from accordant_runtime.mapreduce.inputs import Input, divide, read
+from accordant_runtime.mapreduce.job import Job
 
 from examples import mapreduce
-from examples.batch import runs, tasks, words
+from examples.batch import words
 from tests.manual import block, session, shell_in
 
 CONCATENATE = """

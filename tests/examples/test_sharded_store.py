@@ -6,7 +6,7 @@ import shlex
 import shutil
 import sys
 from collections import Counter
-from contextlib import AsyncExitStack, aclosing, suppress
+from contextlib import AsyncExitStack, suppress
 from functools import partial
 from itertools import count
 from random import Random
@@ -14,13 +14,11 @@ from subprocess import PIPE
 
 import psycopg
 import pytest
-from accordant_runtime import ConfigError, start
-from examples.sharding.layout import Layout, new_layout, write_layout
+from accordant_runtime import start
+from accordant_runtime.sharded.command.layout import Layout, write_layout
+from accordant_runtime.sharded.placement import SLOTS, moves, slot_and_page
 
 from examples import sharded_store
-from examples.sharding import rebalancing
-from examples.sharding.client import Client
-from examples.sharding.placement import SLOTS, moves, slot_and_page
 from generated import sharded_store as first_version
 from tests.command.running import run
 from tests.manual import blocks, session
@@ -179,36 +177,6 @@ def test_batch_answers_each_line_for_a_lost_group(batch, tmp_path):
     batch(b"put ada 1")
     (tmp_path / "sharded-store/group-a.db").unlink()
     assert batch(b"get ada\nget bob", 2).count("error: the group a is missing") == 2
-
-
-def test_the_earlier_client_still_works(store, tmp_path):
-    async def use():
-        async with aclosing(Client(tmp_path, new_layout(slots=2))) as client:
-            assert [await rebalancing.add(client, group) for group in "ab"] == [2, 1]
-            await client.put("ada", 5)
-            assert await client.transfer("ada", "bob", 2)
-            assert not await client.transfer("ada", "ada", 2)
-            with pytest.raises(ConfigError, match="no such group"):
-                await rebalancing.remove(client, "c")
-            mover = await client.node("Mover")
-            located = await mover.call(mover.module.Locate(0), mover.module.Located)
-            assert located.route.target == (await client.routes())[0].target
-            return [await client.get(name) for name in ("ada", "nobody")]
-
-    assert asyncio.run(use()) == [3, 0]
-    assert store("--data . get bob") == "2"
-
-
-def test_the_earlier_client_takes_groups_from_its_layout_and_from_connect(tmp_path):
-    async def use():
-        layout = Layout("sqlite:///directory.db", 2, {"a": "sqlite:///a.db"})
-        async with aclosing(Client(tmp_path, layout)) as client:
-            await rebalancing.rebalance(client)
-            await client.connect("b", "sqlite:///b.db")
-            await client.move(0, "b")
-            return [route.target for route in await client.routes()]
-
-    assert asyncio.run(use()) == ["b", "a"]
 
 
 async def fill_first_version(layout, balances):

@@ -67,7 +67,7 @@ def serving(arguments, port, directory, **variables):
 @pytest.mark.slow
 def test_the_module_is_current():
     spec = EXAMPLE / "checkout.accord"
-    assert run("build", spec, "--output", EXAMPLE, "--check", "--jobs", "1").code == 0
+    assert run("build", spec, "--output", EXAMPLE, "--dry-run", "--jobs", "1").code == 0
 
 
 @pytest.mark.slow

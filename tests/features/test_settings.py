@@ -150,7 +150,7 @@ def test_the_independent_checks_and_the_simulator_accept_every_use(tmp_path):
     spec = tmp_path / "limits.accord"
     spec.write_text(EVERYWHERE)
     for words in (
-        ["verify", spec, "--check", "--jobs", "1"],
+        ["verify", spec, "--recheck", "--jobs", "1"],
         ["build", spec, "--jobs", "1"],
         ["simulate", "generated/limits.py", "--seeds", "3", "--jobs", "1"],
     ):

@@ -237,7 +237,7 @@ def test_it_is_exported_to_tla(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
 
 
 def test_it_is_formatted_as_a_variable(tmp_path: Path) -> None:
-    assert run("fmt", "--check", str(saved(tmp_path, SHOP))).code == 0
+    assert run("fmt", "--dry-run", str(saved(tmp_path, SHOP))).code == 0
 
 
 @pytest.mark.slow

@@ -21,6 +21,7 @@ from accordant.finite.steps.successors import (
 )
 from accordant.finite.structure import Row, Structure, Value
 from accordant.frontend import compile_file
+from accordant.model.sorts import EnumSort
 from accordant.model.system import Action, Model
 from accordant.model.term import BOOL, Sort, Symbol, Var
 from accordant.model.validate import validate
@@ -45,8 +46,8 @@ def load(name: str) -> Model:
 
 def constants(model: Model, carriers: Mapping[Sort, Sequence[Value]]) -> dict[Symbol, Rows]:
     """Return the first value, or the first row, for everything that the sorts do not define."""
-    full = {BOOL: BOOLEANS, **carriers, **{d.sort: d.elements for d in model.sorts if d.elements}}
-    standard = {s for d in model.sorts for s in (d.less, d.zero, d.owner, d.member, d.the)}
+    full = {BOOL: BOOLEANS, **carriers, **{d.sort: d.elements for d in model.sorts_of(EnumSort)}}
+    standard = {s for d in model.sorts for s in d.symbols}
     found: dict[Symbol, Rows] = {}
     for symbol in model.symbols:
         if not symbol.mutable and symbol not in standard:

@@ -29,6 +29,7 @@ from accordant.proofcheck.check import Options, Status, Task, Verdict, check
 from accordant.proofcheck.obligations import Obligation, Subject
 from accordant.proofcheck.solvers import installed
 from accordant.proofcheck.subjects import of_upgrade
+from accordant.prove.request import Strategy
 from accordant.prove.solve import solve
 from accordant.upgrade import Composed
 from accordant.upgrade.losses import exact
@@ -230,7 +231,7 @@ class Comparison:
         reused = [a.goal for a in warm.answers if a.outcome == Proved("cache")]
         self.counts["obligations from the cache"] += len(reused)
         with self.timed("prover"):
-            cold = solve(replace(warm.work, goals=tuple(reused)), light=False)
+            cold = solve(replace(warm.work, goals=tuple(reused)), strategy=Strategy(light=False))
         for answer in cold:
             if not isinstance(answer.outcome, Proved):
                 self.find(f"stale cache: only a warm one proves {key_of(answer.obligation)}")

@@ -61,17 +61,16 @@ def test_raft_applies_in_order_after_a_crash(tmp_path):
     asyncio.run(main())
 
 
-@pytest.mark.parametrize("name", ["pause_on_stop", "goes_on"])
 @pytest.mark.parametrize(("paused", "again"), [(False, [1]), (True, [1, 2])])
-def test_only_a_crash_discards_and_numbers_are_not_reused(tmp_path, paused, again, name):
+def test_only_a_crash_discards_and_numbers_are_not_reused(tmp_path, paused, again):
     module = build(MIXED)
 
     class NeverDone(Recorder):
+        pause_on_stop = True
+
         def output(self, output):
             super().output(self.node.output_number)
             return asyncio.Future()
-
-    setattr(NeverDone, name, True)
 
     async def run(request, pause=True):
         async with host(module, tmp_path, app := NeverDone()) as node:

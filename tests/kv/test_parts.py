@@ -12,14 +12,15 @@ from typing import Any, cast
 
 import pytest
 from accordant_runtime.host.application import Node
-from accordant_runtime.kv.keeper import Keeper
-from accordant_runtime.kv.loading import Loading
+from accordant_runtime.kv import snapshots
 from accordant_runtime.kv.machine import Machine
 from accordant_runtime.kv.options import Options
 from accordant_runtime.kv.snapshot_format import File, ImageError, files_of, write
 from accordant_runtime.replicated.log import snapshot_files
 from accordant_runtime.replicated.log.batch import Header, pack
+from accordant_runtime.replicated.log.compaction import Compactor
 from accordant_runtime.replicated.log.disk_space import Disk
+from accordant_runtime.replicated.log.loading import Loading
 from accordant_runtime.replicated.log.snapshot_files import ASK, GIVE, Files
 from prometheus_client import CollectorRegistry
 
@@ -38,7 +39,9 @@ class Kept:
         self.others: dict[str, Files] = {}
         self.files = Files(directory, self.send)
         self.machine = Machine()
-        self.keeper = Keeper(cast(Node, self), asyncio.get_running_loop(), OPTIONS, self.files)
+        self.keeper = Compactor(
+            cast(Node, self), asyncio.get_running_loop(), OPTIONS, self.files, snapshots
+        )
 
     def send(self, peer: str, body: bytes) -> bool:
         """Send to another one, which knows this one as `s1`."""
@@ -74,7 +77,7 @@ def run(body: Coroutine[Any, Any, None]) -> None:
 
 async def loaded(state: bytes, files: Files) -> Machine:
     found: asyncio.Future[Machine] = asyncio.get_running_loop().create_future()
-    Loading(state, files, found.set_result, print, lambda: None, found.set_exception)
+    Loading(state, files, found.set_result, print, lambda: None, found.set_exception, snapshots)
     return await found
 
 

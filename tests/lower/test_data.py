@@ -6,6 +6,7 @@ from accordant.frontend import compile_source
 from accordant.model.sorts import IntegerSort, MapSort
 from accordant.model.validate import validate
 from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.request import Stopping, Strategy
 from accordant.prove.solve import solve
 from accordant.verdict import Proved
 
@@ -28,7 +29,9 @@ def model_of(text):
 
 
 def unproved(model):
-    answers = solve(work_of(model, ()), effort="normal", timeout=30)
+    answers = solve(
+        work_of(model, ()), strategy=Strategy(effort="normal"), stopping=Stopping(timeout=30)
+    )
     return {a.obligation.name for a in answers if not isinstance(a.outcome, Proved)}
 
 

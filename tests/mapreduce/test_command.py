@@ -2,7 +2,6 @@
 
 import asyncio
 import gzip
-import importlib
 import os
 import signal
 import subprocess
@@ -86,12 +85,6 @@ def test_the_earlier_spelling_reads_hidden_names_and_does_not_combine(capsys):
     assert "warning: reading in/.DS_Store, in/_SUCCESS; `accordant mapreduce` skips" in printed
     assert "warning: skipped the binary files in/.DS_Store\n" in printed
     assert "note: only the command `mapreduce` uses `combine`" in printed
-
-
-def test_the_earlier_modules_are_the_present_ones():
-    for name in ("errors", "inputs", "job", "output", "plan", "running", "tasks", "worker"):
-        present = importlib.import_module(f"accordant_runtime.mapreduce.{name}")
-        assert importlib.import_module(f"examples.batch.{name}") is present
 
 
 @pytest.mark.slow

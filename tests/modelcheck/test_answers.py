@@ -239,5 +239,5 @@ def test_code_tests_the_guard_of_a_handler_that_is_assumed_never_to_run(never):
 )
 def test_the_interpreter_agrees_on_ignored_events(tmp_path, handlers, code):
     text = FIFO.replace("HANDLERS", handlers)
-    result = verified(tmp_path, text, "--check")
+    result = verified(tmp_path, text, "--recheck")
     assert result.code == code, result.out + result.err

@@ -6,6 +6,7 @@ from itertools import count
 from types import SimpleNamespace
 
 import pytest
+from accordant.model.sorts import OpaqueSort, OrderedSort, RoleSort
 from accordant.model.system import Model
 from accordant.model.term import Sort
 from accordant.pipeline.proof.claims import VerifyOptions, decide_claims
@@ -58,7 +59,9 @@ def test_a_missing_invariant_shows(
     assert found is not None
     assert refutes(context, obligation, found)
     sizes = {d.sort: len(found.before.carriers[d.sort]) for d in model.sorts}
-    counted = [sizes[d.sort] for d in model.sorts if d.kind in ("role", "opaque", "ordered")]
+    counted = [
+        sizes[d.sort] for d in model.sorts if isinstance(d, RoleSort | OpaqueSort | OrderedSort)
+    ]
     assert sum(counted) == elements
     rows = sum(len(r) for s, r in found.before.relations.items() if s.mutable)
     assert rows <= 10

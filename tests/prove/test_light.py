@@ -11,6 +11,7 @@ from accordant.deadline import Deadline, spend
 from accordant.pipeline.proof.stages.of_spec import prove_without_inference
 from accordant.prove.hypotheses.used_assumptions import work_of
 from accordant.prove.options import VerifyOptions
+from accordant.prove.request import Resources, Stopping, Strategy
 from accordant.prove.solve import POSTPONED, solve
 from accordant.prove.solvers import light_solver
 from accordant.prove.solvers.attempts import LARGE, MEDIUM
@@ -109,7 +110,11 @@ def test_a_state_means_nothing_where_a_sum_is_uninterpreted():
 
 def by(text, cache):
     """Return how each obligation of a spec is proved, or that it is not."""
-    answers = solve(work_of(model_of(text), ()), cache=cache, effort="normal")
+    answers = solve(
+        work_of(model_of(text), ()),
+        resources=Resources(cache=cache),
+        strategy=Strategy(effort="normal"),
+    )
     return {one.obligation.key: getattr(one.outcome, "by", "open") for one in answers}
 
 
@@ -182,7 +187,7 @@ def claims_of_shop():
 def test_each_goal_gets_a_brief_attempt_before_any_gets_more(hard_attempts):
     work = claims_of_shop()
     last = work.goals[-1].obligation.key
-    solve(work, effort="normal", light=False, first={last})
+    solve(work, strategy=Strategy(effort="normal", light=False, first={last}))
     assert hard_attempts[0] == last
     assert set(hard_attempts[: len(work.goals)]) == {goal.obligation.key for goal in work.goals}
     assert len(hard_attempts) > 2 * len(work.goals)
@@ -190,11 +195,16 @@ def test_each_goal_gets_a_brief_attempt_before_any_gets_more(hard_attempts):
 
 def test_failures_use_up_the_patience_and_are_not_repeated(hard_attempts):
     work, cache = claims_of_shop(), RunCache(None)
-    answers = solve(work, effort="normal", light=False, patience=0.1, cache=cache)
+    answers = solve(
+        work,
+        resources=Resources(cache=cache),
+        strategy=Strategy(effort="normal", light=False),
+        stopping=Stopping(patience=0.1),
+    )
     assert [one.outcome is POSTPONED for one in answers] == [False, True, True]
     first = work.goals[0].obligation.key
     made = hard_attempts.count(first)
-    solve(work, effort="normal", light=False, cache=cache)
+    solve(work, resources=Resources(cache=cache), strategy=Strategy(effort="normal", light=False))
     assert hard_attempts.count(first) == made
 
 

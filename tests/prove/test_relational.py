@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 
 from accordant.finite.evaluate import assignments, evaluate
+from accordant.model.sorts import EnumSort
 from accordant.model.system import Action, Crashed, Update
 from accordant.model.term import (
     BOOL,
@@ -215,7 +216,7 @@ def test_enum_values_of_reads_are_told_apart() -> None:
 def test_the_specs_have_no_function_to_an_uninterpreted_sort_left() -> None:
     for name in ("paxos.accord", "two_phase_commit.accord"):
         encoded = relationalise(model_of_file(name))
-        enums = {d.sort for d in encoded.sorts if d.kind == "enum"}
+        enums = {d.sort for d in encoded.sorts if isinstance(d, EnumSort)}
         for symbol in encoded.symbols:
             assert not symbol.mutable or symbol.result == BOOL or symbol.result in enums
         assert all(action.contents == () for action in encoded.actions)

@@ -14,6 +14,7 @@ from accordant.cache import Cache
 from accordant.model.system import Model
 from accordant.prove.encoding.relational import relationalise
 from accordant.prove.obligations import Obligations, obligations
+from accordant.prove.request import Resources, Stopping, Strategy
 from accordant.prove.solve import NOT_ASKED, Answer, Failed
 from accordant.prove.solve import solve as solve_with_light
 from accordant.verdict import Cause, Proved, Unknown
@@ -22,7 +23,7 @@ from tests.compiling import ROOT, model_of
 from tests.processes import children
 from tests.prove.specimens import facts_of, model_of_file, text_of
 
-solve = partial(solve_with_light, light=False)
+solve = partial(solve_with_light, strategy=Strategy(light=False))
 """These tests are about the prover. `test_light.py` has those of the passes before it."""
 
 SPECS = ("paxos.accord", "two_phase_commit.accord")
@@ -71,7 +72,7 @@ def only(work: Obligations, action: str, name: str) -> Obligations:
 @pytest.mark.parametrize("seed", [0, 1])
 @pytest.mark.parametrize("name", SPECS)
 def test_specs_are_proved(name: str, seed: int) -> None:
-    answers = solve(work_of_file(name), seed=seed)
+    answers = solve(work_of_file(name), resources=Resources(seed=seed))
     assert not_proved(answers) == set()
     assert [answer.goal for answer in answers] == list(work_of_file(name).goals)
     assert {answer.outcome for answer in answers} == {Proved("solver")}
@@ -80,7 +81,7 @@ def test_specs_are_proved(name: str, seed: int) -> None:
 @pytest.mark.ci
 def test_answers_are_the_same_in_processes() -> None:
     work = work_of_file("two_phase_commit.accord")
-    alone, together = solve(work), solve(work, jobs=2)
+    alone, together = solve(work), solve(work, resources=Resources(jobs=2))
     assert [(a.goal, a.outcome) for a in alone] == [(a.goal, a.outcome) for a in together]
 
 
@@ -140,15 +141,19 @@ invariant neighbours_are_higher:
 
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_out_of_time(jobs: int) -> None:
-    answers = solve(work_of_file("two_phase_commit.accord"), timeout=0.0, jobs=jobs)
+    answers = solve(
+        work_of_file("two_phase_commit.accord"),
+        resources=Resources(jobs=jobs),
+        stopping=Stopping(timeout=0.0),
+    )
     assert {answer.outcome for answer in answers} == {Unknown("out of time", cause=Cause.TIME)}
 
 
 def test_a_second_run_is_answered_from_the_cache(tmp_path: Path) -> None:
     work = work_of_file("two_phase_commit.accord")
-    first = solve(work, cache=Cache(tmp_path))
+    first = solve(work, resources=Resources(cache=Cache(tmp_path)))
     seen: list[Answer] = []
-    second = solve(work, cache=Cache(tmp_path), on_result=seen.append)
+    second = solve(work, resources=Resources(cache=Cache(tmp_path)), on_result=seen.append)
     assert {answer.outcome for answer in second} == {Proved("cache")}
     assert [answer.core for answer in second] == [answer.core for answer in first]
     assert seen == second
@@ -157,14 +162,14 @@ def test_a_second_run_is_answered_from_the_cache(tmp_path: Path) -> None:
 @pytest.mark.ci
 def test_a_changed_invariant_proves_only_what_it_touches(tmp_path: Path) -> None:
     text = text_of("paxos.accord")
-    solve(work_of(model_of(text)), cache=Cache(tmp_path))
+    solve(work_of(model_of(text)), resources=Resources(cache=Cache(tmp_path)))
     # It says the same in other words, so everything still holds.
     old = "p.proposal = some v implies requested Propose(v)"
     assert text.count(old) == 1
     changed = text.replace(old, "not (p.proposal = some v and not requested Propose(v))")
     again = text.replace(old, "p.proposal = some v implies requested Propose(v) or v != v")
     for edited in (changed, again):
-        answers = solve(work_of(model_of(edited)), cache=Cache(tmp_path))
+        answers = solve(work_of(model_of(edited)), resources=Resources(cache=Cache(tmp_path)))
         assert not_proved(answers) == set()
         solved = {named(a)[1] for a in answers if a.outcome == Proved("solver")}
         assert solved <= {"proposals_are_requested", "accepts_are_requested"}
@@ -173,14 +178,18 @@ def test_a_changed_invariant_proves_only_what_it_touches(tmp_path: Path) -> None
 @pytest.mark.ci
 def test_a_removed_invariant_takes_its_proofs_with_it(tmp_path: Path) -> None:
     work = only(work_of_file("paxos.accord"), "Learner.on_accepted", "agreement")
-    assert not_proved(solve(work, cache=Cache(tmp_path))) == set()
+    assert not_proved(solve(work, resources=Resources(cache=Cache(tmp_path)))) == set()
     fewer = without(work, "older_ballots_are_closed")
-    assert not_proved(solve(fewer, cache=Cache(tmp_path))) == {("Learner.on_accepted", "agreement")}
+    assert not_proved(solve(fewer, resources=Resources(cache=Cache(tmp_path)))) == {
+        ("Learner.on_accepted", "agreement")
+    }
 
 
 def test_failures_are_not_stored(tmp_path: Path) -> None:
     work = without(work_of_file("paxos.accord"), "older_ballots_are_closed")
-    solve(only(work, "Learner.on_accepted", "agreement"), cache=Cache(tmp_path))
+    solve(
+        only(work, "Learner.on_accepted", "agreement"), resources=Resources(cache=Cache(tmp_path))
+    )
     assert list(tmp_path.iterdir()) == []
 
 
@@ -192,13 +201,13 @@ def test_an_interrupt_leaves_no_process() -> None:
         raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
-        solve(work_of_file("paxos.accord"), jobs=2, on_result=interrupt)
+        solve(work_of_file("paxos.accord"), resources=Resources(jobs=2), on_result=interrupt)
     assert children() == before
 
 
 def test_a_worker_that_dies_proves_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "executable", "/bin/false")
-    answers = solve(work_of_file("two_phase_commit.accord"), jobs=2)
+    answers = solve(work_of_file("two_phase_commit.accord"), resources=Resources(jobs=2))
     assert {answer.outcome for answer in answers} == {
         Unknown("the solver's process ended", cause=Cause.SOLVER_GAVE_UP)
     }
@@ -211,11 +220,12 @@ def test_the_solver_is_not_loaded_for_a_cached_run(tmp_path: Path) -> None:
         "from pathlib import Path\n"
         "from accordant.cache import Cache\n"
         "from accordant.prove.quorums.facts import prove_facts\n"
+        "from accordant.prove.request import Strategy, Resources\n"
         "from accordant.prove.solve import solve\n"
         "from tests.prove.test_solve import work_of_file, model_of_file\n"
         "cache = Cache(Path(sys.argv[1]))\n"
         "prove_facts(model_of_file('two_phase_commit.accord'), cache)\n"
-        "solve(work_of_file('two_phase_commit.accord'), cache=cache)\n"
+        "solve(work_of_file('two_phase_commit.accord'), resources=Resources(cache=cache))\n"
         "print('z3' in sys.modules)\n"
     )
     loaded = [
@@ -247,7 +257,9 @@ invariant same: forall n: Node: n.a implies n.a
 """
         )
     )
-    outcomes = {named(answer): answer.outcome for answer in solve(work, fails_once=True)}
+    outcomes = {
+        named(answer): answer.outcome for answer in solve(work, stopping=Stopping(fails_once=True))
+    }
     assert [o for o in outcomes.values() if isinstance(o, Failed)] != []
     assert outcomes["Node.on_request_b", "neither"] is NOT_ASKED
     assert isinstance(outcomes[None, "neither"], Proved)

@@ -6,6 +6,7 @@ from accordant.describe.proofs.liveness_proof import liveness_proof
 from accordant.diagnostics import Source
 from accordant.frontend import compile_source
 from accordant.pipeline.proof.liveness_proof import Tools, prove
+from accordant.prove.request import Strategy
 from accordant.prove.solve import solve
 
 SPEC = """\
@@ -34,7 +35,9 @@ def failed(*steps):
     text = SPEC + "".join(f"        {step}\n" for step in steps)
     model = compile_source(Source("drain.accord", text)).model
     (claim,) = model.eventualities
-    tools = Tools(lambda work, e: solve(work, effort=e), lambda: Deadline(60), None, 0)
+    tools = Tools(
+        lambda work, e: solve(work, strategy=Strategy(effort=e)), lambda: Deadline(60), None, 0
+    )
     proof = prove(model, claim, (), tools)
     return liveness_proof(model, claim, proof)
 

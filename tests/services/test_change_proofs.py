@@ -334,7 +334,7 @@ def test_an_error_in_a_loop_of_a_migration_comes_before_any_proof(tmp_path, monk
     ],
 )
 def test_the_verdicts_pass_the_independent_checks(tmp_path, name, verdict):
-    result = verify(tmp_path, ORDERS, getattr(changes, name), "--check")
+    result = verify(tmp_path, ORDERS, getattr(changes, name), "--recheck")
     assert result.code == 0, result.out + result.err
     assert f"{verdict}: Orders" in result.out
     meets = "an old node meets a stored value that its version lacks" in result.out

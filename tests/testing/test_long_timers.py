@@ -5,8 +5,9 @@ from pathlib import Path
 
 import accordant
 import pytest
+from accordant.conformance import Monitor
 from accordant.testing.model_based import directed
-from accordant_runtime import Monitor, make_cluster, simulate
+from accordant_runtime import make_cluster, simulate
 from accordant_runtime.simulation.faults import PRESETS
 from accordant_runtime.simulation.record import Taken
 from accordant_runtime.step import Timeout

@@ -158,7 +158,7 @@ def test_a_signal_ends_the_program_too(command, number, tmp_path):
         (["--play", "Voter=node x.js"], "no role or node is called `Voter`"),
         (["--play", "node x.js"], "is not of the form ROLE=COMMAND"),
         (["--play", "p1=a", "--play", "p1=b"], "given twice"),
-        (["--play", "p1=a", "--check", "off"], "cannot be combined"),
+        (["--play", "p1=a", "--evaluate", "off"], "cannot be combined"),
         (["--allow-omissions"], "need --play"),
     ],
 )

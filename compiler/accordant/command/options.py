@@ -542,7 +542,6 @@ def _format_options(commands: argparse._SubParsersAction[Parser]) -> None:
     parser.add_argument("files", nargs="+", type=Path, metavar="FILE")
     parser.add_argument(
         "--dry-run",
-        "--check",
         dest="check",
         action="store_true",
         help="write nothing; exit code 1 if a file would change",

@@ -29,7 +29,6 @@ from accordant_runtime.shared import shared_constants
 from accordant_runtime.simulation.mixed import ABSENT, mixture_of
 from accordant_runtime.types import Types
 
-from accordant.conformance.extents import headroom as headroom
 from accordant.conformance.extents import integer_carrier, listed_quorums, spare_values
 from accordant.conformance.shared import SharedRows, initial_integers
 from accordant.finite.domains.integers import OTHER, is_keyed

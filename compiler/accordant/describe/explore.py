@@ -48,7 +48,6 @@ def exploration(
         too_small_for={name: dict(needs) for name, needs in found.too_small_for(model).items()},
         unsure=list(found.unsure),
         violated=violated,
-        broken=violated,
         execution=execution(model, found.found),
         excluded_by=excluded_by(model, found.found),
         searched=None if found.found is None else found.found.bound,

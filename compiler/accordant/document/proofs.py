@@ -142,7 +142,7 @@ class Property(Record, frozen=True):
 
     - The status `vacuous` means that the property is true in every state, whatever the code does.
     - `depends_on` lists the claims that its proof uses, and `depends_on_assumptions` the
-      assumptions. `leans_on` and `rests_on` are their former keys.
+      assumptions.
     - `fails` is true if one of the property's own obligations is not proved.
     - `lemmas` counts the inferred invariants.
     - `execution` is a counterexample. `notes` says which outcomes of calls it depends on.
@@ -155,9 +155,7 @@ class Property(Record, frozen=True):
     status: Literal["proved", "vacuous", "refuted", "unknown"]
     place: Place | None
     depends_on: list[str]
-    leans_on: list[str]
     depends_on_assumptions: list[Assumption]
-    rests_on: list[Assumption]
     fails: bool
     lemmas: int
     execution: Execution | None
@@ -265,7 +263,7 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     """The verdict on a `possible` or `eventually` claim.
 
     - `provisos` has the words between the claim's name and its colon, such as `when stable`.
-    - `lasso` says how a counterexample continues forever. `endless` is its former key.
+    - `lasso` says how a counterexample continues forever.
     - `next` is a command that may decide the claim. `next_caveat` is present if that command checks
       less than this run tried to.
     - `budget` gives the bounds within which the claim holds, such as `up to 2 crashes`.
@@ -285,7 +283,6 @@ class ModelChecked(Record, frozen=True, kw_only=True):
     execution: Execution | None
     excluded_by: list[Exclusion]
     lasso: Lasso | None
-    endless: Lasso | None
     searched: str | None
     reason: str | None
     next: str | None
@@ -346,7 +343,6 @@ class Linearizability(ModelChecked, frozen=True):
     by: str | None
     method: Literal["linearization points", "model checking"]
     depends_on_assumptions: list[Assumption]
-    rests_on: list[Assumption]
     marks: Property | None
     history: list[Operation] | None
     remarks: list[str]
@@ -730,13 +726,11 @@ class Verification(Document, frozen=True, kw_only=True, tag="verify"):
     - `not_tried` lists the work that `--quick` has skipped, if that could change the report.
     - `cached` is true if the report repeats that of an earlier run, including its `seconds`.
     - `unclaimed_outputs` lists the outputs that no claim mentions, once the spec is proved.
-    - `rests_on` is the former key of `depends_on_assumptions`.
     """
 
     selected: list[str]
     given: list[str]
     depends_on_assumptions: list[Assumption]
-    rests_on: list[Assumption]
     seconds: float
     assumptions: list[Assumption]
     environment: list[Environment]

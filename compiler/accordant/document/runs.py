@@ -1,7 +1,4 @@
-"""The documents of `explore`, `simulate`, `check-trace` and `torture`.
-
-Where a document has a `verdict`, that is the same as its `status`.
-"""
+"""The documents of `explore`, `simulate`, `check-trace` and `torture`."""
 
 from typing import Any, Literal
 
@@ -46,7 +43,7 @@ class Instance(Record, frozen=True):
 class Exploration(Document, frozen=True, kw_only=True, tag="explore"):
     """The result of `explore`.
 
-    - `violated` names the violated claim. `broken` is its former key.
+    - `violated` names the violated claim.
     - `reason` says why the result is not a pass, although some instances were searched completely.
     - `too_small_for` has the claims that could not fail in such small instances, each with the
       sizes that a violation needs.
@@ -68,7 +65,6 @@ class Exploration(Document, frozen=True, kw_only=True, tag="explore"):
     too_small_for: dict[str, dict[str, int]]
     unsure: list[str]
     violated: str | None
-    broken: str | None
     execution: Execution | None
     excluded_by: list[Exclusion]
     assumptions: list[str] = []
@@ -154,7 +150,6 @@ class Run(Document, frozen=True, kw_only=True):
     Claims `on_demand` were not checked.
     """
 
-    verdict: str
     steps: int
     claims: list[Claim]
     safety_only: bool
@@ -180,7 +175,6 @@ class Simulation(Run, frozen=True, kw_only=True, tag="simulate"):
       faults its seed had, if seeds differ in that.
     - `out_of_time` is true if a violation was found, but time ran out before its schedule and
       diagnosis were ready.
-    - `untaken` and `put_off` are the former keys of `never_ran` and `delayed`.
 
     `steps` and `steps_per_second` describe the runs under faults. For each `eventually` claim, a
     seed replays a part of its run and adds a stable phase. `liveness_steps` counts those steps.
@@ -200,9 +194,7 @@ class Simulation(Run, frozen=True, kw_only=True, tag="simulate"):
     actions: list[Action]
     handlers: dict[str, int]
     never_ran: dict[str, str]
-    untaken: dict[str, str]
     delayed: list[Delay]
-    put_off: list[Delay]
     unchecked: dict[str, str]
     retry: str | None
     violation: FoundViolation | None
@@ -374,7 +366,7 @@ class TraceCheck(Document, frozen=True, kw_only=True, tag="check-trace"):
     """The result of `check-trace` on the traces of Accordant's nodes.
 
     - `steps` counts the steps that conform, and `undone` those that were lost in a crash.
-    - `incarnations` counts the starts and restarts of nodes. `lives` is its former key.
+    - `incarnations` counts the starts and restarts of nodes.
     - `place` is the step that deviates, and `nearest` the model's action that comes closest to it.
     - `reason` and `explanation` say why the status is `unknown`, and `total` then counts all steps.
       If no order of the steps satisfies some assumptions, `assumed` has their lines.
@@ -383,7 +375,6 @@ class TraceCheck(Document, frozen=True, kw_only=True, tag="check-trace"):
     - `unread` lists the services whose final state cannot be read.
     """
 
-    verdict: str
     directory: str
     steps: int
     seconds: float
@@ -394,7 +385,6 @@ class TraceCheck(Document, frozen=True, kw_only=True, tag="check-trace"):
     unchecked: list[str] | None = None
     undone: int | None = None
     incarnations: int | None = None
-    lives: int | None = None
     operations: dict[str, int] | None = None
     upgrades: int | None = None
     rollbacks: int | None = None
@@ -436,7 +426,6 @@ class LogCheck(Document, frozen=True, kw_only=True, tag="check-log"):
       check has assumed from before the log.
     """
 
-    verdict: str
     log: str
     steps: int
     total: int

@@ -108,7 +108,7 @@ def whole(report: Data) -> str:
 
 def _title(result: Data) -> str:
     status = result["status"]
-    title = f"{_STATUSES.get(status, status)}{_resting(result.get('rests_on', ()))}"
+    title = f"{_STATUSES.get(status, status)}{_resting(result.get('depends_on_assumptions', ()))}"
     if result.get("budget"):
         title += f" with {result['budget']}"
     if assumed := topics(result.get("assumes", ())):

@@ -106,6 +106,3 @@ class ActiveDomain:
                 return None
             found += more
         return found
-
-
-Speech = ActiveDomain  # its former name

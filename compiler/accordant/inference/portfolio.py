@@ -109,9 +109,6 @@ def find_in_parallel(
             return solved.found
 
 
-find_with_rivals = find_in_parallel  # its former name
-
-
 def main() -> None:
     """Run one search, and send its result to the parent process."""
     target = pipe_for_answers()

@@ -25,13 +25,9 @@ from accordant.model.liveness.events import Events
 from accordant.model.liveness.races import Races
 from accordant.model.liveness.stable import StableTime
 from accordant.model.liveness.step import Step as Step
-from accordant.model.liveness.step import contents_of as contents_of
 from accordant.model.liveness.step import with_definitions
-from accordant.model.liveness.symbols import Rows as Rows
-from accordant.model.liveness.symbols import owed_symbol as owed_symbol
+from accordant.model.liveness.symbols import Rows
 from accordant.model.liveness.symbols import pending_symbol as pending_symbol
-from accordant.model.liveness.symbols import race_symbol as race_symbol
-from accordant.model.liveness.symbols import received_row as received_row
 from accordant.model.liveness.symbols import recorded_row as recorded_row
 from accordant.model.liveness.symbols import row_of as row_of
 from accordant.model.system import Crashed, Eventuality, Model, Recovered, Started

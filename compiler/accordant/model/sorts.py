@@ -13,7 +13,7 @@ a default, so mypy reports each place that a new kind leaves open.
 
 from __future__ import annotations
 
-from typing import Any, TypeAlias, TypeVar, Union, final, get_args
+from typing import TypeAlias, TypeVar, Union, final
 
 from accordant.diagnostics import Span
 from accordant.diagnostics.placed import Placed
@@ -170,29 +170,3 @@ DeclaredSort: TypeAlias = Union[
     RoleSort, OpaqueSort, OrderedSort, EnumSort, QuorumSort, SetSort, IntegerSort, ListSort, MapSort
 ]
 SortKind = TypeVar("SortKind", bound=DeclaredSort)
-
-_ABSENT: dict[str, Any] = {
-    "elements": (),
-    **dict.fromkeys(("less", "zero", "owner", "next", "member", "the", "element")),
-    **dict.fromkeys(("span", "met", "blank")),
-    "pick_order": (),
-}
-"""The optional arguments of `SortDeclaration`, in order, with their defaults."""
-
-_CLASSES = {c.__name__.removesuffix("Sort").lower(): c for c in get_args(DeclaredSort)}
-
-# For callers of `SortDeclaration`, each class has all of its attributes. mypy does not see them.
-for _kind, _class in _CLASSES.items():
-    for _name, _default in {"kind": _kind, **_ABSENT}.items():
-        if _name not in _class.__struct_fields__:
-            setattr(_class, _name, _default)
-
-
-# Named like a class, since released programs call it as one.
-def SortDeclaration(sort: Sort, kind: str, *values: Any, **named: Any) -> DeclaredSort:  # noqa: N802  called like a class
-    """Declare a sort by the name of its kind. Raises `TypeError` if the data do not fit it."""
-    given = dict(zip(_ABSENT, values, strict=False)) | named
-    found: DeclaredSort = _CLASSES[kind](
-        sort, **{k: v for k, v in given.items() if v != _ABSENT[k]}
-    )
-    return found

@@ -48,7 +48,6 @@ from accordant.model.sorts import (
     RoleSort,
     SortKind,
 )
-from accordant.model.sorts import SortDeclaration as SortDeclaration
 from accordant.model.term import (
     BOOL,
     TRUE,

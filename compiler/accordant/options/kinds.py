@@ -14,9 +14,8 @@ from types import ModuleType
 from typing import Any, TypeAlias
 
 from accordant_common.command_line.numbers import amount as amount
-from accordant_common.command_line.numbers import positive as positive
+from accordant_common.command_line.numbers import positive, whole
 from accordant_common.command_line.numbers import seconds as seconds
-from accordant_common.command_line.numbers import whole as whole
 from accordant_common.workers.address import scheduler_address
 
 from accordant import library

@@ -169,7 +169,6 @@ class VerifySettings(ProofSettings):
         "recheck the verdicts with the independent proof checker and interpreter",
         False,
         "--recheck",
-        "--check",
     )
     certificate: Path | None = option(
         FILE, "recheck the proof, and write its certificate for `check-proof`"
@@ -218,9 +217,7 @@ class BuildSettings(ProofSettings):
     unproved: bool = option(
         FLAG, "skip verification and validation; the module's header records this", False
     )
-    check: bool = option(
-        FLAG, "write nothing; fail if a module is out of date", False, "--dry-run", "--check"
-    )
+    check: bool = option(FLAG, "write nothing; fail if a module is out of date", False, "--dry-run")
     leave_open: tuple[str, ...] = option(
         kinds.NAMES,
         "pass although this liveness claim is undecided; the module's header records this, and a "
@@ -254,7 +251,7 @@ class InferSettings(Settings):
     """The options of `infer`."""
 
     write: bool = option(FLAG, "write the invariants and liveness proofs into the spec", False)
-    time: float = option(SECONDS, TIME_LIMIT, 300.0, "--timeout", "--time")
+    time: float = option(SECONDS, TIME_LIMIT, 300.0, "--timeout")
     seed: int = option(INTEGER, "the random seed", 0)
     jobs: int | None = _jobs()
     cache: bool | Path = _cache()
@@ -308,7 +305,7 @@ class ExploreSettings(Settings):
         (),
     )
     time: float | None = option(
-        SECONDS, f"{TIME_LIMIT} (default 60, or none with `--size`)", None, "--timeout", "--time"
+        SECONDS, f"{TIME_LIMIT} (default 60, or none with `--size`)", None, "--timeout"
     )
     memory: float = option(
         kinds.GIGABYTES,
@@ -364,7 +361,6 @@ class SimulateSettings(Settings):
         "evaluate properties after every step or at the end; `off` also skips conformance checking",
         "every",
         "--evaluate",
-        "--check",
     )
     safety_only: bool = option(
         FLAG, "evaluate safety properties, not invariants or `eventually` properties", False

@@ -109,7 +109,7 @@ def worker_pool(workers: str | None) -> Iterator[WorkerPool | None]:
         raise UsageError("--workers needs Dask: pip install distributed")
     from accordant_common.processes import deaf_to_interrupts
     from accordant_common.workers.dask_cluster import Machines
-    from accordant_common.workers.pool import CrewError
+    from accordant_common.workers.pool import WorkerPoolError
 
     try:
         with deaf_to_interrupts():  # its threads: an interrupt is for this one
@@ -118,5 +118,5 @@ def worker_pool(workers: str | None) -> Iterator[WorkerPool | None]:
             yield machines
         finally:
             machines.close()
-    except CrewError as error:
+    except WorkerPoolError as error:
         raise UsageError(str(error)) from None

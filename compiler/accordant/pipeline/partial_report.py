@@ -15,7 +15,7 @@ from accordant.model.system import Model
 from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import Extras
 from accordant.pipeline.proof.time_limit import name_of
-from accordant.pipeline.spec_run import SpecRun, formerly
+from accordant.pipeline.spec_run import SpecRun
 from accordant.prove.observer import Observer
 from accordant.report.text.failure import claim_name
 from accordant.report.text.verify import is_held_back
@@ -40,7 +40,6 @@ class Stream:
     document, of which each replaces the last.
     """
 
-    @formerly("self", "one", "settings", "call")
     def __init__(self, run: SpecRun[VerifySettings]) -> None:
         one = run.spec
         call = run.call

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass, field
-from functools import wraps
-from inspect import Parameter, Signature
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Generic, TypeVar
 
 from accordant.stopwatch import Times
 
@@ -17,7 +14,6 @@ if TYPE_CHECKING:
     from accordant.options.settings import Settings
     from accordant.pipeline.calls import Call
 
-_Function = TypeVar("_Function", bound=Callable[..., Any])
 _Settings = TypeVar("_Settings", bound="Settings")
 
 
@@ -31,22 +27,3 @@ class SpecRun(Generic[_Settings]):
     pool: WorkerPool | None = None
     times: Times = field(default_factory=Times)
     """The time of each stage, for `--profile`."""
-
-
-def formerly(*names: str) -> Callable[[_Function], _Function]:
-    """Keep the former parameters of a function, which had the parts of its `run` one by one."""
-    former = Signature([Parameter(name, Parameter.POSITIONAL_OR_KEYWORD) for name in names])
-
-    def decorate(function: _Function) -> _Function:
-        @wraps(function)
-        def either(*arguments: Any, **keywords: Any) -> Any:
-            if "run" in keywords or any(isinstance(one, SpecRun) for one in arguments):
-                return function(*arguments, **keywords)
-            given = former.bind(*arguments, **keywords).arguments
-            spec = given.pop("one") if "one" in given else given["plan"].new
-            run = SpecRun(spec, given.pop("settings"), given.pop("call"), given.pop("pool", None))
-            return function(run=run, **given)
-
-        return cast("_Function", either)
-
-    return decorate

@@ -23,9 +23,9 @@ import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence, Set
 from contextlib import closing
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeAlias, TypeVar, Union
+from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, TypeAlias, Union
 
 from accordant_common.workers.local import Processes
 from accordant_common.workers.pool import Job, Lost, Piece
@@ -44,7 +44,6 @@ if TYPE_CHECKING:
     from accordant.prove.solvers.prover import Prover
     from accordant.prove.solvers.worker import Question
 
-_Part = TypeVar("_Part", Resources, Strategy, Stopping)
 
 _FEW = 6  # goals that are not worth starting processes for
 
@@ -148,20 +147,15 @@ def solve(
     strategy: Strategy | None = None,
     stopping: Stopping | None = None,
     on_result: Callable[[Answer], None] | None = None,
-    **single: Any,
 ) -> list[Answer]:
     """Prove the goals of `work`; return an answer for each, in their order.
 
     `on_result` is called in this thread with each answer as it comes. On an exception,
     `KeyboardInterrupt` among them, no process is left behind.
-
-    Any other keyword replaces the `single` field of that name, as in `solve(work, jobs=2)`.
     """
-    resources = _with_fields(resources or Resources(), single)
-    strategy = _with_fields(strategy or Strategy(), single)
-    stopping = _with_fields(stopping or Stopping(), single)
-    if single:
-        raise TypeError(f"solve() got an unexpected keyword argument {min(single)!r}")
+    resources = resources or Resources()
+    strategy = strategy or Strategy()
+    stopping = stopping or Stopping()
     run = _Run(work, resources, strategy, stopping)
     goals = sorted(work.goals, key=lambda goal: goal.obligation.key not in strategy.first)
     spare = stopping.spare
@@ -182,12 +176,6 @@ def solve(
                 if (stopping.first_failure and spare <= 0) or stopping.is_ended():
                     break
     return [answers.get(goal) or Answer(goal, NOT_ASKED, (), 0.0) for goal in work.goals]
-
-
-def _with_fields(part: _Part, keywords: dict[str, Any]) -> _Part:
-    """Return a part of a request with those `keywords` that are its fields, and remove them."""
-    own = {one.name: keywords.pop(one.name) for one in fields(part) if one.name in keywords}
-    return replace(part, **own)
 
 
 _Answers: TypeAlias = Generator[tuple[Answer, float], None, None]

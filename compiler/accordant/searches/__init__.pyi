@@ -13,7 +13,7 @@ from accordant.modelcheck.instances.enumeration import (
 from accordant.modelcheck.instances.needs import claim_needs
 from accordant.modelcheck.instances.scope import Scope, is_single, uniform_scopes, with_parameters
 from accordant.modelcheck.liveness.instances import Survey
-from accordant.modelcheck.novelty.search import EvaluatedSearch, NoveltySearch
+from accordant.modelcheck.novelty.search import NoveltySearch
 from accordant.modelcheck.portfolio import Search
 from accordant.modelcheck.replay import ReplayError, is_initial, take
 
@@ -24,7 +24,6 @@ __all__ = [
     "MORE_TIME",
     "RAISE_LIMITS",
     "BeyondLimits",
-    "EvaluatedSearch",
     "Literal",
     "NoveltySearch",
     "ReplayError",

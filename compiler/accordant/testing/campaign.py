@@ -211,12 +211,11 @@ def run_campaign(
     plan: Plan,
     progress: Callable[[Progress], None] = lambda _: None,
     pool: WorkerPool | None = None,
-    crew: WorkerPool | None = None,
 ) -> CampaignResult:
     """Simulate all seeds of a plan.
 
-    With a `pool`, its workers run the seeds, in place of `plan.jobs` local processes. `crew` is its
-    older name. Raises `LoadError`, `ClusterError` or `CheckingError` if the plan cannot be run.
+    With a `pool`, its workers run the seeds, in place of `plan.jobs` local processes.
+    Raises `LoadError`, `ClusterError` or `CheckingError` if the plan cannot be run.
     """
     started = time.perf_counter()
     module = load(plan.module)
@@ -227,7 +226,7 @@ def run_campaign(
     total = _Chunk(plan.first_seed, plan.seeds, repeat=False)
     repeated = 0
     waiting: dict[int, tuple[str, ...]] = {}
-    with closing(_chunks(plan, pool or crew or Processes(plan.jobs))) as chunks:
+    with closing(_chunks(plan, pool or Processes(plan.jobs))) as chunks:
         for chunk in chunks:
             for seed, texts in chunk.lines.items():
                 other = waiting.pop(seed, None)

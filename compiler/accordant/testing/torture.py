@@ -23,7 +23,7 @@ from accordant_runtime.cluster.clients import Load, LoadOptions
 from accordant_runtime.cluster.cluster import Cluster, ClusterEvent
 from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
-from accordant_runtime.cluster.faults.nemesis import FAULTS, Nemesis, fault_named, possible_faults
+from accordant_runtime.cluster.faults.nemesis import FAULTS, Nemesis, possible_faults
 from accordant_runtime.cluster.plan import cluster_with
 from accordant_runtime.cluster.random_load import RandomLoad
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions, way_back
@@ -327,7 +327,7 @@ async def _disturb(
         possible.remove("full disk")  # only an application looks at the free space
     if result.random:
         possible.discard("members")  # random requests change the configuration themselves
-    faults = [fault for fault in map(fault_named, options.faults) if fault in possible]
+    faults = [fault for fault in options.faults if fault in possible]
     if not faults:
         raise ClusterFailure(
             "none of the faults applies: `clock` needs a spec without clocks, `full disk` an "

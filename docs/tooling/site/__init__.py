@@ -12,7 +12,6 @@ from tempfile import TemporaryDirectory
 
 from sphinx.cmd.build import build_main
 
-from docs.tooling.site.redirects import write_redirects
 from docs.tooling.site.sources import write_sources
 
 
@@ -28,6 +27,4 @@ def build(root: Path, output: Path) -> int:
         write_sources(root, sources)
         options = ["--quiet", "--fail-on-warning", "--conf-dir", str(Path(__file__).parent)]
         options += ["--doctree-dir", str(Path(temporary, "doctrees"))]
-        code = build_main([*options, str(sources), str(output)])
-    write_redirects(root, output)
-    return code
+        return build_main([*options, str(sources), str(output)])

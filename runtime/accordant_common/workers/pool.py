@@ -122,10 +122,6 @@ class WorkerPool(ABC):
         yield from ((piece, Lost()) for piece, _ in working.values())
 
 
-Crew = WorkerPool  # its former name
-CrewError = WorkerPoolError
-
-
 def _next(ahead: deque[Piece[P]], supply: Iterator[Piece[P]], half: int) -> Piece[P] | None:
     """Return the first piece that a half may answer, if there is one among the next."""
     for piece in ahead:

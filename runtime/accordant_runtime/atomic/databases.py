@@ -12,9 +12,7 @@ from typing import Final, Self
 from accordant_common.errors import AccordantError
 
 from accordant_runtime.atomic import names
-from accordant_runtime.atomic.defaults import GRACE as GRACE
-from accordant_runtime.atomic.defaults import INTERVAL as INTERVAL
-from accordant_runtime.atomic.defaults import RETENTION as RETENTION
+from accordant_runtime.atomic.defaults import GRACE, INTERVAL, RETENTION
 from accordant_runtime.atomic.errors import Unavailable, UsageError
 from accordant_runtime.atomic.log import Log
 from accordant_runtime.atomic.protocol import Node, spec

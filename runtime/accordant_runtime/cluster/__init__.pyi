@@ -1,5 +1,5 @@
 from accordant_runtime.cluster.cluster import Cluster
-from accordant_runtime.cluster.driver import Driver, NodeDown, NodeOutput, Told
+from accordant_runtime.cluster.driver import Driver, NodeDown, NodeOutput
 from accordant_runtime.cluster.errors import ClusterFailure
 from accordant_runtime.cluster.simulated import SimulatedCluster
 
@@ -10,5 +10,4 @@ __all__ = [
     "NodeDown",
     "NodeOutput",
     "SimulatedCluster",
-    "Told",
 ]

@@ -39,9 +39,8 @@ from accordant_runtime.cluster.processes.launch import Launch
 from accordant_runtime.cluster.processes.process import NodeProcess
 from accordant_runtime.cluster.services import absolute, refuse, urls
 from accordant_runtime.cluster.status import ClusterEvent as ClusterEvent
-from accordant_runtime.cluster.status import Happening as Happening
 from accordant_runtime.cluster.status import NodeStatus as NodeStatus
-from accordant_runtime.cluster.status import Outcome as Outcome
+from accordant_runtime.cluster.status import Outcome
 from accordant_runtime.cluster.upgrade import Turn, Versions
 from accordant_runtime.cluster.upgrade_data import UpgradeOptions
 from accordant_runtime.codec import Codec
@@ -80,14 +79,14 @@ class Cluster(Membership, CallSteering):
     - `services` has URLs by name. Any other service stays where an earlier run had it, or else runs
       on SQLite in `data`. A service with groups has a URL for each, as in `{"Store": {"a": url}}`.
     - `collect_outputs` says whether outputs are collected in `outputs`. By default they are if
-      there is no application. `tell` is its older name.
+      there is no application.
     - `note_outputs` sends the collected outputs to the event log instead.
     - `notice` is called with each entry of the event log.
     - `links=False` connects the nodes directly. The network then cannot be partitioned.
     - `environment` has environment variables for the nodes.
     - `store` names another way to open a node's store, for tests with a faulty one.
     - `separate_hash_seeds` gives each node its own hashes of strings, as on separate machines.
-      Otherwise all nodes are forked from one process, and share them. `apart` is its older name.
+      Otherwise all nodes are forked from one process, and share them.
 
     Leaving the block stops all nodes. It raises `ClusterFailure` if one has exited unexpectedly.
     """
@@ -104,13 +103,11 @@ class Cluster(Membership, CallSteering):
         links: bool = True,
         answers: Mapping[str, object] | None = None,
         constants: Mapping[str, Mapping[str, object]] | None = None,
-        tell: bool | None = None,
         note_outputs: bool = False,
         store: str | None = None,
         environment: Mapping[str, str] | None = None,
         log_level: str = "info",
         notice: Callable[[ClusterEvent], None] = lambda _: None,
-        apart: bool = False,
         shared: Mapping[str, object] | None = None,
         collect_outputs: bool | None = None,
         separate_hash_seeds: bool = False,
@@ -136,14 +133,13 @@ class Cluster(Membership, CallSteering):
         self._answers = dict(answers or {})
         self._constants = constants or {}
         self._shared = shared
-        collect = tell if collect_outputs is None else collect_outputs
-        self._collect_outputs = app is None if collect is None else collect
+        self._collect_outputs = app is None if collect_outputs is None else collect_outputs
         self._note_outputs = note_outputs
         self._store = store
         self._environment = environment or {}
         self._log_level = log_level
         self._notice = notice
-        self._separate_seeds = separate_hash_seeds or apart
+        self._separate_seeds = separate_hash_seeds
         self._forkers: dict[NodeId, Forker] = {}
         self._arrived = asyncio.Event()
         self.reconfiguring = asyncio.Lock()
@@ -156,7 +152,6 @@ class Cluster(Membership, CallSteering):
         self._processes: dict[NodeId, NodeProcess] = {}
         self.versions = Versions(self, has_application=app is not None)
         self.events: list[ClusterEvent] = []
-        self.happenings = self.events  # its former name
         self.deaths: list[str] = []
         """A description of each unexpected exit of a node."""
         self._module: Module | None = None
@@ -502,8 +497,6 @@ class Cluster(Membership, CallSteering):
         """
         await self.process(node).order("message faults", [share, delay])
         self.note(f"{node}: {share:.0%} of the messages are lost, duplicated or delayed")
-
-    set_weather = set_message_faults  # its former name
 
     async def set_call_faults(
         self,

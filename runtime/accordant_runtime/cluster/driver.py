@@ -36,9 +36,6 @@ class NodeOutput:
     output: Message
 
 
-Told = NodeOutput  # its former name
-
-
 def overdue(time: str, outputs: Sequence[NodeOutput]) -> str:
     """Return what to say of a condition that does not hold after a time, with the last outputs."""
     last = [f"{told.node} output {show(told.output):.200}" for told in outputs[-5:]]

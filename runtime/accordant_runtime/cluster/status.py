@@ -17,9 +17,6 @@ class ClusterEvent:
     text: str
 
 
-Happening = ClusterEvent  # its former name
-
-
 @dataclass(frozen=True, slots=True)
 class NodeStatus:
     """A node as it is: of the process, and, if it answers, of the node in it.

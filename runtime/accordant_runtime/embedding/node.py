@@ -56,7 +56,6 @@ def start(
     pause_on_stop: bool = False,
     options: Options = DEFAULT_OPTIONS,
     log_level: str = "info",
-    goes_on: bool = False,
 ) -> EmbeddedNode:
     """Return a node that runs inside your program, for the duration of an `async with`.
 
@@ -79,7 +78,6 @@ def start(
     - `keep` limits how many outputs the node keeps for you until you first ask for them with
       `outputs`. Beyond the limit, the oldest are dropped. None means no limit.
     - `pause_on_stop` makes a graceful stop a pause instead of a crash, as for an `Application`.
-      `goes_on` is its older name.
 
     Raises `LoadError` or `ConfigError`. Entering the block can raise `StorageError`.
     """
@@ -114,7 +112,7 @@ def start(
 
     def make() -> tuple[Host, _Program]:
         name = anonymous.new_name() if node is None else node
-        program = _Program(code, answers or {}, keep, pause_on_stop or goes_on)
+        program = _Program(code, answers or {}, keep, pause_on_stop)
         file = alone(code, name, role, constants or {}) if cluster is None else cluster
         config = configuration(file, code)
         directory = None if data is None else Path(data)

@@ -8,9 +8,7 @@ from typing import Any, Protocol
 from accordant_runtime.history.formats import Entry, History
 from accordant_runtime.history.model import KeyValue, ModelError, SequentialModel
 from accordant_runtime.history.operation import Operation, frozen
-from accordant_runtime.history.values import Keyword, bare
-from accordant_runtime.history.values import Shown as Shown
-from accordant_runtime.history.values import shown as shown
+from accordant_runtime.history.values import Keyword, Shown, bare, shown
 
 Call = tuple[tuple[object, ...], object]
 """The arguments and the result of an operation."""

@@ -131,7 +131,7 @@ class Application(Protocol):
     With `pause_on_stop = True`, a graceful shutdown is a pause instead of a crash. The node resumes
     with its volatile variables and its timers, and without `on recover`. Your application still
     loses its memory, and the node will not know that. So set this only if the application stores
-    what it learns from outputs, or has nothing to remember. `goes_on` is an older name.
+    what it learns from outputs, or has nothing to remember.
 
     `peers_changed()` is called after nodes have joined or left.
 
@@ -174,7 +174,7 @@ class Application(Protocol):
 
 def forgets(application: Application) -> bool:
     """Whether an application may have forgotten what it was told before it was started."""
-    return not getattr(application, "goes_on", getattr(application, "pause_on_stop", False))
+    return not getattr(application, "pause_on_stop", False)
 
 
 def stores_outputs(application: Application) -> bool:

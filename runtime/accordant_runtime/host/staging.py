@@ -23,7 +23,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from typing import TypeAlias
 
-from accordant_runtime.host.events import Event as Event
+from accordant_runtime.host.events import Event
 from accordant_runtime.storage.files import ValueFile, ValueFiles
 
 Ready: TypeAlias = Callable[[Event, Sequence[ValueFile]], None]

@@ -23,16 +23,16 @@ from accordant_runtime.mapreduce.plan import (
     FAILURE,
     PLAN,
     WARNINGS,
+    Finished,
     Input,
     Plan,
+    Progress,
     activity_file,
     log_file,
     restore,
     save,
     split_file,
 )
-from accordant_runtime.mapreduce.plan import Finished as Finished
-from accordant_runtime.mapreduce.plan import Progress as Progress
 from accordant_runtime.mapreduce.tasks import RESULT, output_lines
 
 MASTER: Final = "m1"

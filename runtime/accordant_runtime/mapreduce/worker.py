@@ -17,7 +17,6 @@ from uuid import uuid4
 from accordant_runtime.cluster.faults.killer import crash_point, data_directory
 from accordant_runtime.host.application import Node
 from accordant_runtime.mapreduce.errors import BadInput, JobFailed
-from accordant_runtime.mapreduce.job_process import PAUSES as PAUSES
 from accordant_runtime.mapreduce.job_process import JobProcess
 from accordant_runtime.mapreduce.plan import (
     FAILURE,

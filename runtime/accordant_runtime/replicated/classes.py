@@ -15,7 +15,6 @@ from typing import Any, Final, TypeAlias, TypeVar
 
 from accordant_runtime.payloads import PayloadError, blank
 from accordant_runtime.replicated import determinism
-from accordant_runtime.replicated.determinism import now as now
 from accordant_runtime.replicated.divergence.outside_state import Outside
 from accordant_runtime.replicated.errors import ClassError
 from accordant_runtime.replicated.user_objects import bytecode, encoding, shapes

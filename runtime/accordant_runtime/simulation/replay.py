@@ -90,9 +90,6 @@ class StepOutput:
     output: Message
 
 
-Told = StepOutput  # its former name
-
-
 @dataclass(frozen=True, slots=True)
 class Replay:
     """What came of a replay.

@@ -35,7 +35,7 @@ from accordant_runtime.contract import (
     stopping,
     volatile_outputs,
 )
-from accordant_runtime.effects import ContractError, FragileWorld, Interrupted, Questions, carrier
+from accordant_runtime.effects import FragileWorld, Interrupted, Questions, carrier
 from accordant_runtime.membership import ClusterError, nodes
 from accordant_runtime.node import Node
 from accordant_runtime.payload_boundary import boundary_of, pack_constants, pack_simulated
@@ -87,10 +87,6 @@ from accordant_runtime.step import (
     failed_assertion,
 )
 
-__all__ = ["Run", "Simulation", "SimulationError", "TimedOutput", "Told", "simulate"]
-
-Told = TimedOutput  # its former name
-
 _PUT_OFF: Final = (10_000, 50_000)
 """How long an event waits that may not happen yet, in microseconds."""
 
@@ -102,9 +98,6 @@ _TRIES: Final = 100
 
 _IDLE: Final = 2_000
 """A run ends after so many events without a step: all nodes have stopped, or all wait."""
-
-SimulationError = ContractError
-"""What a run raises if the module does something that the contract excludes."""
 
 
 @dataclass(frozen=True, slots=True)

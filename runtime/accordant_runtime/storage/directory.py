@@ -11,10 +11,8 @@ from pathlib import Path
 from typing import Final
 
 from accordant_common.errors import AccordantError
-from accordant_common.files import naming as naming
-from accordant_common.files import sync as sync
+from accordant_common.files import sync
 from accordant_common.files import sync_directory as sync_directory
-from accordant_common.files import write_all as write_all
 
 LOCK: Final = "lock"
 APPLICATION: Final = "application"

@@ -88,9 +88,9 @@ def test_a_full_stop_with_a_new_constant_and_an_old_backup(ledger: Any, tmp_path
                 await cluster.upgrade(new)
             with pytest.raises(ClusterFailure, match="cannot change existing constants"):
                 await cluster.upgrade(new, UpgradeOptions(shared={"founders": [], "limit": 6}))
-            cluster.happenings.clear()
+            cluster.events.clear()
             await cluster.upgrade(new, UpgradeOptions(shared={"founders": ["n2"]}))
-            states = [h.text.split()[-1] for h in cluster.happenings]
+            states = [h.text.split()[-1] for h in cluster.events]
             assert states.index("starting") > max(i for i, s in enumerate(states) if s == "down")
             await cluster.request("n1", new.Keep(2, "two"))
             with pytest.raises(ClusterFailure, match="not proved safe"):

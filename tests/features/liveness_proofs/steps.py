@@ -7,6 +7,7 @@ import dataclasses
 from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Axiom
 from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.request import Stopping, Strategy
 from accordant.prove.solve import solve
 from accordant.verdict import Proved
 
@@ -16,5 +17,9 @@ def failures(model, claim, number):
     facts = [Axiom(fact.name, fact.formula, "fact") for fact in model.facts]
     work = work_of(reduced(model, claim), facts)
     goals = tuple(goal for goal in work.goals if goal.obligation.name == step_name(claim, number))
-    answers = solve(dataclasses.replace(work, goals=goals), effort="normal", first_failure=True)
+    answers = solve(
+        dataclasses.replace(work, goals=goals),
+        strategy=Strategy(effort="normal"),
+        stopping=Stopping(first_failure=True),
+    )
     return [answer for answer in answers if not isinstance(answer.outcome, Proved)]

@@ -11,6 +11,7 @@ from accordant.frontend import compile_source, demanding
 from accordant.model.liveness_rule import reduced, step_name
 from accordant.model.system import Axiom
 from accordant.prove.hypotheses.used_assumptions import work_of
+from accordant.prove.request import Strategy
 from accordant.prove.solve import solve
 from accordant.verdict import Proved
 from msgspec.structs import replace
@@ -47,5 +48,5 @@ def test_a_mutant_is_not_proved(mutant):
     facts = [Axiom(fact.name, fact.formula, "fact") for fact in model.facts]
     work = work_of(replace(problem, actions=actions), facts)
     goals = tuple(t for t in work.goals if t.obligation.name == step and t.obligation.action)
-    (answer,) = solve(dataclasses.replace(work, goals=goals), effort="normal")
+    (answer,) = solve(dataclasses.replace(work, goals=goals), strategy=Strategy(effort="normal"))
     assert not isinstance(answer.outcome, Proved)

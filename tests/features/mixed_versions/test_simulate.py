@@ -7,10 +7,11 @@ from typing import Any
 
 import accordant
 import pytest
+from accordant.conformance import Monitor, Violation
 from accordant.errors import UsageError
 from accordant.frontend import compile_file
 from accordant.pipeline.upgrades.mixed_versions import Mixed, for_simulation, upgrade_of
-from accordant_runtime import Monitor, Run, Violation, load_module, make_cluster, simulate
+from accordant_runtime import Run, load_module, make_cluster, simulate
 from accordant_runtime.step import Request
 
 from tests.features.mixed_versions import versions

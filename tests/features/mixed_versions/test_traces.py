@@ -9,10 +9,11 @@ from typing import Any
 
 import accordant
 import pytest
+from accordant.conformance import Monitor
 from accordant.errors import UsageError
 from accordant.frontend import compile_file
 from accordant.pipeline.files.modules import module_of
-from accordant_runtime import Monitor, Observer, load_module, make_cluster, simulate
+from accordant_runtime import Observer, load_module, make_cluster, simulate
 from accordant_runtime.codec import Codec
 from accordant_runtime.contract import Effects, Module, NodeId, Role
 from accordant_runtime.host.monitoring.trace import Trace

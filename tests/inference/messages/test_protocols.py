@@ -1,4 +1,4 @@
-"""Protocols with messages that `verify --check` proves as they are, and their false twins."""
+"""Protocols with messages that `verify --recheck` proves as they are, and their false twins."""
 
 import subprocess
 import sys
@@ -38,7 +38,7 @@ def assert_confirmed(result):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", GUARDS)
 def test_a_protocol_is_proved_and_confirmed(name, tmp_path):
-    assert_confirmed(verified((HERE / f"{name}.accord").read_text(), tmp_path, "--check"))
+    assert_confirmed(verified((HERE / f"{name}.accord").read_text(), tmp_path, "--recheck"))
 
 
 @pytest.mark.slow
@@ -82,4 +82,4 @@ RING_WITH_ORIGINS = edited((HERE / f"{RING}.accord").read_text(), *RINGS["the or
 @pytest.mark.parametrize("name", RINGS)
 def test_a_ring_is_proved_without_inference(name, tmp_path):
     text = edited((HERE / f"{RING}.accord").read_text(), *RINGS[name])
-    assert_confirmed(verified(text, tmp_path, "--no-infer", "--check"))
+    assert_confirmed(verified(text, tmp_path, "--no-infer", "--recheck"))

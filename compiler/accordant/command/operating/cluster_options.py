@@ -288,7 +288,6 @@ def add_torture(
     parser.flag("--no-trace", "skip trace recording and trace validation")
     parser.add_argument(
         "--validation-timeout",
-        "--check-seconds",
         dest="check_seconds",
         type=seconds,
         metavar="SECONDS",

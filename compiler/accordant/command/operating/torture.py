@@ -158,13 +158,13 @@ def _is_random(module: Module, options: argparse.Namespace) -> bool:
 
 def _plan(module: Module, options: argparse.Namespace) -> TortureOptions:
     from accordant_runtime.cluster.clients import LoadOptions
-    from accordant_runtime.cluster.faults.nemesis import FAULTS, fault_named
+    from accordant_runtime.cluster.faults.nemesis import FAULTS
 
     from accordant.testing.torture import TortureOptions
 
     faults: tuple[str, ...] = FAULTS
     if options.faults is not None:
-        faults = tuple(fault_named(name.strip()) for name in options.faults.split(","))
+        faults = tuple(name.strip() for name in options.faults.split(","))
         unknown = [name for name in faults if name not in FAULTS]
         if unknown:
             raise UsageError(f"--faults: there is no `{unknown[0]}`; use {', '.join(FAULTS)}")

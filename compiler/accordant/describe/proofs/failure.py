@@ -156,7 +156,7 @@ def _further_search(report: Report) -> tuple[str, ...]:
     if "inference" in report.not_tried:
         return ("verify",)
     minutes = math.ceil(report.seconds / 60)
-    return ("explore", "--time", str(60 * minutes)) if minutes > 1 else ("explore",)
+    return ("explore", "--timeout", str(60 * minutes)) if minutes > 1 else ("explore",)
 
 
 def _priority(

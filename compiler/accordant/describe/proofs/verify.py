@@ -85,7 +85,6 @@ def verification(
         selected=list(report.selected),
         given=list(report.given),
         depends_on_assumptions=used,
-        rests_on=used,
         seconds=round(report.seconds, 3),
         assumptions=[_assumption(one) for one in assumed if one.provided is None],
         environment=[
@@ -378,9 +377,7 @@ def _property(model: Model, result: PropertyResult) -> doc.Property:
         status="vacuous" if result.is_vacuous else result.status,
         place=place(result.property.span),
         depends_on=list(result.depends_on),
-        leans_on=list(result.depends_on),
         depends_on_assumptions=used,
-        rests_on=used,
         fails=result.fails,
         lemmas=result.found,
         execution=execution(model, found),
@@ -446,7 +443,6 @@ def _linearizable(model: Model, path: str, result: LinearizabilityResult) -> doc
         by=claim.by,
         method="linearization points" if verdict is None else "model checking",
         depends_on_assumptions=used,
-        rests_on=used,
         marks=None if marks is None else _property(model, marks),
         history=history(model, claim, verdict.trace, step_numbers(model, verdict))
         if isinstance(verdict, Reachable)
@@ -514,7 +510,6 @@ def _checked(
         execution=shown,
         excluded_by=excluded_by(model, verdict),
         lasso=lasso,
-        endless=lasso,
         searched=verdict.bound if isinstance(verdict, Reachable) else None,
         reason=reason,
         cause=cause_of(verdict),

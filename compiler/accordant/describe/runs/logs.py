@@ -17,7 +17,6 @@ def log_check(one: Compiled, log: str, verdict: LogVerdict, seconds: float) -> L
     assumes, timed = any(a.assumption != TRUE for a in model.actions), model.clocks is not None
     document = LogCheck(
         **header(one.source.path, model.name, verdict.status),
-        verdict=verdict.status,
         log=log,
         steps=verdict.explained,
         total=verdict.events,

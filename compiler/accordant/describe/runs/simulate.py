@@ -56,7 +56,6 @@ def simulation(
     delayed = [doc.Delay(line, n, texts[line]) for line, n in coverage.assumptions().items()]
     return doc.Simulation(
         **common.header(path, module.PROTOCOL, status),
-        verdict=status,
         steps=result.steps,
         claims=common.claims(model),
         safety_only=not plan.invariants,
@@ -79,9 +78,7 @@ def simulation(
         actions=[Action(name, common.place(action.span)) for name, action in actions.items()],
         handlers={name: coverage.taken[action.name] for name, action in actions.items()},
         never_ran=never,
-        untaken=never,
         delayed=delayed,
-        put_off=delayed,
         unchecked=dict(unchecked),
         retry=retry(plan) if unchecked else None,
         violation=None if broken is None else found(broken.violation, broken.seed),
@@ -118,7 +115,6 @@ def replayed(
     live += [] if model is None else [claim.name for claim in model.eventualities]
     return doc.Replay(
         **common.header(path, module.PROTOCOL, status),
-        verdict=status,
         steps=len(schedule.steps),
         claims=common.claims(model),
         safety_only=False,

@@ -46,7 +46,6 @@ def trace_check(
     clocks = one.model.clocks
     document = TraceCheck(
         **common.header(one.source.path, module.PROTOCOL, status),
-        verdict=status,
         directory=str(directory),
         steps=verdict.steps,
         seconds=round(seconds, 3),
@@ -64,7 +63,6 @@ def trace_check(
                 undone=verdict.undone,
                 unread=list(verdict.unread) or None,
                 incarnations=verdict.lives,
-                lives=verdict.lives,
                 operations=dict(verdict.operations) or None,
                 upgrades=upgrades if upgrades or rollbacks else None,
                 rollbacks=rollbacks if upgrades or rollbacks else None,

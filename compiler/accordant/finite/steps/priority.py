@@ -185,6 +185,3 @@ def event_inputs(action: Action) -> list[Var]:
     for field in event_fields(action):
         found += [*field.variables] if field.present is None else [field.present, *field.variables]
     return found
-
-
-Rivals = HandlerPriority  # its former name

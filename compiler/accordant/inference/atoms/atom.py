@@ -197,6 +197,3 @@ def growing(model: Model) -> set[Symbol]:
         )
     }
     return {update.symbol for update in model.initial} - shrinking
-
-
-Word = Atom  # its former name

@@ -226,8 +226,6 @@ class Evidence:
             self._learn(pool, starts.discover(count * _STEPS // 4, count, self._seed), lemmas)
         return self.refuted(lemmas)
 
-    hunt, look_further = falsify, sample_more  # their former names
-
     def walk_on(self) -> None:
         """Replace all but the novel states of each instance by those of long walks."""
         for pool in self._pools:

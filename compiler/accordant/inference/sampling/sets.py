@@ -78,6 +78,3 @@ def _unused(model: Model, one: Var) -> Iterator[Term]:
             if symbol.mutable and sort == one.sort:
                 row = [Var(f"column {i}", other) for i, other in enumerate(symbol.arguments)]
                 yield negation(exists(row, Apply(symbol, (*row[:at], one, *row[at + 1 :]))))
-
-
-making = set_constructors  # its former name

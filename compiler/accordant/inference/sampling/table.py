@@ -53,10 +53,6 @@ class Table(ABC):
         Only the first `near` elements of each sort are covered.
         """
 
-    def look(self, near: Mapping[Sort, int]) -> bytes:
-        """Return `flags`, under its former name."""
-        return self.flags(near)
-
 
 class Tables:
     """Makes the tables of some atoms. `Table.flags` covers these; `number` adds others.

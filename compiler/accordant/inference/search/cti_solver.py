@@ -367,6 +367,3 @@ class StepSolver:
             unmet = set(self._solver.core())
             soft.remove(next(wanted for wanted in soft if wanted in unmet))
         return self._solver.model
-
-
-picker = projection  # its former name

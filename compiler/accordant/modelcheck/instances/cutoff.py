@@ -133,6 +133,3 @@ def _introducing(action: Action) -> Iterator[Var]:
     if isinstance(action.trigger, Received):
         known.update(v for field in action.trigger.fields for v in field.variables)
     yield from (v for v in action.parameters if v not in known)
-
-
-Headroom = Room = SpareValues  # its former names

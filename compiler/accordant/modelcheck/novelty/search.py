@@ -372,6 +372,3 @@ def _scope_of(model: Model, scope: Scope, trace: Trace) -> Scope:
     if (positions := model.positions) is None:
         return scope
     return scope.resized(positions.name, len(trace.states[0].carriers[positions]))
-
-
-EvaluatedSearch = NoveltySearch  # its former name

@@ -23,7 +23,7 @@ from accordant.options.settings import VerifySettings
 from accordant.pipeline.calls import processes
 from accordant.pipeline.checks.certificates import missing, write_certificate
 from accordant.pipeline.checks.interpreted import Interpreted, interpret, interpret_upgrade
-from accordant.pipeline.spec_run import SpecRun, formerly
+from accordant.pipeline.spec_run import SpecRun
 from accordant.proofcheck.certificate import Certificate, Refused
 from accordant.proofcheck.check import Options
 from accordant.proofcheck.whole import Checked
@@ -50,7 +50,6 @@ class Rechecked:
     checks: doc.Checks
 
 
-@formerly("one", "report", "upgrade", "settings", "call")
 def recheck(run: SpecRun[VerifySettings], report: Report, upgrade: Upgrade | None) -> Rechecked:
     """Run the proof checker, and with `settings.check` the interpreter.
 
@@ -117,7 +116,6 @@ def _certify(
     )
 
 
-@formerly("document", "one", "report", "upgrade", "settings", "call")
 def with_checks(
     run: SpecRun[VerifySettings],
     document: doc.Verification,

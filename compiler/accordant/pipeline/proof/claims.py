@@ -20,8 +20,7 @@ from msgspec import structs
 
 from accordant.deadline import OutOfTime, budget, limited, meter, time_left
 from accordant.heuristics import heuristic
-from accordant.model.claims import assertions_of, has_claims, supporting_claims
-from accordant.model.claims import names_of as names_of
+from accordant.model.claims import assertions_of, has_claims, names_of, supporting_claims
 from accordant.model.system import Model, Property
 from accordant.modelcheck.confirm import confirmed
 from accordant.modelcheck.replay import ReplayError

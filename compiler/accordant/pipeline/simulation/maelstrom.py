@@ -85,7 +85,6 @@ def maelstrom(path: Path, settings: SimulateSettings, call: Call) -> runs.ModelB
     ends = {n: text[-4000:] for n, text in stderr.items() if not detail.startswith(f"{n} ")}
     document = runs.ModelBasedTest(
         **header(path, one.protocol.name, status),
-        verdict=status,
         steps=totals.updates + totals.reads,
         claims=[],
         safety_only=False,

@@ -277,7 +277,6 @@ class ModelBasedTest:
         violation = None if failure is None else failure.violation
         document = runs.ModelBasedTest(
             **common.header(self._path, module.PROTOCOL, status),
-            verdict=status,
             steps=report.steps,
             claims=common.claims(self._model),
             safety_only=not self._invariants,

@@ -31,7 +31,7 @@ from accordant.pipeline.proof.finishing import (
 from accordant.pipeline.proof.stages.last_run import continuing
 from accordant.pipeline.proof.stages.of_upgrade import attempt
 from accordant.pipeline.sizes import checked_sizes
-from accordant.pipeline.spec_run import SpecRun, formerly
+from accordant.pipeline.spec_run import SpecRun
 from accordant.pipeline.upgrades.plan import Plan
 from accordant.pipeline.upgrades.verdicts import Checked
 from accordant.prove.lemmas.declaration import Declaration
@@ -52,7 +52,6 @@ _ROLLING_SHARE = 0.7
 """How much of the time goes into rolling, when a full stop may have to be checked afterwards."""
 
 
-@formerly("plan", "settings", "pool", "call", "first", "stages")
 def check_upgrade(
     run: SpecRun[VerifySettings],
     plan: Plan,

@@ -191,7 +191,7 @@ def _property(document: Verification, one: Property) -> Outcome:
             return replace(outcome, result="failed", message=message)
     if one.status == "vacuous":
         return replace(outcome, result="failed", message=f"{one.name} is {TAUTOLOGY}")
-    if lines := ", ".join(map(str, sorted({a.place.line for a in one.rests_on}))):
+    if lines := ", ".join(map(str, sorted({a.place.line for a in one.depends_on_assumptions}))):
         return replace(outcome, message=f"proved, under the spec's assumptions (line {lines})")
     return outcome
 

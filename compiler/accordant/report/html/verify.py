@@ -169,12 +169,12 @@ def _claims(data: Verification, executions: _Executions) -> Iterator[Claim]:
             tone=tone_of(one.status),
             verdict="not proved" if one.status == "unknown" else one.status,
             remarks=(
-                *(f"if line {a.place.line} holds: {a.text}" for a in one.rests_on),
+                *(f"if line {a.place.line} holds: {a.text}" for a in one.depends_on_assumptions),
                 *_given(None if one.execution else one.searched),
                 *(f"warning: {warning}" for warning in one.warnings),
             ),
             lines=_own_lines(data, one.place),
-            leans_on=tuple(one.leans_on) if one.status == "proved" else (),
+            leans_on=tuple(one.depends_on) if one.status == "proved" else (),
             execution=executions.index(one.name),
         )
     for claim in data.linearizabilities:
@@ -268,11 +268,11 @@ class _Executions:
             if goal.execution is not None:
                 title = f"{goal.name} is unreachable from this state"
                 ending = f"{goal.title} is unreachable from this state"
-                if goal.endless is not None:
+                if goal.lasso is not None:
                     title = f"{goal.name} is violated by a fair execution"
                 self._add([goal], title, "bad", ending)
-                if goal.endless is not None:
-                    self.found[-1] = with_lasso(self.found[-1], goal.endless)
+                if goal.lasso is not None:
+                    self.found[-1] = with_lasso(self.found[-1], goal.lasso)
         self._steps()
         for scenario in data.scenarios:
             if scenario.execution is not None:
@@ -387,7 +387,9 @@ def _regions(data: Verification, claims: Sequence[Claim], handlers: Handlers) ->
             dependents = tuple(one.name for one in claims if claim.name in one.leans_on)
             yield Region("claim", claim.name, claim.lines, dependents)
     for assumption in data.assumptions:
-        dependents = tuple(p.name for p in data.properties if assumption in p.rests_on)
+        dependents = tuple(
+            p.name for p in data.properties if assumption in p.depends_on_assumptions
+        )
         lines = lines_of(assumption.place)
         assert lines is not None
         yield Region("assumption", assumption.text, lines, dependents)

@@ -182,7 +182,7 @@ def addition_lines(failure: Failure | None, margin: str = "") -> Iterator[str]:
 def _status(report: Verification, failure: Failure) -> Iterator[Block]:
     nodes = sorted(_with_joined_outlines(report.graph), key=_importance)
     yield Block("proved", [*_proved(report, nodes)] or ["nothing"], 2, ",")
-    if lines := sorted({one.place.line for one in report.rests_on}):
+    if lines := sorted({one.place.line for one in report.depends_on_assumptions}):
         yield Block("assuming", [f"line {line}" for line in lines], 1, ",")
     stated = [node for node in nodes if not _is_lemma(node)]
     failing = {claim_name(step.claim) for step in report.failing_steps}

@@ -40,11 +40,13 @@ def joined(claims: Iterable[Property]) -> list[Property]:
 
 def _worst(name: str, claims: list[Property]) -> Property:
     worst = max(claims, key=lambda c: (c.status == "refuted", c.status == "unknown", c.fails))
-    assumed = [*dict.fromkeys(one for claim in claims for one in claim.rests_on)]
+    assumed = [*dict.fromkeys(one for claim in claims for one in claim.depends_on_assumptions)]
     lemmas = max(claim.lemmas for claim in claims)
     if all(is_waiting(claim.name) for claim in claims):  # nothing is known of its line
         name = worst.name
-    return replace(worst, kind="invariant", name=name, rests_on=assumed, lemmas=lemmas)
+    return replace(
+        worst, kind="invariant", name=name, depends_on_assumptions=assumed, lemmas=lemmas
+    )
 
 
 def _line(name: str) -> int:

@@ -108,7 +108,9 @@ def conclusion(data: Verification, upgrade: Upgrade) -> str:
     """Return the verdict in a sentence, without its first word."""
     text = f"{data.protocol}, from {upgrade.versions[-2].file}"
     if upgrade.stop.status == "proved":
-        text += under(data.rests_on) or ", under the listed assumptions" * bool(upgrade.assumptions)
+        text += under(data.depends_on_assumptions) or ", under the listed assumptions" * bool(
+            upgrade.assumptions
+        )
     if upgrade.status != data.status:
         text += f"; {upgrade.status}"
     for mode in ("rolling", "rollback"):

@@ -274,7 +274,7 @@ def _fact(one: Fact, quorums: list[str]) -> Iterator[str]:
 def _property(document: Verification, one: Property) -> str:
     if one.status == "vacuous":
         return f"vacuous: {TAUTOLOGY}"
-    words = one.status + under(one.rests_on) + with_lemmas(one.lemmas)
+    words = one.status + under(one.depends_on_assumptions) + with_lemmas(one.lemmas)
     if one.status == "unknown":
         words = "not proved" if one.fails else "not proved: depends on an unproved claim"
         # The search ends at the first refuted claim, so it says nothing of the others.
@@ -299,7 +299,10 @@ def _instances(one: ModelChecked, details: bool) -> Iterator[str]:
 
 def _model_checked(document: Verification, one: ModelChecked, details: bool) -> Iterator[str]:
     if isinstance(one, Linearizability):
-        name, words = f"{one.name}: {one.object}", linearizability_text(one) + under(one.rests_on)
+        name, words = (
+            f"{one.name}: {one.object}",
+            linearizability_text(one) + under(one.depends_on_assumptions),
+        )
         remarks = one.remarks
     else:
         name = one.title
@@ -587,7 +590,7 @@ def _conclusion(document: Verification) -> str:
 def _verdict(document: Verification, status: str) -> str:
     name, verdict = document.protocol, _VERDICTS.get(status, status)
     if status == "proved":
-        verdict += under(document.rests_on)
+        verdict += under(document.depends_on_assumptions)
     if status == "nothing claimed" and document.on_demand:
         verdict = "nothing claimed except on demand, so nothing is proved"
     if status == "vacuous" and not document.has_no_execution:

@@ -28,7 +28,7 @@ from accordant_runtime.roster import open_roles
 
 _OF_CALLS: Final = ("lost answers", "late calls")
 FAULTS: Final = (
-    *("kill", "kill all", "pause", "partition", "clog", "disk", "clock", "weather"),
+    *("kill", "kill all", "pause", "partition", "clog", "disk", "clock", "messages"),
     *("restart all", "new disk", "restore", "full disk", "one-way", "members"),
     *_OF_CALLS,
 )
@@ -43,11 +43,6 @@ _DAY: Final = 86_400.0
 _DIE_SECONDS: Final = 10.0
 
 
-def fault_named(name: str) -> str:
-    """Return the member of `FAULTS` that a name stands for: `messages` is reported as `weather`."""
-    return "weather" if name == "messages" else name
-
-
 def possible_faults(module: Module) -> tuple[str, ...]:
     """Return the faults that stay within what a spec assumes.
 
@@ -57,7 +52,9 @@ def possible_faults(module: Module) -> tuple[str, ...]:
     calls = bool(services(module))
     impossible = {
         **dict.fromkeys(_OF_CALLS, not calls),
-        **dict.fromkeys(("partition", "clog", "one-way", "weather"), calls and not module.MESSAGES),
+        **dict.fromkeys(
+            ("partition", "clog", "one-way", "messages"), calls and not module.MESSAGES
+        ),
         **dict.fromkeys(("restore", "new disk"), calls),
         "clock": calls or clock_drift(module) is not None,
         "members": not (reconfigurable(module) and open_roles(module)),

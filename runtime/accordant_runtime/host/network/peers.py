@@ -30,7 +30,7 @@ from accordant_runtime.host.monitoring.statistics import Statistics
 from accordant_runtime.host.network.dialing import LONGEST_PAUSE as LONGEST_PAUSE
 from accordant_runtime.host.network.dialing import SHORTEST_PAUSE as SHORTEST_PAUSE
 from accordant_runtime.host.network.dialing import dial, knock
-from accordant_runtime.host.network.listening import accept as accept
+from accordant_runtime.host.network.listening import accept
 from accordant_runtime.host.network.listening import tune as tune
 from accordant_runtime.host.network.peer import Limits, Peer
 from accordant_runtime.host.network.peer_interfaces import Receiver, Roster, Service

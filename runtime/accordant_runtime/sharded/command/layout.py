@@ -15,7 +15,7 @@ from accordant_common.files import write_atomically
 from accordant_common.text_files import TextError, read_data
 
 import accordant_runtime
-from accordant_runtime.sharded.layout import MOST_SLOTS as MOST_SLOTS
+from accordant_runtime.sharded.layout import MOST_SLOTS
 from accordant_runtime.sharded.placement import SLOTS
 
 FILE: Final = "layout.json"
