@@ -194,6 +194,7 @@ class _Writer:
         self._names = build_names(protocol)
         self._numbers: dict[int, int] = {}  # of the bindings of a handler or an initial value
         self._unused: set[int] = set()
+        self._types: dict[Struct, str] = {}
 
     def text(self, node: object) -> str:
         """Return the text of a node, a tuple or a plain value; `TypeError` for anything else."""
@@ -207,6 +208,13 @@ class _Writer:
             return self.text(node.value)
         if isinstance(node, checked.BindPattern) and node.binding.origin in self._unused:
             return self.text(checked.IgnorePattern(node.binding.type))
+        if isinstance(node, EnumType | RecordType):  # each use repeats all members or fields
+            if node not in self._types:
+                self._types[node] = self._written(node)
+            return self._types[node]
+        return self._written(node)
+
+    def _written(self, node: Struct) -> str:
         outer = self._numbers, self._unused
         if isinstance(node, checked.Handler | checked.Variable):
             bound = {b.origin for b in checked.walk(node) if isinstance(b, checked.Binding)}

@@ -1,6 +1,6 @@
 """The parser's automaton without its values: which tokens can come next, tried without trace.
 
-A stack is a list of states. Nothing is built, so a stack is cheap to copy and any number of
+A stack is a linked list of states, and is never changed. So it needs no copy, and any number of
 readings of a line can be tried before one is chosen (`recovery.py`). The table is Lark's own.
 """
 
@@ -11,7 +11,9 @@ from typing import Any, TypeAlias
 
 from lark import Lark
 
-Stack: TypeAlias = list[int]
+Stack: TypeAlias = tuple[int, Any]
+"""The state on top, and the stack below it."""
+
 END = "$END"
 
 
@@ -26,23 +28,21 @@ class Automaton:
 
     def begin(self) -> Stack:
         """Return the stack before the first token."""
-        return [self._start]
+        return self._start, None
 
     def after(self, stack: Stack, kind: str) -> Stack | None:
         """Return the stack after a token of type `kind`, or None where it can't stand."""
-        stack = stack.copy()
         while True:
-            step = self._states[stack[-1]].get(kind)
+            step = self._states[stack[0]].get(kind)
             if step is None:
                 return None
             action, argument = step
             if action.name == "Shift":
-                stack.append(argument)
-                return stack
-            if argument.expansion:
-                del stack[-len(argument.expansion) :]
-            stack.append(self._states[stack[-1]][argument.origin.name][1])
-            if kind == END and stack[-1] == self._final:
+                return argument, stack
+            for _ in argument.expansion:
+                stack = stack[1]
+            stack = self._states[stack[0]][argument.origin.name][1], stack
+            if kind == END and stack[0] == self._final:
                 return stack
 
     def accepts(self, stack: Stack, kind: str) -> bool:
@@ -51,5 +51,5 @@ class Automaton:
 
     def expected(self, stack: Stack) -> list[str]:
         """Return the types of all tokens that can come next, in alphabetical order."""
-        candidates: Iterable[str] = (k for k in self._states[stack[-1]] if k.isupper() or k == END)
+        candidates: Iterable[str] = (k for k in self._states[stack[0]] if k.isupper() or k == END)
         return sorted(kind for kind in candidates if self.accepts(stack, kind))

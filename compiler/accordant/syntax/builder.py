@@ -95,7 +95,7 @@ def _binders(parts: Sequence[object], *, unpack: bool) -> Iterator[tree.Binder |
                 yield from (tree.SetBinder(pattern, domain, span) for pattern in patterns)
 
 
-def _enclosed(meta: Meta) -> bool:
+def is_enclosed(meta: Meta) -> bool:
     """Whether a node stands in parentheses, which Lark counts as its container."""
     return getattr(meta, "container_start_pos", meta.start_pos) != meta.start_pos
 
@@ -978,8 +978,14 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
         self, meta: Meta, left: tree.Expression, operator: Token, right: tree.Expression
     ) -> tree.BinaryExpression:
         return tree.BinaryExpression(
-            str(operator), left, right, self._span(operator), self._span(meta), _enclosed(meta)
+            str(operator), left, right, self._span(operator), self._span(meta), is_enclosed(meta)
         )
+
+    def regrouped(
+        self, meta: Meta, left: tree.Expression, operator: Token, right: tree.Expression
+    ) -> tree.BinaryExpression:
+        """Return a node that `depth.py` has made."""
+        return replace(self.binary(meta, left, operator, right), regrouped=True)
 
     def includes(
         self,
@@ -1156,7 +1162,9 @@ class Builder(Transformer_NonRecursive[Token, tree.Protocol | None]):
     def conditional(
         self, meta: Meta, then: tree.Expression, condition: tree.Expression, other: tree.Expression
     ) -> tree.ConditionalExpression:
-        return tree.ConditionalExpression(then, condition, other, self._span(meta), _enclosed(meta))
+        return tree.ConditionalExpression(
+            then, condition, other, self._span(meta), is_enclosed(meta)
+        )
 
     def keyword_argument(
         self, meta: Meta, name: tree.Name, value: tree.Expression

@@ -22,6 +22,7 @@ and a token keeps the error's position in the stream.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -295,33 +296,32 @@ def unpaired_brackets(tokens: list[Token]) -> set[int]:
     or block, no further right than the line the bracket stands in, closes all that is open.
     """
     unpaired: set[int] = set()
-    open_brackets: list[tuple[int, int]] = []  # index, and column of the line's first token
-    line_column = 1
+    open_brackets: list[int] = []
+    awaited = Counter[str]()  # the closing brackets that have a partner among them
+
+    def close() -> int:
+        awaited[CLOSING[tokens[open_brackets[-1]].type]] -= 1
+        return open_brackets.pop()
+
+    line_column = 1  # of the first token of the line in which the outermost bracket was opened
     last_line = 0
     for index, token in enumerate(tokens):
         if _line(token) > last_line:
-            column = _column(token)
-            if _begins_block(tokens, index):
-                unpaired.update(i for i, start in open_brackets if column <= start)
-                open_brackets = [entry for entry in open_brackets if column > entry[1]]
+            if _column(token) <= line_column and _begins_block(tokens, index):
+                while open_brackets:
+                    unpaired.add(close())
             if not open_brackets:
-                line_column = column
+                line_column = _column(token)
         last_line = _end_line(token)
         if token.type in CLOSING:
-            open_brackets.append((index, line_column))
+            open_brackets.append(index)
+            awaited[CLOSING[token.type]] += 1
+        elif awaited[token.type]:
+            while CLOSING[tokens[opened := close()].type] != token.type:
+                unpaired.add(opened)
         elif token.type in CLOSING.values():
-            partners = [
-                place
-                for place, (opened, _) in enumerate(open_brackets)
-                if CLOSING[tokens[opened].type] == token.type
-            ]
-            if not partners:
-                unpaired.add(index)
-                continue
-            unpaired.update(opened for opened, _ in open_brackets[partners[-1] + 1 :])
-            del open_brackets[partners[-1] :]
-    unpaired.update(opened for opened, _ in open_brackets)
-    return unpaired
+            unpaired.add(index)
+    return unpaired.union(open_brackets)
 
 
 def _begins_block(tokens: list[Token], index: int) -> bool:

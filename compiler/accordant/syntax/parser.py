@@ -15,13 +15,14 @@ from pathlib import Path
 from typing import Final
 
 from accordant_common.text_files import SPACES, TextError, read_text
-from lark import Lark, Token, Tree
+from lark import Lark, Token
 
 from accordant.diagnostics import Code, Diagnostic, Diagnostics, Source, Span, SpecError
 from accordant.syntax import tree
 from accordant.syntax.automaton import END, Automaton
 from accordant.syntax.bucket import with_buckets
 from accordant.syntax.builder import build, span_at
+from accordant.syntax.depth import DEEPEST, too_deep_token, too_deep_tree
 from accordant.syntax.indentation import Layout, Problem
 from accordant.syntax.lexer import Lexer
 from accordant.syntax.parser_cache import load_parser, table_directories
@@ -30,9 +31,6 @@ from accordant.syntax.token_errors import span_of
 from accordant.syntax.words import DECLARATION_WORDS, nearest
 
 _SPACE: Final = re.compile(f"[{SPACES}]")
-
-DEEPEST = 120
-"""Levels of a syntax tree. The stages after this one walk a tree by recursion."""
 
 
 def load(path: str | Path) -> Source:
@@ -112,19 +110,16 @@ def read(source: Source, diagnostics: Diagnostics) -> tuple[tree.Protocol | None
             "indent with spaces, here and in the rest of the file",
         )
         return None, []
+    if (bracket := too_deep_token(lexed)) is not None:
+        _report_depth(span_of(bracket, source), diagnostics)
+        return None, []
     tokens = mend(lexed, automaton, source, diagnostics)
     interactive = lark.parse_interactive()
     for token in tokens:
         interactive.feed_token(token)
     parsed = interactive.feed_token(Token(END, ""))
-    too_deep = _nested_too_deeply(parsed)
-    if too_deep is not None:
-        diagnostics.error(
-            Code.SYNTAX,
-            f"nesting is more than {DEEPEST} levels deep",
-            span_at(too_deep.meta, source),
-            "move parts of it into a `definition`",
-        )
+    if (too_deep := too_deep_tree(parsed)) is not None:
+        _report_depth(span_at(too_deep.meta, source), diagnostics)
         return None, []
     protocol = build(parsed, source)
     return protocol and with_buckets(protocol, bucket_library), tokens
@@ -167,20 +162,9 @@ def _begins_spec(token: Token) -> bool:
     return nearest(str(token), ["protocol", *DECLARATION_WORDS]) is not None
 
 
-def _nested_too_deeply(parsed: Tree[Token]) -> Tree[Token] | None:
-    """Return an innermost tree of more than `DEEPEST` levels, if there is one."""
-    level = [parsed]
-    for _ in range(DEEPEST):
-        level = [child for one in level for child in one.children if isinstance(child, Tree)]
-    if not level:
-        return None
-    depths: dict[int, int] = {}
-    for subtree in parsed.iter_subtrees():  # children come before their parents
-        inner = [depths[id(child)] for child in subtree.children if isinstance(child, Tree)]
-        depth = depths[id(subtree)] = 1 + max(inner, default=0)
-        if depth > DEEPEST:
-            return subtree
-    return None
+def _report_depth(span: Span, diagnostics: Diagnostics) -> None:
+    message = f"nesting is more than {DEEPEST} levels deep"
+    diagnostics.error(Code.SYNTAX, message, span, "move parts of it into a `definition`")
 
 
 @cache

@@ -291,7 +291,8 @@ class BinaryExpression(Struct, frozen=True):
 
     `and or implies iff = != < <= > >= in` `not in` `+ - * // %`, `includes` and `before`.
     `enclosed`: in parentheses. `base` is `s` in `votes includes Q of s`. `leads`: an `implies`
-    that is written `leads to`, so that its right operand speaks of a later state.
+    that is written `leads to`, so that its right operand speaks of a later state. `regrouped`: a
+    part of a chain that was too long to be nested to the left.
     """
 
     operator: str
@@ -302,6 +303,7 @@ class BinaryExpression(Struct, frozen=True):
     enclosed: bool = False
     base: Expression | None = None
     leads: bool = False
+    regrouped: bool = False
 
 
 class IsExpression(Struct, frozen=True):

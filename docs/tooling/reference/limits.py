@@ -39,7 +39,7 @@ _SECTIONS = (
         "Specs",
         "A spec beyond one of these limits gets an error that says what to change.",
         (
-            _Limit("levels of nesting in the text", "accordant.syntax.parser.DEEPEST"),
+            _Limit("levels of nesting in the text", "accordant.syntax.depth.DEEPEST"),
             _Limit(
                 "levels of nesting, with functions and definitions expanded",
                 "accordant.typecheck.names.nesting.DEEPEST",
@@ -49,6 +49,9 @@ _SECTIONS = (
                 "statements of one async handler or operation, after the compiler has split it at "
                 "each `await`",
                 "accordant.typecheck.tasks.segments.LARGEST",
+            ),
+            _Limit(
+                "`await`s of one async handler", "accordant.typecheck.tasks.segments.MOST_SITES"
             ),
             _Limit(
                 "statements in a `for` loop that awaits for some elements and skips others; the "

@@ -111,7 +111,7 @@ def assign(
         def at(key: Columns) -> SymbolicValue:
             return assign(table.at(key), keys[1:], row + key, effect)
 
-        return MapValue(table.key, at)
+        return MapValue(table.key, cache(at))  # or each read would repeat all earlier writes
     wanted = [column for key in effect.keys for column in key]
     here = [equal(column, key) for column, key in zip(row, wanted, strict=True)]
     conditions = [*here, effect.loop.condition, effect.condition]
@@ -210,7 +210,7 @@ def clear(
         cleared = substitute(condition, dict(zip(key, row, strict=True)))
         return values.choose(cleared, first.at(row), present.at(row))
 
-    return MapValue(present.key, at)
+    return MapValue(present.key, cache(at))
 
 
 def _mentions(value: SymbolicValue, variables: Sequence[Var]) -> bool:

@@ -154,8 +154,8 @@ def is_ghost(statement: checked.Statement) -> bool:
 
 def has_code(branches: Sequence[checked.Branch], otherwise: Sequence[checked.Statement]) -> bool:
     """Whether code evaluates the first condition of an `if`. It never drops a question."""
-    parts = (part for branch in branches for part in walk.everything(branch.condition))
-    if any(isinstance(part, checked.AskValue) for part in parts):
-        return True
     blocks = (*(branch.body for branch in branches), otherwise)
-    return not all(is_ghost(statement) for block in blocks for statement in block)
+    if not all(is_ghost(statement) for block in blocks for statement in block):
+        return True
+    parts = (part for branch in branches for part in walk.everything(branch.condition))
+    return any(isinstance(part, checked.AskValue) for part in parts)

@@ -7,8 +7,8 @@ in a formula every variable is read from the state as it is.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import assert_never
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final, assert_never
 
 from msgspec.structs import replace
 
@@ -77,6 +77,10 @@ from accordant.model.term import (
 from accordant.typecheck.rules.finiteness import is_nested_set
 from accordant.typecheck.tree import checked, types, walk
 
+_WIDE: Final = 12
+"""Fields from which a copied record is lowered only once. That changes the numbers in the names of
+bound variables, by which stored certificates refer to them."""
+
 
 class Scope(Context):
     """What an expression can see.
@@ -114,6 +118,18 @@ class Scope(Context):
         self._positive = not self._positive
         return formula
 
+    def _parts(self, parts: Sequence[checked.Expression]) -> Iterator[SymbolicValue]:
+        """Lower the parts of a record. `r.f := x` copies each other field from the same `r`."""
+        wholes: dict[tuple[checked.Expression, Span], SymbolicValue] = {}
+        for part in parts:
+            if len(parts) < _WIDE or not isinstance(part, checked.FieldOf):
+                yield self.value(part)
+                continue
+            if (whole := wholes.get(key := (part.subject, part.span))) is None:
+                whole = wholes[key] = self.value(part.subject)
+            assert isinstance(whole, Parts)
+            yield whole.parts[part.index]
+
     def value(self, expression: checked.Expression) -> SymbolicValue:
         """Lower any expression but a condition that binds and a question."""
         match expression:
@@ -139,7 +155,7 @@ class Scope(Context):
             case checked.SomeValue(type=option, content=content):
                 return values.some_of(self.shapes.of(option.content), self.packed(content))
             case checked.TupleValue(parts=parts) | checked.RecordValue(parts=parts):
-                return Parts(tuple(self.value(part) for part in parts))
+                return Parts(tuple(self._parts(parts)))
             case checked.SetValue(type=set_type, elements=elements):
                 shape = self.shapes.of(set_type.element)
                 return values.set_of(shape, [self.packed(element) for element in elements])

@@ -156,8 +156,8 @@ def _uncovered(wanted: _Row, rows: Sequence[_Row], types: tuple[Type, ...]) -> I
         constructors = _constructors(types[0]) or dict.fromkeys((*mentioned, "_"), ())
         for name, parts in constructors.items():
             count = len(parts)
-            inner = [found for row in rows if (found := _opened(row, name, count)) is not None]
             if (opened := _opened(wanted, name, count)) is not None:
+                inner = [found for row in rows if (found := _opened(row, name, count)) is not None]
                 for rest in _uncovered(opened, inner, (*parts, *types[1:])):
                     yield (_Shape(name, rest[:count]), *rest[count:])
 

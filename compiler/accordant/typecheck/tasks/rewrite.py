@@ -100,7 +100,7 @@ class TaskRewrite:
         self._first = checked_segment(segments, role, handler.guard, first)
         self._resumed: list[_Resumed] = []
         sites: list[Site] = []
-        while new := [site for site in segments.sites.values() if site not in sites]:
+        while new := [*segments.sites.values()][len(sites) :]:
             sites += new
             self._resumed += (one for site in new for one in self._after(site))
         self._resumed.sort(key=lambda one: one.site.place)

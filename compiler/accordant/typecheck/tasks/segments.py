@@ -39,6 +39,9 @@ that ends with them, so their names stay taken.
 LARGEST: Final = 5_000
 """Statements in all segments of one task or operation."""
 
+MOST_SITES: Final = 500
+"""Sites of one task. Each becomes up to four handlers."""
+
 _OF_LOCALS: Final = (
     *(checked.Local, checked.SelfNode, checked.BoolValue, checked.EnumValue, checked.IntValue),
     *(checked.Zero, checked.NoneValue, checked.SomeValue, checked.TupleValue, checked.FieldOf),
@@ -100,7 +103,7 @@ class Stop(checked.Control, frozen=True, kw_only=True):
 
 
 class TooLargeError(Exception):
-    """The segments exceed `LARGEST`."""
+    """The segments exceed `LARGEST` or `MOST_SITES`."""
 
 
 @dataclass(slots=True)
@@ -305,6 +308,8 @@ class Segments:
         calls = [*(f.owner for f in path.frames if isinstance(f.owner, control.Inline)), node]
         key, out = tuple(map(id, calls)), list[checked.Statement]()
         if key not in self.sites:
+            if len(self.sites) == MOST_SITES:
+                raise TooLargeError
             scope = [self._written[number] for number in path.locals if number >= 0]
             arguments = [*node.arguments]
             for index, argument in enumerate(arguments):

@@ -93,7 +93,7 @@ class Rewrite:
         except (TooLargeError, RecursionError):
             self._symbols.diagnostics.error(
                 Code.TOO_LARGE,
-                "this has too many paths from one `await` to the next",
+                "this has too many `await`s, or too many paths from one to the next",
                 span,
                 "what follows an `if` with `await`, `return` or `fresh` in it is copied into each "
                 "branch: merge such `if`s, or split the work among several handlers",

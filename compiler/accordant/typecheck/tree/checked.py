@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import lru_cache
-from typing import ClassVar, Final, Literal, TypeAlias, Union, get_args
+from typing import ClassVar, Final, Literal, TypeAlias, Union
 
 from msgspec import Struct
 
@@ -1776,14 +1776,14 @@ class Protocol(Placed, frozen=True):
         return (*self.calls, *self.public)
 
 
-_SHARED: Final = frozenset((*get_args(Type), Variable))
+_SHARED: Final = frozenset((EnumType, RecordType, UnionType, Variable))
 
 
 def walk(node: object) -> Iterator[object]:
     """Yield a node of the tree and everything below it, parents first.
 
-    A type or variable that several nodes share is yielded once. Each `rows[k].amount` refers to the
-    whole type of a row, so these would otherwise be three quarters of all nodes.
+    A declared type or variable that several nodes share is yielded once. Each `rows[k].amount`
+    refers to the whole type of a row, so these would otherwise be most of all nodes.
     """
     if not isinstance(node, Protocol | Role):
         return preorder(node, _SHARED)

@@ -42,6 +42,9 @@ class EnumType(Placed, frozen=True):
     members: tuple[str, ...]
     span: Span
 
+    def __hash__(self) -> int:
+        return hash(self.name)
+
     def __str__(self) -> str:
         return self.name
 
@@ -108,6 +111,9 @@ class RecordType(Placed, frozen=True):
     fields: tuple[tuple[str, Type], ...]
     span: Span
 
+    def __hash__(self) -> int:
+        return hash(self.name)
+
     def __str__(self) -> str:
         return self.name
 
@@ -121,6 +127,9 @@ class UnionType(Placed, frozen=True):
     name: str
     cases: tuple[RecordType, ...]
     span: Span
+
+    def __hash__(self) -> int:
+        return hash(self.name)
 
     def __str__(self) -> str:
         return self.name

@@ -27,6 +27,9 @@ def changed(place: Context, node: tree.BinaryExpression, hint: Type | None) -> c
     left = place.content(place.infer(node.left, hint if passed else None))
     if isinstance(left.type, ListType):
         return lists.joined(place, node, left)
+    if node.regrouped and isinstance(left.type, SetType | OrderedType):  # `+` is not associative
+        message = f"too many values are added to or taken from this {left.type} at once"
+        return place.error(Code.TOO_LARGE, message, node.span, "name partial results with `let`")
     if not isinstance(left.type, SetType):
         return _of_numbers(place, node, left)
     change = change_of(place, node.operator, node.right, left.type)
