@@ -17,7 +17,7 @@ def test_an_emoji_is_two_columns_of_utf_16() -> None:
     assert text.position((2, 5)) == types.Position(1, 5)
     assert text.place(types.Position(1, 5)) == (2, 5)
     assert text.place(types.Position(1, 4)) == (2, 4)
-    assert text.place(types.Position(1, 3)) == (2, 3)  # within the emoji
+    assert text.place(types.Position(1, 3)) == (2, 4)  # within the emoji
     assert text.place(types.Position(9, 9)) == (2, 6)
     assert text.place(types.Position(0, 9)) == (1, 2)
 

@@ -84,7 +84,7 @@ def test_the_setting_is_a_boolean(config, tmp_path):
     path.write_text(dump_config(config))
     assert read_config(path).require_init
     path.write_text(dump_config(config).replace("= true", '= "no"'))
-    with pytest.raises(ConfigError, match="true or false"):
+    with pytest.raises(ConfigError, match="Expected `bool`, got `str`"):
         read_config(path)
 
 

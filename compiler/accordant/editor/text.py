@@ -7,22 +7,18 @@ is two. The compiler counts both from 1 and in characters, and knows only lines 
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import cached_property
 from typing import Final
 
 from lsprotocol import types
+from pygls.workspace import PositionCodec
 
 from accordant.diagnostics import Source, Span
 from accordant.syntax.parser import source_of
 from accordant.typecheck.names.uses import Place
 
 UTF_16: Final = str(types.PositionEncodingKind.Utf16.value)
-_UNITS: Final[Mapping[str, Callable[[str], int]]] = {
-    UTF_16: lambda text: len(text.encode("utf-16-le", "surrogatepass")) // 2,
-    types.PositionEncodingKind.Utf8.value: lambda text: len(text.encode("utf-8", "surrogatepass")),
-    types.PositionEncodingKind.Utf32.value: len,
-}
 
 
 class Text:
@@ -35,7 +31,7 @@ class Text:
         self.raw = raw
         self._typed = raw.replace("\r\n", "\n").replace("\r", "\n")
         self.source: Source = source_of(path, self._typed)
-        self._units = _UNITS[encoding]
+        self._codec = PositionCodec(encoding)
 
     @cached_property
     def lines(self) -> list[str]:
@@ -61,23 +57,15 @@ class Text:
         number = position.line
         if number >= len(self.lines):
             return len(self.lines), len(self.lines[-1]) + 1
-        line, wanted = self._typed_lines[number], position.character
-        if line.isascii():
-            return number + 1, min(wanted, len(line)) + 1
-        column = 0
-        for character in line:
-            wanted -= self._units(character)
-            if wanted < 0:
-                break
-            column += 1
-        return number + 1, column + 1
+        line = self._typed_lines[number]
+        within = types.Position(0, min(position.character, self._codec.client_num_units(line)))
+        return number + 1, self._codec.position_from_client_units([line], within).character + 1
 
     def position(self, place: Place) -> types.Position:
         """Return the editor's place."""
         number, column = place
         line = self._typed_lines[number - 1] if number <= len(self.lines) else ""
-        before = line[: column - 1]
-        return types.Position(number - 1, len(before) if before.isascii() else self._units(before))
+        return types.Position(number - 1, self._codec.client_num_units(line[: column - 1]))
 
     def range(self, start: Place, end: Place) -> types.Range:
         """Return the editor's range from one place to another."""

@@ -42,10 +42,12 @@ import tomllib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Annotated, Any, Final, TypeVar
 
+import msgspec
+import tomli_w
 from accordant_common.errors import AccordantError, without_passwords
-from accordant_common.text_files import TextError, read_data
+from accordant_common.text_files import TextError, read_text
 
 from accordant_runtime.calls import node_roles, services
 from accordant_runtime.codec import Codec, CodecError, Json
@@ -75,20 +77,6 @@ from accordant_runtime.wire.values import UnfitError
 
 _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}")
 _T = TypeVar("_T")
-_KEYS: Final = (
-    *("protocol", "zero", "parameters", "tls", "nodes", "require_init", "constants", "services"),
-    "settings",
-)
-_NODE_KEYS: Final = (
-    "role",
-    "address",
-    "clients",
-    "metrics",
-    "constants",
-    "join",
-    "removed",
-    "settings",
-)
 
 
 class ConfigError(AccordantError):
@@ -340,7 +328,7 @@ def decode_constants(
         try:
             checker = Checker(_as_pairs(shapes[name]), roles)
             checker.size(_pairs(shapes[name], value), DEFAULT_MESSAGE_LIMIT // 2)
-            _toml(data[name])
+            _toml({name: data[name]})
             # As if read from a file: a config made in Python may hold subclasses of tuple or str.
             values[name] = codec.decode(shapes[name], json.loads(json.dumps(data[name])))
         except (UnfitError, ConfigError) as error:
@@ -427,7 +415,12 @@ def read_config(path: Path) -> ClusterConfig:
 
 def read_constants(path: Path) -> dict[str, dict[str, Json]]:
     """Read a file with constants alone: a table for each role or node; `ConfigError`."""
-    return _read(path, lambda data: {name: _table(data, name) for name in data})
+    return _read(
+        path,
+        lambda data: {
+            name: _typed(table, dict[str, Any], f"[{name}]: ") for name, table in data.items()
+        },
+    )
 
 
 def _read(path: Path, take: Callable[[dict[str, Any]], _T]) -> _T:
@@ -442,7 +435,7 @@ def _read(path: Path, take: Callable[[dict[str, Any]], _T]) -> _T:
 def _parsed(path: Path, take: Callable[[dict[str, Any]], _T]) -> _T:
     """Return what `take` makes of a TOML file."""
     try:
-        text = read_data(path)
+        text = read_text(path)
     except OSError as error:
         raise ConfigError(f"cannot read {path}: {error.strerror}") from None
     except TextError as error:
@@ -461,41 +454,31 @@ def _parsed(path: Path, take: Callable[[dict[str, Any]], _T]) -> _T:
 
 def dump_config(config: ClusterConfig) -> str:
     """Return the text of a cluster file that `read_config` reads back, its paths as they are."""
-    lines = [f"protocol = {json.dumps(config.protocol)}"]
-    if config.require_init:
-        lines.append("require_init = true")
-    if config.zero:
-        pairs = (f"{json.dumps(role)} = {json.dumps(node)}" for role, node in config.zero.items())
-        lines.append(f"zero = {{ {', '.join(pairs)} }}")
-    if config.parameters:
-        lines += ["", "[parameters]"]
-        lines += [f"{name} = {value}" for name, value in config.parameters.items()]
-    if config.shared:
-        lines += ["", "[constants]"]
-        lines += [f"{json.dumps(name)} = {_toml(value)}" for name, value in config.shared.items()]
-    if config.services:
-        lines += ["", "[services]"]
-        lines += [f"{json.dumps(name)} = {_toml(url)}" for name, url in config.services.items()]
-    if config.settings:
-        lines += ["", "[settings]"]
-        lines += [f"{json.dumps(name)} = {_toml(value)}" for name, value in config.settings.items()]
-    if config.tls is not None:
-        lines += ["", "[tls]", f"ca = {json.dumps(str(config.tls.ca))}"]
-        lines.append(f"directory = {json.dumps(str(config.tls.directory))}")
-    for node in config.everyone.values():
-        lines += ["", f"[nodes.{json.dumps(node.id)}]", f"role = {json.dumps(node.role)}"]
-        lines.append(f"address = {json.dumps(str(node.address))}")
-        if node.clients is not None:
-            lines.append(f"clients = {json.dumps(str(node.clients))}")
-        if node.metrics is not None:
-            lines.append(f"metrics = {json.dumps(str(node.metrics))}")
-        for key, table in (("constants", node.constants), ("settings", node.settings)):
-            if table:
-                pairs = (f"{json.dumps(k)} = {_toml(v)}" for k, v in table.items())
-                lines.append(f"{key} = {{ {', '.join(pairs)} }}")
-        lines += ["join = true"] if node.join else []
-        lines += ["removed = true"] if node.id in config.removed else []
-    return "\n".join(lines) + "\n"
+    nodes = {
+        id: _NodeTable(
+            node.role,
+            str(node.address),
+            str(node.clients) if node.clients else None,
+            str(node.metrics) if node.metrics else None,
+            dict(node.constants),
+            dict(node.settings),
+            node.join,
+            id in config.removed,
+        )
+        for id, node in config.everyone.items()
+    }
+    file = _File(
+        config.protocol,
+        config.require_init,
+        dict(config.zero),
+        dict(config.parameters),
+        dict(config.shared),
+        dict(config.services),
+        dict(config.settings),
+        _TlsTable(str(config.tls.ca), str(config.tls.directory)) if config.tls else None,
+        nodes,
+    )
+    return _toml(msgspec.to_builtins(file))
 
 
 def is_name(text: str) -> bool:
@@ -521,45 +504,62 @@ def parse_address(text: object, what: str) -> Address:
 # --- reading -------------------------------------------------------------------------------------
 
 
+class _Table(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
+    """A table of the cluster file, as it is written."""
+
+
+class _TlsTable(_Table):
+    ca: str
+    directory: str | None = None
+
+
+class _NodeTable(_Table):
+    role: str
+    address: str
+    clients: str | None = None
+    metrics: str | None = None
+    constants: dict[str, Any] = {}
+    settings: dict[str, Any] = {}
+    join: bool = False
+    removed: bool = False
+
+
+class _File(_Table):
+    protocol: str
+    require_init: bool = False
+    zero: dict[str, str] = {}
+    parameters: dict[str, Annotated[int, msgspec.Meta(ge=0)]] = {}
+    constants: dict[str, Any] = {}
+    services: dict[str, Any] = {}
+    settings: dict[str, Any] = {}
+    tls: _TlsTable | None = None
+    nodes: dict[str, Any] = {}  # converted one by one, so that an error names the node
+
+
 def _config(data: Mapping[str, Any], base: Path) -> ClusterConfig:
-    _known(data, _KEYS, "the file")
-    protocol = data.get("protocol")
-    if not isinstance(protocol, str):
-        raise ConfigError('needs `protocol = "…"`, the name of the protocol')
-    require_init = data.get("require_init", False)
-    if not isinstance(require_init, bool):
-        raise ConfigError("`require_init` should be true or false")
-    parameters = _table(data, "parameters")
-    for name, value in parameters.items():
-        if isinstance(value, bool) or not isinstance(value, int) or value < 0:
-            raise ConfigError(f"the parameter `{name}` should be a whole number, 0 or more")
-    zero = _table(data, "zero")
-    for role, node in zero.items():
-        if not isinstance(node, str):
-            raise ConfigError(f"`zero`: the owner for {role} should be the name of a node")
-    members = _table(data, "nodes")
-    if not members:
+    file = _typed(data, _File)
+    if not file.nodes:
         raise ConfigError("has no nodes; each needs a table [nodes.NAME]")
-    nodes = {id: _node(id, value) for id, value in members.items()}
-    removed = {id: nodes.pop(id) for id, value in members.items() if value.get("removed")}
+    tables = {id: _typed(table, _NodeTable, f"node {id}: ") for id, table in file.nodes.items()}
+    nodes = {id: _node(id, table) for id, table in tables.items()}
+    removed = {id: nodes.pop(id) for id, table in tables.items() if table.removed}
     taken: dict[Address, str] = {}
     for node in nodes.values():
         for address in filter(None, (node.address, node.clients, node.metrics)):
             if address.port and address in taken:
                 raise ConfigError(f"nodes {taken[address]} and {node.id} both use {address}")
             taken[address] = node.id
-    tls, shared = _tls(data, base), _table(data, "constants")
     return ClusterConfig(
-        protocol,
+        file.protocol,
         nodes,
-        parameters,
-        tls,
-        zero,
-        require_init,
-        shared,
+        file.parameters,
+        None if file.tls is None else _tls(file.tls, base),
+        file.zero,
+        file.require_init,
+        file.constants,
         removed,
-        services=_service_urls(_table(data, "services")),
-        settings=_table(data, "settings"),
+        services=_service_urls(file.services),
+        settings=file.settings,
     )
 
 
@@ -579,72 +579,37 @@ def _service_urls(table: Mapping[str, Any]) -> dict[str, str]:
     return urls
 
 
-def _node(id: NodeId, data: object) -> NodeConfig:
+def _node(id: NodeId, table: _NodeTable) -> NodeConfig:
     if not is_name(id):
         raise ConfigError(
             f"{id!r} cannot name a node: use letters, digits, `_`, `-` and `.`, 63 at most"
         )
-    if not isinstance(data, dict):
-        raise ConfigError(f"node {id} should be a table")
-    _known(data, _NODE_KEYS, f"node {id}")
-    role = data.get("role")
-    if not isinstance(role, str):
-        raise ConfigError(f"node {id} needs a `role`")
-    constants = _table(data, "constants")
-    for key in ("join", "removed"):
-        if not isinstance(data.get(key, False), bool):
-            raise ConfigError(f"node {id}: `{key}` should be true or false")
     return NodeConfig(
         id,
-        role,
-        parse_address(data.get("address"), f"node {id}, address"),
-        _optional(data, "clients", id),
-        _optional(data, "metrics", id),
-        constants,
-        data.get("join", False),
-        _table(data, "settings"),
+        table.role,
+        parse_address(table.address, f"node {id}, address"),
+        None if table.clients is None else parse_address(table.clients, f"node {id}, clients"),
+        None if table.metrics is None else parse_address(table.metrics, f"node {id}, metrics"),
+        table.constants,
+        table.join,
+        table.settings,
     )
 
 
-def _optional(data: Mapping[str, Any], key: str, id: NodeId) -> Address | None:
-    return parse_address(data[key], f"node {id}, {key}") if key in data else None
+def _tls(table: _TlsTable, base: Path) -> TlsFiles:
+    ca = base / table.ca
+    return TlsFiles(ca, ca.parent if table.directory is None else base / table.directory)
 
 
-def _tls(data: Mapping[str, Any], base: Path) -> TlsFiles | None:
-    if "tls" not in data:
-        return None
-    tls = _table(data, "tls")
-    _known(tls, ("ca", "directory"), "[tls]")
-    for key in tls:
-        if not isinstance(tls[key], str):
-            raise ConfigError(f"[tls]: `{key}` should be a path")
-    if "ca" not in tls:
-        raise ConfigError("[tls] needs `ca`, the path of the CA certificate")
-    ca = base / tls["ca"]
-    return TlsFiles(ca, base / tls["directory"] if "directory" in tls else ca.parent)
+def _typed(data: object, type_: type[_T], prefix: str = "") -> _T:
+    try:
+        return msgspec.convert(data, type_)
+    except msgspec.ValidationError as error:
+        raise ConfigError(f"{prefix}{error}") from None
 
 
-def _known(data: Mapping[str, Any], keys: tuple[str, ...], what: str) -> None:
-    for key in data:
-        if key not in keys:
-            raise ConfigError(f"{what} has no entry `{key}`; there are: {', '.join(keys)}")
-
-
-def _table(data: Mapping[str, Any], key: str) -> dict[str, Any]:
-    value = data.get(key, {})
-    if not isinstance(value, dict):
-        raise ConfigError(f"`{key}` should be a table")
-    return value
-
-
-def _toml(value: Any) -> str:
-    """Return a JSON value as TOML; what TOML has no word for is refused."""
-    if isinstance(value, list | tuple):
-        return f"[{', '.join(map(_toml, value))}]"
-    if isinstance(value, dict):
-        pairs = (f"{json.dumps(key)} = {_toml(part)}" for key, part in value.items())
-        return f"{{ {', '.join(pairs)} }}"
-    if value is None:
-        raise ConfigError("a cluster file has no way to write `none`")
-    # TOML knows neither the pairs by which JSON escapes some letters, nor DEL as it is.
-    return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")
+def _toml(data: Mapping[str, Any]) -> str:
+    try:
+        return tomli_w.dumps(data)
+    except TypeError:  # the only JSON value that TOML lacks
+        raise ConfigError("a cluster file has no way to write `none`") from None
