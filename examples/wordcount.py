@@ -25,12 +25,12 @@ from examples.common import ROOT, Help, Points, finish, parse, provided, start
 
 # isort: split
 from accordant_runtime.mapreduce.errors import BadInput, JobFailed
-from accordant_runtime.mapreduce.inputs import Input, check_encoding, is_hidden, listed, read
+from accordant_runtime.mapreduce.inputs import Input, is_hidden, listed
 from accordant_runtime.mapreduce.messages import say
 from accordant_runtime.mapreduce.output import check_output, write_output
 from accordant_runtime.mapreduce.plan import Plan
 from accordant_runtime.mapreduce.running import APPLICATION, POINTS, Settings, run_job
-from accordant_runtime.mapreduce.texts import is_binary, surveyed
+from accordant_runtime.mapreduce.texts import check_encoding, is_binary, read, surveyed
 
 from examples.batch import words
 
@@ -56,7 +56,7 @@ class Options:
     data: Annotated[Path | None, Help("a new directory, to keep all data in")] = None
     plot: Annotated[Path | None, Help("draw the speed-up for 1 worker and more")] = None
     output: Annotated[Path | None, Help("write all counts and the index there, as JSON")] = None
-    encoding: Annotated[str, Help("of all files; by default UTF-8, or a guess with a warning")] = ""
+    encoding: Annotated[str, Help("of all files; by default UTF-8")] = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +97,7 @@ def sequential(texts: list[Input], encoding: str | None) -> Result:
     """Return the job's result, made in the plainest way."""
     groups: dict[str, list[Any]] = {}
     for one in texts:
-        text = read(one, encoding, warn=lambda _: None)  # the workers give the same warnings
+        text = read(one, encoding)
         for word, value in words.map(one.name, text):
             groups.setdefault(word, []).append(value)
     return as_result((word, words.reduce(word, values)) for word, values in groups.items())

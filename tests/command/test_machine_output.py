@@ -60,7 +60,7 @@ def test_the_exit_code_of_the_language_server(proofs, shutdown, code):
 
 @pytest.mark.parametrize(
     ("encoding", "end"),
-    [("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-8", "\r")],
+    [("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-8", "\r")],
 )
 def test_infer_writes_into_a_spec_and_keeps_its_bytes(encoding, end):
     before = WEAK.rstrip().replace(" ", "\u00a0").replace("\n", end).encode(encoding)

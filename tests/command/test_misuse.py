@@ -21,7 +21,7 @@ DEEP = {
 FILES = {
     "empty": (b"", "error[E009]"),
     "binary": (bytes(range(256)), "it is not UTF-8 text"),
-    "nul": (b"protocol P\n\0\n", "error[E002]"),
+    "nul": (b"protocol P\n\0\n", "it is not UTF-8 text"),
     "latin": ("protocol P\n# \xe9\n".encode("latin-1"), "it is not UTF-8 text"),
     "words": (b"once upon a time\n", "error[E009]"),
     "blank": (b"\n\n   \n\t\n", "error[E009]"),

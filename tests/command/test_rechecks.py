@@ -169,7 +169,7 @@ def test_an_interrupt_gives_no_verdict(monkeypatch):
 # --- certificates --------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_a_certificate_is_confirmed(encoding):
     for _ in range(2):
         assert "certificate: once.json written" in run(*CERTIFY).out
@@ -211,7 +211,7 @@ def test_a_wrong_certificate_option_fails_before_the_proof(arguments, reason):
     [
         ("none.json", "once.accord", "cannot read"),
         ("cut.json", "once.accord", "damaged"),
-        ("binary.json", "once.accord", "not text"),
+        ("binary.json", "once.accord", "not UTF-8 text"),
         ("once.json", "forgetful.accord", "another text"),
     ],
 )

@@ -129,8 +129,7 @@ def test_the_worst_of_several_modules_decides(once):
     "encode",
     [
         lambda text: codecs.BOM_UTF8 + text.replace("\n", "\r\n").encode(),
-        lambda text: f"# coding: cp1252\n# é\n{text}".encode("cp1252"),
-        lambda text: text.encode("utf-16"),
+        lambda text: f"# coding: cp1252\n{text}".encode(),
     ],
 )
 def test_other_encodings(once, encode):
@@ -138,7 +137,6 @@ def test_other_encodings(once, encode):
     once.write_bytes(content)
     result = run("validate", once)
     assert result.code == 0
-    assert ("Python cannot import it" in result.err) == (b"\0" in content)
 
 
 @pytest.mark.parametrize(
@@ -148,7 +146,7 @@ def test_other_encodings(once, encode):
         (b"SPEC = 3\nSPEC_SHA256 = ''", "it has no string `SPEC`"),
         (b"x = 1\ndef f(:\n", "m.py:2:7: invalid Python"),
         (b"return 1\n", "m.py:1:1: invalid Python"),
-        (b"x = 1\0", "cannot contain null bytes"),
+        (b"x = 1\0", "not UTF-8 text (line 1, column 6)"),
         (b"x = " + b"-" * 100_000 + b"1", "invalid Python"),
         ("x = 1\n\n# café\n".encode("cp1252"), "not UTF-8 text (line 3, column 6)"),
         (b"# coding: none\n", "unknown encoding"),

@@ -40,7 +40,6 @@ def check(content: str | bytes, *options: str):
 FORMS = {
     "CRLF": lines().replace("\n", "\r\n"),
     "BOM": lines().encode("utf-8-sig"),
-    "UTF-16": lines().encode("utf-16"),
     "gzip members": gzip.compress(lines(EVENTS[:3]).encode())
     + gzip.compress(lines(EVENTS[3:]).encode()),
     "cut gzip": gzip.compress(lines().encode())[:-6],
@@ -59,6 +58,13 @@ def test_forms_of_a_file(form: str) -> None:
     data = json.loads(result.out)
     assert (result.code, data["status"], data["steps"]) == (0, "conforms", 14)
     assert data["absent_fields"] == []
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-be", "utf-32"])
+def test_a_file_in_a_wide_encoding_is_refused(encoding: str) -> None:
+    result = check(lines().encode(encoding))
+    assert result.code == 2
+    assert "cannot read a.log: it is not UTF-8 text (line 1" in result.err
 
 
 def test_a_directory_with_a_file_per_node_and_rotation() -> None:

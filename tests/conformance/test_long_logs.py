@@ -209,11 +209,10 @@ def test_an_item_that_cannot_be_written_stays_in_memory() -> None:
 
 
 @pytest.mark.parametrize("pack", [bytes, gzip.compress, bz2.compress, lzma.compress])
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_blocks_may_end_anywhere(monkeypatch: pytest.MonkeyPatch, pack, encoding: str) -> None:
+def test_blocks_may_end_anywhere(monkeypatch: pytest.MonkeyPatch, pack) -> None:
     ends = ["\n", "\r\n", "\r", "\r\r\n"] * 10
     texts = [f'{{"event": "{"é𝄞" * n}"}}' for n in range(len(ends))]
-    data = "".join(text + end for text, end in zip(texts, ends, strict=True)).encode(encoding)
+    data = "".join(text + end for text, end in zip(texts, ends, strict=True)).encode("utf-8-sig")
     Path("a.log").write_bytes(pack(data[:501]) + pack(data[501:]))
     for size in range(16, 24):
         for module in files, compression:

@@ -68,15 +68,9 @@ def test_words_are_counted_as_in_a_sequential_run(tmp_path: Path) -> None:
     for number in range(6):
         (text / f"{number}.txt").write_text(f"tea for two, tea for {number * 'you '}", "utf-8")
     small = ["--splits", "4", "--partitions", "2", "--workers", "2", "--kills", "2"]
-    (text / "old.txt").write_text("un café noir", "latin-1")
+    (text / "old.txt").write_text("un café noir", "utf-8-sig")
     small += ["--output", "words.json"]
-    warning = (
-        "warning: 0/old.txt: it is not UTF-8, and was read as Windows-1252; if that is wrong, give "
-        "--encoding\n"
-    )
-    printed = example(
-        "wordcount.py", str(text), *small, temporary=tmp_path / "tmp", warnings=warning
-    )
+    printed = example("wordcount.py", str(text), *small, temporary=tmp_path / "tmp")
     result = json.loads((tmp_path / "words.json").read_text("utf-8"))
     assert (result["count"]["café"], result["index"]["café"]) == (1, ["0/old.txt"])
     assert "7 files, 2 workers: " in printed

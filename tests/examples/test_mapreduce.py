@@ -12,8 +12,9 @@ from random import Random
 import pytest
 from accordant_runtime.mapreduce import runs, tasks
 from accordant_runtime.mapreduce.errors import BadInput, JobFailed
-from accordant_runtime.mapreduce.inputs import Input, divide, read
+from accordant_runtime.mapreduce.inputs import Input, divide
 from accordant_runtime.mapreduce.job import Job
+from accordant_runtime.mapreduce.texts import read
 
 from examples import mapreduce
 from examples.batch import words
@@ -87,7 +88,7 @@ def reduce(key, values):
     return "+".join(values)
 """
     )
-    Path("in/2").write_bytes("all even".encode("utf-16-le"))
+    Path("in/2").write_bytes("all even".encode("utf-8-sig"))
     command = ["accordant", "example", "mapreduce", "job.py", "in", "--output", "out"]
     done = subprocess.run(
         [sys.executable, "-m", *command, "--workers", "2", "--splits", "3"],
@@ -98,7 +99,6 @@ def reduce(key, values):
     assert (done.returncode, done.stdout) == (0, "out: 3 keys from 6 files\n"), done.stderr
     assert output() == EXPECTED
     assert len(list(Path().glob("*.happened"))) == 4
-    assert done.stderr.count("warning: in/2: it has no byte order mark") == 1
     assert re.search(r"map .* 3/3 .*\nreduce .* 2/2 ", done.stderr)
 
 
@@ -236,40 +236,26 @@ HELLO = "\u043f\u0440\u0438\u0432\u0435\u0442"
 
 
 @pytest.mark.parametrize(
-    ("data", "encoding", "text", "warning"),
+    ("data", "encoding", "text"),
     [
-        (f"{CAFE}\r\n".encode("utf-8-sig"), None, f"{CAFE}\n", None),
-        (f"{CAFE}\r".encode("utf-8-sig"), "utf-8", f"{CAFE}\n", None),
-        (CAFE.encode("utf-16"), None, CAFE, None),
-        (HELLO.encode("koi8-r"), "koi8-r", HELLO, None),
-        (f"{CAFE} {CAFE} ".encode() + b"\xa0", None, f"{CAFE} {CAFE} \ufffd", "read as UTF-8"),
-        (CAFE.encode("cp1252"), None, CAFE, "read as Windows-1252"),
-        (HELLO.encode("cp1251"), None, HELLO, "read as Windows-1251"),
-        (CAFE.encode("utf-16-be"), None, CAFE, "read as UTF-16-BE"),
-        (CAFE.encode("utf-16")[:-1], None, "caf\ufffd", "U+FFFD"),
+        (f"{CAFE}\r\n".encode("utf-8-sig"), None, f"{CAFE}\n"),
+        (f"{CAFE}\r".encode("utf-8-sig"), "utf-8", f"{CAFE}\n"),
+        (CAFE.encode("utf-16"), "utf-16", CAFE),
+        (HELLO.encode("koi8-r"), "koi8-r", HELLO),
     ],
+    ids=["mark", "mark and option", "utf-16", "koi8-r"],
 )
-def test_no_encoding_is_guessed_in_silence(data, encoding, text, warning):
+def test_a_file_is_read_in_its_encoding(data, encoding, text):
     Path("a.txt").write_bytes(data)
-    warnings = []
-    assert read(Input("a.txt", "a.txt"), encoding, warnings.append) == text
-    if warning is None:
-        assert warnings == []
-    else:
-        [line] = warnings
-        assert line.startswith("warning: a.txt: ")
-        assert warning in line
+    assert read(Input("a.txt", "a.txt"), encoding) == text
 
 
-def test_a_stray_byte_does_not_make_utf_8_pass_for_a_code_page():
-    Path("a.txt").write_bytes(f"{CAFE} {CAFE} ".encode() + b"\xe9")
-    assert read(Input("a.txt", "a.txt"), None, lambda _: None) == f"{CAFE} {CAFE} \ufffd"
-
-
-def test_a_file_that_is_not_in_the_given_encoding_is_refused():
-    Path("a.txt").write_bytes(CAFE.encode("cp1252"))
-    with pytest.raises(BadInput, match=r"a\.txt is not in utf-8: .* position 3"):
-        read(Input("a.txt", "a.txt"), "utf-8", print)
+def test_no_encoding_is_guessed_and_no_byte_replaced():
+    stray = f"{CAFE} {CAFE} ".encode() + b"\xe9"
+    for data in stray, CAFE.encode("cp1252"), CAFE.encode("utf-16"), b"\0t\0e\0a":
+        Path("a.txt").write_bytes(data)
+        with pytest.raises(BadInput, match=r"a\.txt is .* --encoding"):
+            read(Input("a.txt", "a.txt"), None)
 
 
 def test_a_combining_mark_is_part_of_its_word():

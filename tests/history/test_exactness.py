@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 import accordant
 import pytest
 from accordant.deadline import Deadline
-from accordant_runtime import read_history, write_history
+from accordant_runtime import write_history
 from accordant_runtime.history import edn
 from accordant_runtime.history.operation import Operation
 from accordant_runtime.history.values import shown
@@ -226,11 +226,6 @@ MONITOR = "{:process :monitor :type :invoke :f :stats} {:process :monitor :type 
 )
 def test_ordinary_files_are_read(text):
     assert checked(text).status == "linearizable"
-
-
-def test_a_recorded_history_may_be_utf_16():
-    Path("h").write_text(written_and_read("recorder", 1, 1), "utf-16")
-    assert len(read_history(Path("h"))) == 2
 
 
 def test_only_a_process_that_is_no_client_is_left_out():

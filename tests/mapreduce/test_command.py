@@ -88,14 +88,21 @@ def test_the_earlier_spelling_reads_hidden_names_and_does_not_combine(capsys):
 
 
 @pytest.mark.slow
-def test_the_function_splits_a_file_also_within_an_event_loop(capsys):
+def test_the_function_splits_a_file_also_within_an_event_loop():
     Path("in/log").write_bytes("tea for two\r\n".encode("utf-16-le") * 1000)
     Path("job.py").write_text(WORDS + "combine = reduce\n")
     shown = []
 
     async def notebook():
         return mapreduce.run(
-            "job.py", "in", "out", workers=2, split_size=1000, kills=2, progress=shown.append
+            "job.py",
+            "in",
+            "out",
+            workers=2,
+            split_size=1000,
+            encoding="utf-16-le",
+            kills=2,
+            progress=shown.append,
         )
 
     summary = asyncio.run(notebook())
@@ -103,7 +110,6 @@ def test_the_function_splits_a_file_also_within_an_event_loop(capsys):
     assert summary.killed.startswith("killed 2: ")
     assert output() == [["for", 1000], ["tea", 1000], ["two", 1000]]
     assert shown[-1] == (8, 8, 2, 2)
-    assert capsys.readouterr().err.count("warning: in/log: it has no byte order mark") == 1
 
 
 @pytest.mark.slow

@@ -34,12 +34,12 @@ def saved(data, encoding=None):
 
 
 def whole(data, encoding=None):
-    return read(saved(data, encoding), encoding, lambda _: None)
+    return read(saved(data, encoding), encoding)
 
 
 def in_parts(data, size, tasks=1, encoding=None):
     ranges = [one for split in divide([saved(data, encoding)], tasks, size) for one in split]
-    return [text for one in ranges for text in read_parts(one, encoding, size, lambda _: None)]
+    return [text for one in ranges for text in read_parts(one, encoding, size)]
 
 
 # --- compressed files ---
@@ -47,7 +47,7 @@ def in_parts(data, size, tasks=1, encoding=None):
 
 @PACKERS
 def test_all_streams_are_unpacked_whatever_the_name(packer):
-    data = "tea\r\nf\u00fcr two\n".encode("utf-16")
+    data = "tea\r\nf\u00fcr two\n".encode("utf-8-sig")
     assert whole(packer.compress(data[:7]) + packer.compress(data[7:])) == "tea\nf\u00fcr two\n"
 
 
@@ -58,6 +58,15 @@ def test_a_truncated_archive_is_refused(packer):
     for length in {*range(10, len(both))} - {len(first)}:
         with pytest.raises(BadInput, match=r"cannot unpack a\.txt: "):
             whole(both[:length])
+
+
+@PACKERS
+def test_a_damaged_later_stream_is_not_dropped(packer):
+    """The standard library's `open` takes it for trailing data, in bzip2 and xz."""
+    second = bytearray(packer.compress(b"for two\n"))
+    second[0] ^= 1
+    with pytest.raises(BadInput, match=r"cannot unpack a\.txt"):
+        whole(packer.compress(b"tea\n") + second)
 
 
 def test_a_damaged_archive_is_refused():
@@ -96,7 +105,6 @@ def archive(kind):
 NOISE = Random(1).randbytes(3000)
 BINARY = {
     "noise": NOISE,
-    "no NUL": NOISE.replace(b"\0", b""),
     "PDF": b"%PDF-1.4\n1 0 obj\n",
     "zip": archive("zip"),
     "tar": archive("w"),
@@ -119,7 +127,7 @@ def test_a_binary_file_is_refused_by_name(kind, encoding):
     ids=["after a mark", "after text", "ASCII"],
 )
 def test_binary_data_that_begins_like_text_is_refused(data):
-    with pytest.raises(BadInput, match=r"a\.txt is a binary file"):
+    with pytest.raises(BadInput, match=r"a\.txt is (a binary file|not utf-8 text)"):
         whole(data)
 
 
@@ -142,9 +150,9 @@ TRICKY = "a\u0a0d\u0d0a\u0100\u0a00\u0100\u010a\U0001000a\ufeff"
     [
         ("utf-8", "", None),
         ("utf-8", "\ufeff", "utf-8-sig"),
-        ("utf-16-le", "\ufeff", None),
+        ("utf-16-le", "\ufeff", "utf-16"),
         ("utf-16-be", "\ufeff", "utf-16"),
-        ("utf-32-be", "\ufeff", None),
+        ("utf-32-be", "\ufeff", "utf-32"),
         ("gb18030", "", "gb18030"),
     ],
 )
@@ -175,11 +183,9 @@ def test_an_empty_file_is_one_empty_part():
     assert in_parts(b"", 10) == [""]
 
 
-def test_all_parts_get_the_code_page_of_their_file():
-    text = "caf\u00e9 cr\u00e8me br\u00fbl\u00e9e\n5 \u20ac\n"
-    assert "".join(in_parts(text.encode("cp1252"), 1, 2)) == text
-    stray = "caf\u00e9 cr\u00e8me\n".encode() + b"caf\xe9\n"
-    assert in_parts(stray, 1, 2) == ["caf\u00e9 cr\u00e8me\n", "caf\ufffd\n"]
+def test_an_invalid_byte_is_located_in_its_file():
+    with pytest.raises(BadInput, match=r"a\.txt is not utf-8 text \(byte 11\)"):
+        in_parts(b"tea\nfor\ncaf\xe9\n", 1, 2)
 
 
 def test_a_long_line_stays_whole_up_to_a_limit(monkeypatch):
@@ -194,7 +200,7 @@ def test_parts_take_bounded_memory(pack):
     one = saved(pack(b"tea for two\n" * 500_000))
     tracemalloc.start()
     try:
-        assert sum(map(len, read_parts(one, None, 50_000, print))) == 6_000_000
+        assert sum(map(len, read_parts(one, None, 50_000))) == 6_000_000
         assert tracemalloc.get_traced_memory()[1] < 1_000_000
     finally:
         tracemalloc.stop()
@@ -211,11 +217,11 @@ def test_an_encoding_with_a_state_is_not_split():
 def test_every_attempt_reads_the_same_of_a_file_that_changes():
     one = saved(b"tea\n")
     Path("a.txt").write_bytes(b"tea\nlater\n")
-    assert read(one, None, print) == "tea\n"
+    assert read(one, None) == "tea\n"
     for other in (b"te", b"pot\n"):
         Path("a.txt").write_bytes(other)
         with pytest.raises(BadInput, match=r"a\.txt differs from the file with which"):
-            read(one, None, print)
+            read(one, None)
 
 
 def test_only_names_that_are_found_in_a_directory_count_as_hidden():

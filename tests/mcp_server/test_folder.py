@@ -51,7 +51,7 @@ def test_a_path_that_leads_out_is_refused(name: str, folder: Path) -> None:
 )
 @pytest.mark.parametrize("rest", ["", "role :\n"], ids=["valid", "with a syntax error"])
 def test_a_file_that_a_spec_names_is_checked(line: str, message: str, rest: str) -> None:
-    Path("x.accord").write_text(f"protocol X\n{line}\n{rest}", "utf-16")
+    Path("x.accord").write_text(f"protocol X\n{line}\n{rest}", "utf-8-sig")
     with pytest.raises(UsageError, match=message):
         confined("x.accord")
 

@@ -287,7 +287,7 @@ def test_only_whole_backups_are_read_and_no_file_is_overwritten(store):
     Path("notes").write_text("mine")
     with pytest.raises(UsageError, match="exists"):
         store.backup("notes")
-    Path("saved").write_text(text, "utf-16", newline="\r\n")
+    Path("saved").write_text(text, "utf-8-sig", newline="\r\n")
     assert store.restore("saved", accept_loss=True).keys == len(NAMES)
 
 

@@ -218,7 +218,7 @@ def test_load(tmp_path: Path) -> None:
     assert load(path).text == "protocol P\n"
     assert load(str(path)).path == str(path)
     (tmp_path / "latin.accord").write_bytes(b"protocol \xe9\n")
-    page = ": it is probably in Windows-1252; save it as UTF-8"
+    page = "; save it as UTF-8"
     unreadable: list[tuple[str | Path, str]] = [
         (tmp_path / "none.accord", "there is no such file"),
         (tmp_path, "it is a directory"),

@@ -108,7 +108,7 @@ def _inputs(settings: VerifySettings, path: Path, content: bytes | None) -> list
 
 def _imports(path: Path, content: bytes | None) -> list[str]:
     """Return the texts of the files that a spec imports. Most specs need no parser for that."""
-    if content is None or not re.search(rb"\bimport\b", content.replace(b"\0", b"")):  # or UTF-16
+    if content is None or not re.search(rb"\bimport\b", content):
         return []
     from accordant.syntax.parser import source_of
     from accordant.typecheck.names.imports import imported

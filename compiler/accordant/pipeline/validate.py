@@ -11,7 +11,7 @@ from accordant.describe.common import header
 from accordant.describe.validation import validation
 from accordant.document.modules import Validation
 from accordant.options.settings import ValidateSettings
-from accordant.pipeline.calls import Call, Extras, Warnings
+from accordant.pipeline.calls import Call, Extras
 from accordant.pipeline.checks.unread_parts import compare, upgrades_of
 from accordant.pipeline.checks.validator_run import Validated, validated
 from accordant.pipeline.files.module_source import ModuleSource, NotGenerated, read_module, spec_of
@@ -30,7 +30,7 @@ def validate(paths: Sequence[Path], settings: ValidateSettings, call: Call) -> l
         with account.running():
             specs.append(spec_of(module, settings.spec, timeout, "--spec"))
     for module, one, account in zip(modules, specs, accounts, strict=True):
-        call.begin(one.model.name, module.warning)
+        call.begin(one.model.name)
         with account.running():
             found = _validated(SpecRun(one, settings, call), module)
         checks = found.checks
@@ -42,7 +42,7 @@ def validate(paths: Sequence[Path], settings: ValidateSettings, call: Call) -> l
             checks=verdicts.checks,
             trusted=verdicts.trusted,
         )
-        call.report(document, Extras(warnings=Warnings(module.warning), objects={"checks": checks}))
+        call.report(document, Extras(objects={"checks": checks}))
         documents.append(document)
     return documents
 

@@ -1,6 +1,6 @@
 """Parsing: a source to its syntax tree, or to diagnostics of all its mistakes of form.
 
-The way of a text: `Lexer`, `Layout` (lines and blocks), `mend` (keywords and names told
+The way of a text: Lark's lexer, `Layout` (lines and blocks), `mend` (keywords and names told
 apart; mistakes reported and put right or cut out), Lark's LALR parser, `Builder`. What reaches
 the parser is always a text without mistakes, so a file with several is parsed to its end, and
 its tree has everything but what could not be understood.
@@ -14,7 +14,7 @@ from importlib.resources import files
 from pathlib import Path
 from typing import Final
 
-from accordant_common.text_files import SPACES, TextError, read_text
+from accordant_common.text_files import TextError, read_text
 from lark import Lark, Token
 
 from accordant.diagnostics import Code, Diagnostic, Diagnostics, Source, Span, SpecError
@@ -23,14 +23,14 @@ from accordant.syntax.automaton import END, Automaton
 from accordant.syntax.bucket import with_buckets
 from accordant.syntax.builder import build, span_at
 from accordant.syntax.depth import DEEPEST, too_deep_token, too_deep_tree
-from accordant.syntax.indentation import Layout, Problem
-from accordant.syntax.lexer import Lexer
-from accordant.syntax.parser_cache import load_parser, table_directories
+from accordant.syntax.indentation import Problem
+from accordant.syntax.parser_cache import load_parser
 from accordant.syntax.recovery import keywords_at, mend
 from accordant.syntax.token_errors import span_of
 from accordant.syntax.words import DECLARATION_WORDS, nearest
 
-_SPACE: Final = re.compile(f"[{SPACES}]")
+_SPACE: Final = re.compile("[\u00a0\u1680\u2000-\u200a\u202f\u205f\u3000]")
+"""The other spaces, which come with text from a word processor or a web page."""
 
 
 def load(path: str | Path) -> Source:
@@ -38,9 +38,9 @@ def load(path: str | Path) -> Source:
     try:
         text = read_text(Path(path))
     except TextError as error:
-        source = Source(str(path), error.shown)
+        source = Source(str(path), Path(path).read_text("utf-8-sig", "replace"))
         place = Span(source, error.line, error.column, error.line, error.column + 1)
-        raise _cannot_read(path, error.reason, place=place) from None
+        raise _cannot_read(path, str(error), place=place) from None
     except FileNotFoundError:
         raise _cannot_read(path, "there is no such file", _meant(Path(path))) from None
     except IsADirectoryError:
@@ -147,12 +147,9 @@ def tokens_of(source: Source) -> list[Token]:
 @lru_cache(maxsize=2)
 def _lexed(text: str) -> tuple[Token, ...]:
     """Return the tokens of a text, which are needed to parse it and for its digest."""
-    return tuple(Layout().process(_lexer().tokens(text)))
-
-
-@cache
-def _lexer() -> Lexer:
-    return Lexer(_parser()[0])
+    # `Lark.lex` would build a new lexer for each text.
+    lexer = _parser()[0].parse_interactive(text).lexer_thread
+    return tuple(lexer.lex(None))  # type: ignore[no-untyped-call]
 
 
 def _begins_spec(token: Token) -> bool:
@@ -169,5 +166,5 @@ def _report_depth(span: Span, diagnostics: Diagnostics) -> None:
 
 @cache
 def _parser() -> tuple[Lark, Automaton]:
-    lark = load_parser(table_directories())
+    lark = load_parser()
     return lark, Automaton(lark)

@@ -1,98 +1,39 @@
-"""Lark's parser for the grammar, and the file that its table is kept in.
-
-Computing the LALR table takes longer than all else that happens to a small spec before the proof.
-So it is kept where Python keeps this package's bytecode, under the same conditions: written if
-that directory can be written to, believed because whoever can write there can change the
-program as well, and of no consequence if it is missing or spoilt. Where Python keeps no bytecode
-(it is told not to, or the program is installed for all and belongs to another user), the
-user's own cache directory takes its place.
-"""
+"""Lark's parser for the grammar, whose table is kept in the user's cache directory."""
 
 from __future__ import annotations
 
 import hashlib
-import os
+import io
 import sys
-from collections.abc import Sequence
 from contextlib import suppress
 from importlib.resources import files
-from importlib.util import cache_from_source
-from operator import itemgetter
-from pathlib import Path
+from typing import Final
 
 import lark
-from accordant_common.files import drafting
-from lark import Lark
-from lark.grammar import Rule, Terminal
+from accordant_common.files import write_atomically
+from platformdirs import user_cache_path
 
 from accordant.syntax.indentation import Layout
 
-
-def table_directories() -> tuple[Path, ...]:
-    """Return where the table may be kept, the first choice first."""
-    named = Path(os.environ.get("XDG_CACHE_HOME", ""))
-    own = named if named.is_absolute() else Path(os.path.expanduser("~/.cache"))
-    users = (own / "accordant",) if own.is_absolute() else ()
-    if sys.dont_write_bytecode:
-        return users
-    return (Path(cache_from_source(__file__)).parent, *users)
+_OPTIONS: Final = {"parser": "lalr", "lexer": "basic", "propagate_positions": True}
 
 
-def load_parser(directories: Sequence[Path] = ()) -> Lark:
-    """Return the parser, with the table that is kept in one of `directories` or a new one.
+def load_parser() -> lark.Lark:
+    """Return the parser. It computes its table only if the cache has none that can be loaded.
 
-    A new table is written to the first of them that can be written to.
+    The table is a pickle, so it must come neither from the current directory nor from /tmp, where
+    Lark's `cache=True` keeps it.
     """
     grammar = files(__package__).joinpath("grammar.lark").read_text("utf-8")
-    state = "\n".join([grammar, lark.__version__, sys.version])
-    name = f"grammar.{hashlib.sha256(state.encode()).hexdigest()[:16]}.table"
-    for directory in directories:
-        if os.access(directory / name, os.R_OK):
-            return _build(grammar, str(directory / name))
-    for directory in directories:
+    key = hashlib.sha256(repr((grammar, _OPTIONS, lark.__version__, sys.version)).encode())
+    table = user_cache_path("accordant", appauthor=False) / f"grammar.{key.hexdigest()[:16]}.table"
+    if table.is_absolute():
+        with suppress(Exception), table.open("rb") as file:
+            return lark.Lark.load(file)
+    parser = lark.Lark(grammar, postlex=Layout(), **_OPTIONS)
+    if table.is_absolute():
+        parser.save(saved := io.BytesIO())
         with suppress(OSError):
-            directory.mkdir(parents=True, exist_ok=True)
-            return _build_and_keep(grammar, directory / name)
-    return _build(grammar, False)
-
-
-def _build_and_keep(grammar: str, place: Path) -> Lark:
-    """Return a new parser and write its table, whole or not at all. Raises `OSError`."""
-    with drafting(place) as draft:
-        draft.name.unlink()  # Lark creates the file itself, and would load an existing one
-        parser = _build(grammar, str(draft.name))
-        for old in place.parent.glob("grammar.*.table"):
-            old.unlink(missing_ok=True)
-        draft.commit()
+            table.parent.mkdir(parents=True, exist_ok=True)
+            write_atomically(table, saved.getvalue())
     return parser
-
-
-def _build(grammar: str, table: str | bool) -> Lark:
-    parser = Lark(
-        grammar,
-        parser="lalr",
-        lexer="basic",
-        postlex=Layout(),
-        propagate_positions=True,
-        cache=table,
-    )
-    callbacks = parser.parse_interactive().parser_state.parse_conf.callbacks
-    for rule in callbacks:
-        if isinstance(rule, Rule) and _passes_on(rule):
-            callbacks[rule] = _first
-    return parser
-
-
-def _passes_on(rule: Rule) -> bool:
-    """Whether what a rule makes is what its only part has made.
-
-    Most reductions are such steps from one level of precedence to the next. Lark would work out
-    anew, for each, where the part stands.
-    """
-    (part, *others), options = rule.expansion or (None,), rule.options
-    if part is None or others or rule.alias or not options.expand1 or any(options.empty_indices):
-        return False
-    return not (part.filter_out if isinstance(part, Terminal) else part.name.startswith("_"))
-
-
-_first = itemgetter(0)

@@ -63,7 +63,7 @@ def run(
 
     - `workers` is a number of processes, by default one per core, or `"dask://HOST:PORT"`.
     - With `split_size`, `map` gets each file in parts of whole lines, of about so many bytes.
-    - `encoding` is that of all inputs. By default it is UTF-8, or a guess with a warning.
+    - `encoding` is that of all inputs. By default it is UTF-8.
     - `include_hidden` also reads the names in a directory that begin with `.` or `_`.
     - `splits` and `partitions` are the numbers of map tasks and of reduce tasks.
     - `data` is a new directory, in which the working files and logs are kept.

@@ -12,8 +12,6 @@ from accordant_common.text_files import printable
 from accordant_runtime.mapreduce.errors import BadInput
 from accordant_runtime.mapreduce.output import is_draft, may_be_output
 from accordant_runtime.mapreduce.plan import Input as Input
-from accordant_runtime.mapreduce.texts import check_encoding as check_encoding
-from accordant_runtime.mapreduce.texts import read as read
 from accordant_runtime.mapreduce.texts import surveyed
 
 _OPENING: Final = 1000

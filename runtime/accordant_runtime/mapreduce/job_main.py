@@ -12,7 +12,7 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import cached_property
 from multiprocessing.connection import Connection
@@ -113,17 +113,17 @@ class _Server:
             warnings.setdefault(
                 "note: only the command `mapreduce` uses `combine`, not the example"
             )
-        map_task(job, self._texts(task, warnings.setdefault), self._plan.partitions, place)
+        map_task(job, self._texts(task), self._plan.partitions, place)
         (place / WARNINGS).write_text("".join(f"{line}\n" for line in warnings), "utf-8")
 
-    def _texts(self, task: MapTask, warn: Callable[[str], object]) -> Iterator[tuple[str, str]]:
+    def _texts(self, task: MapTask) -> Iterator[tuple[str, str]]:
         plan = self._plan
         for one in task.inputs:
             self._note(f"`map` on {printable(one.name)}")
             if plan.split_size is None:
-                yield one.name, read(one, plan.encoding, warn)
+                yield one.name, read(one, plan.encoding)
             else:
-                for text in read_parts(one, plan.encoding, plan.split_size, warn):
+                for text in read_parts(one, plan.encoding, plan.split_size):
                     yield one.name, text
 
     def _note(self, activity: str) -> None:

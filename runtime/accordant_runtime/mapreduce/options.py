@@ -44,7 +44,7 @@ def add_options(parser: ArgumentParser) -> None:
         "--encoding",
         dest="input_encoding",  # `encoding` would be that of standard output
         metavar="ENCODING",
-        help="of all inputs (default: UTF-8, with a warning for any other file)",
+        help="of all inputs (default: UTF-8)",
     )
     add(
         "--include-hidden",

@@ -14,7 +14,7 @@ from itertools import chain, dropwhile, groupby, islice
 from pathlib import Path
 from typing import Any, NamedTuple, TypeAlias
 
-from accordant_common.text_files import encoding_of
+from accordant_common.text_files import TextError
 
 from accordant.conformance.logs.rotation import Listing
 from accordant.conformance.logs.spool import LogError as LogError
@@ -133,6 +133,8 @@ class Reader:
     def _lines(self, path: Path, limit: int | None = None) -> Iterator[Source]:
         name, length = str(path), 0
         for number, (text, last) in enumerate(_texts(self._blocks(path, limit)), 1):
+            if "\0" in text and _WIDE.search(text):  # or its events would be skipped
+                raise LogError(f"cannot read {path}: {TextError(number, 1)}")
             if text.strip():
                 length += 1
                 yield Source(name, number, text, last and not _json(text)[0])
@@ -207,13 +209,9 @@ class Reader:
 
 def _texts(blocks: Iterator[bytes]) -> Iterator[tuple[str, bool]]:
     """Yield the lines of a file, and whether each is the last one, which no line break ends."""
-    start = b""
-    while len(start) < BLOCK and (block := next(blocks, None)) is not None:
-        start += block
-    mark, encoding = encoding_of(start)
-    decoder = codecs.getincrementaldecoder(encoding)("backslashreplace")
+    decoder = codecs.getincrementaldecoder("utf-8-sig")("backslashreplace")
     begun, returns = list[str](), ""
-    for block in chain([start[len(mark) :]], blocks, [None]):
+    for block in chain(blocks, [None]):
         text = returns + decoder.decode(block or b"", final=block is None)
         end = len(text if block is None else text.rstrip("\r"))  # a line feed may follow
         (*whole, rest), returns = re.split("\r*\n|\r", text[:end]), text[end:]
@@ -265,4 +263,6 @@ def _json(text: str) -> tuple[list[Any], str]:
 
 _OBJECT = re.compile(r'\{\s*"')
 _EVENT = re.compile(r"""["']event["']\s*:\s*["']([^"']*)["']""", re.I)
+_WIDE = re.compile(r"(?:[ -~]\0{1,3}){16}")
+"""Text in UTF-16 or UTF-32. A log in UTF-8 may have other runs of NUL, as after a crash."""
 _DECODER = json.JSONDecoder()

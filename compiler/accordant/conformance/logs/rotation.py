@@ -190,7 +190,7 @@ def _first_time(file: LogFile) -> tuple[int, ...]:
                 start = next(
                     filter(None, decompressed(iter(partial(source.read, BLOCK), b""))), b""
                 )
-            if time := _TIME.search(start.replace(b"\0", b"")):  # UTF-16 has them
+            if time := _TIME.search(start):
                 *whole, fraction = time.groups(b"")[:7] if time[1] else time.groups(b"")[7:]
                 return (*map(int, whole), int(fraction.ljust(9, b"0")))
     return ()

@@ -7,7 +7,7 @@ import tempfile
 from pathlib import Path
 
 from accordant_common.files import drafting
-from accordant_common.text_files import TextError, decode
+from accordant_common.text_files import TextError, read_text
 
 from accordant.errors import UsageError
 from accordant.frontend import Compiled
@@ -20,14 +20,14 @@ from accordant.proofcheck.whole import Checked
 def read_certificate(path: Path) -> Certificate:
     """Return the certificate in a file. Raises `UsageError` or `Refused`."""
     try:
-        return parse(decode(path.read_bytes()))
+        return parse(read_text(path))
     except OSError as error:
         raise UsageError(
             f"cannot read {path}: {error.strerror}\n"
             "`accordant verify SPEC --certificate FILE` writes a certificate"
         ) from None
     except TextError as error:
-        raise Refused(f"it is not text: {error}") from None
+        raise Refused(str(error)) from None
 
 
 def check_writable(path: Path) -> None:

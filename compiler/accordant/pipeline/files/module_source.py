@@ -9,7 +9,7 @@ from importlib.util import decode_source
 from pathlib import Path
 from typing import Final
 
-from accordant_common.text_files import TextError, decode, encoding_of
+from accordant_common.text_files import TextError, decode
 
 from accordant.emit.identity import spec_hash
 from accordant.errors import UsageError
@@ -33,14 +33,13 @@ class ModuleSource:
     tree: ast.Module
     spec: str
     spec_hash: str
-    warning: str
 
 
 def read_module(path: Path) -> ModuleSource:
     """Read and parse a generated module. Raises `UsageError`."""
     if path.suffix == ".accord":
         raise UsageError(f"{path} is a spec; give the module that `accordant build` makes of it")
-    text, warning = _text(path)
+    text = _text(path)
     tree = _parsed(path, text)
     spec, hash_ = (_constant(tree, name) for name in ("SPEC", "SPEC_SHA256"))
     if spec is None or hash_ is None:
@@ -48,7 +47,7 @@ def read_module(path: Path) -> ModuleSource:
             f"{path} is not a generated module: it has no string "
             f"`{'SPEC' if spec is None else 'SPEC_SHA256'}`; `accordant build` makes one of a spec"
         )
-    return ModuleSource(path, text, tree, spec, hash_, warning)
+    return ModuleSource(path, text, tree, spec, hash_)
 
 
 def spec_of(module: ModuleSource, spec: Path | None, seconds: float, option: str) -> Compiled:
@@ -93,8 +92,8 @@ def _is_file(path: Path) -> bool:
         return False
 
 
-def _text(path: Path) -> tuple[str, str]:
-    """Return the text as Python decodes it, and a warning if Python cannot."""
+def _text(path: Path) -> str:
+    """Return the text as Python decodes it."""
     try:
         with path.open("rb") as file:
             data = file.read((MOST_MEGABYTES << 20) + 1)
@@ -102,17 +101,10 @@ def _text(path: Path) -> tuple[str, str]:
         raise UsageError(f"cannot read {path}: {error.strerror}") from None
     if len(data) > MOST_MEGABYTES << 20:
         raise UsageError(f"cannot read {path}: it is larger than {MOST_MEGABYTES} MB")
-    _, encoding = encoding_of(data)
     try:
-        if encoding != "utf-8":
-            advice = "Python cannot import it until it is saved as UTF-8"
-            return decode(data), f"{path}: warning: the file is {encoding[:6].upper()}; {advice}\n"
-        try:
-            return decode_source(data), ""  # honours a `coding:` line, as an import does
-        except (SyntaxError, UnicodeError, LookupError) as error:
-            decode(data)  # usually fails too, with the place and the likely encoding
-            raise TextError(str(error)) from None
-    except TextError as error:
+        decode(data)  # for the place of an invalid byte
+        return decode_source(data)  # honours a `coding:` line, as an import does
+    except (TextError, SyntaxError, UnicodeError, LookupError) as error:
         raise UsageError(f"cannot read {path}: {error}") from None
 
 

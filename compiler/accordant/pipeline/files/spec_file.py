@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import codecs
 import io
 from difflib import SequenceMatcher
 from pathlib import Path
 
 from accordant_common.files import rewrite
-from accordant_common.text_files import TextError, decode, encoding_of
+from accordant_common.text_files import TextError, decode
 
 from accordant.diagnostics import Source
 from accordant.errors import UsageError
@@ -15,7 +16,7 @@ from accordant.syntax.parser import source_of
 
 
 def replace_text(source: Source, after: str) -> None:
-    """Give the file of a spec another text; it keeps its mode, encoding and unchanged lines.
+    """Give the file of a spec another text; it keeps its mode, byte order mark and unchanged lines.
 
     Raises `UsageError` if that is not possible, or the file is no more what was read.
     """
@@ -25,9 +26,8 @@ def replace_text(source: Source, after: str) -> None:
         before = path.read_bytes()
         if source_of(source.path, decode(before)).text != source.text:
             raise UsageError(changed)
-        mark, encoding = encoding_of(before)
-        after = _merged(before[len(mark) :].decode(encoding), source.text, after)
-        rewrite(path, mark + after.encode(encoding))
+        encoding = "utf-8-sig" if before.startswith(codecs.BOM_UTF8) else "utf-8"
+        rewrite(path, _merged(before.decode(encoding), source.text, after).encode(encoding))
     except TextError:
         raise UsageError(changed) from None
     except OSError as error:

@@ -7,7 +7,7 @@ from functools import partial
 from pathlib import Path
 from typing import Literal
 
-from accordant_common.text_files import TextError, read_data
+from accordant_common.text_files import TextError, read_text
 from accordant_runtime.contract import Module
 from accordant_runtime.schedule import Schedule, ScheduleError, dumps, loads
 from accordant_runtime.simulation.record import steps_of
@@ -81,7 +81,7 @@ def save_schedule(
 def read_schedule(module: Module, file: Path) -> Schedule:
     """Return the schedule in a file. Raises `UsageError`."""
     try:
-        text = read_data(file)
+        text = read_text(file)
     except OSError as error:
         raise UsageError(f"cannot read {file}: {error.strerror}") from None
     except TextError as error:

@@ -9,7 +9,7 @@ from accordant.options.settings import UpgradeSettings
 
 def earlier_specs(settings: UpgradeSettings, path: Path, content: bytes | None) -> tuple[Path, ...]:
     """Return those of `--from`, or else of `upgrades from`. Most specs need no parser."""
-    if settings.previous or content is None or b"upgrades" not in content.replace(b"\0", b""):
+    if settings.previous or content is None or b"upgrades" not in content:
         return settings.previous
     from accordant_common.text_files import TextError, decode
 

@@ -12,7 +12,7 @@ from typing import Annotated, Final
 
 import msgspec
 from accordant_common.files import write_atomically
-from accordant_common.text_files import TextError, read_data
+from accordant_common.text_files import TextError, read_text
 
 import accordant_runtime
 from accordant_runtime.sharded.layout import MOST_SLOTS
@@ -43,7 +43,7 @@ def new_layout(directory: str | None = None, slots: int | None = None) -> Layout
 def read_layout(folder: Path) -> Layout | None:
     """Return the layout in a folder, if it has one. Raises `ConfigError`."""
     try:
-        return msgspec.convert(json.loads(read_data(folder / FILE)), Layout)
+        return msgspec.convert(json.loads(read_text(folder / FILE)), Layout)
     except FileNotFoundError:
         return None
     except (OSError, TextError, ValueError, RecursionError, msgspec.MsgspecError) as error:

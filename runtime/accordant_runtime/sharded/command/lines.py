@@ -20,19 +20,16 @@ from io import IncrementalNewlineDecoder
 from select import select
 from typing import Final
 
-from accordant_common.text_files import encoding_of
-
 from accordant_runtime.sharded.errors import UsageError
 
 _QUOTED: Final = re.compile(r"""(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\')+(?=\s|$)""")
 _BACKSLASHED: Final = re.compile(r"""[^\s'"\\]*(?:\\[ '"][^\s'"\\]*)+(?=\s|$)""")
 _ESCAPED: Final = re.compile(r"""\\(['"\\]|$)|'.*'|["“”„]|^[‘‚]""")  # noqa: RUF001  as editors quote
-_LONGEST_MARK: Final = 4
 
 
 def words(line: str) -> Iterator[str]:
     """Yield the words of a line. Raises `UsageError`."""
-    if re.search("[\ud800-\udfff]", line):
+    if re.search("[\0\ud800-\udfff]", line):
         raise UsageError("it is not UTF-8 text; save it as UTF-8")
     rest = line.removeprefix("\ufeff").strip()
     while rest:
@@ -64,24 +61,15 @@ def _document(text: str) -> str | None:
 
 
 async def lines() -> AsyncIterator[str]:
-    """Yield each line of standard input as soon as it has ended. Raises `UsageError`."""
-    data = b""
-    while len(data) < _LONGEST_MARK and (more := await _read()):
-        data += more
-    _, encoding = encoding_of(data)
-    # In UTF-8, a wrong byte is reported with its own line, after the earlier lines have run.
-    errors = "surrogateescape" if encoding == "utf-8" else "strict"
-    decoder = IncrementalNewlineDecoder(codecs.getincrementaldecoder(encoding)(errors), True)
-    rest = ""
-    try:
-        while data:
-            *ended, rest = (rest + decoder.decode(data)).split("\n")
-            for line in ended:
-                yield line
-            data = await _read()
-        yield rest + decoder.decode(b"", final=True)
-    except UnicodeDecodeError:
-        raise UsageError(f"from here on, the input is not valid {encoding.upper()}") from None
+    """Yield each line of standard input as soon as it has ended."""
+    # A wrong byte is reported with its own line, after the earlier lines have run.
+    utf_8 = codecs.getincrementaldecoder("utf-8-sig")("surrogateescape")
+    decoder, rest = IncrementalNewlineDecoder(utf_8, True), ""
+    while data := await _read():
+        *ended, rest = (rest + decoder.decode(data)).split("\n")
+        for line in ended:
+            yield line
+    yield rest + decoder.decode(b"", final=True)
 
 
 async def _read() -> bytes:
