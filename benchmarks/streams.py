@@ -23,7 +23,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from accordant_runtime.contract import Module, clock_drift, given_up, if_idle, pausing
+from accordant_runtime.contract import Module, clock_drift, pausing
 from accordant_runtime.effects import carrier
 from accordant_runtime.load import load
 from accordant_runtime.membership import make_cluster
@@ -215,7 +215,7 @@ class Run:
 
     def arm(self, node: str, effect: Any) -> None:
         """Start a timer."""
-        if not (if_idle(effect) and (node, effect.timer) in self.timers):
+        if not (effect.if_idle and (node, effect.timer) in self.timers):
             delay = self.random.randint(effect.low, effect.high)
             self.timers[node, effect.timer] = self.later(delay, node, "timeout", effect.timer)
 
@@ -262,7 +262,7 @@ class Run:
         None if it is crash-stop, and must not be restarted.
         """
         name, module = self.servers[0], self.module
-        if given_up(module, self.stream.role):
+        if self.stream.role in module.GIVEN_UP:
             return None
         identity = Identity(module.PROTOCOL, module.SPEC_SHA256, name, self.stream.role, "{}")
         with tempfile.TemporaryDirectory() as folder:

@@ -52,9 +52,11 @@ PROTOCOL: Final = "CausalBroadcast"
 SPEC: Final = "../specs/causal_broadcast.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "e3fa5a032b55c315cd889b8306959457f90bae6c0d38af2a0c1b90b611ac67de"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "f9ea2857d55e856f58bb9477382bf74527c4d03e0a34aed5de6588ce0583e936"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

@@ -68,9 +68,11 @@ PROTOCOL: Final = "ChainReplication"
 SPEC: Final = "../specs/chain_replication.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "2fa6b85c874398ba636f62e4e23d8c887311a6d137944eec84e0438b947fa70c"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "e3946bc2ae92143a4d1d64e19bedba28900b1b32e2d6420dd8287d5ba71e1cf4"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

@@ -63,9 +63,11 @@ PROTOCOL: Final = "ConsistentHashing"
 SPEC: Final = "../specs/consistent_hashing.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "6271ac9e902c6a923cfe880e5f836b3c3881eb667e1ada14ffa18b933fe239d7"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "70c8c661290c281ea08b87735aaf9d601e62b678ad32551c18aae6db1a07ab2b"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

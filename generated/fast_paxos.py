@@ -54,9 +54,11 @@ PROTOCOL: Final = "FastPaxos"
 SPEC: Final = "../specs/fast_paxos.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "5313897bfbd0ce81ea3c17cd0fe36e93a1288bd5dcdf708df6e9d0de5937d117"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "02a66a308521cb2bf4abb0c0cf97f792bc4ab754227840b3a0fb846f7e47396f"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

@@ -62,9 +62,11 @@ PROTOCOL: Final = "FlexiblePaxos"
 SPEC: Final = "../specs/flexible_paxos.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "91c169d9ea1ecc91cf75490c6239adb2cf0dcb762eb93070f4643777c36d7638"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "032a0da6cc36a8b7bfc465206ef1076cde137d94e69cae55b1030a5cb5121200"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

@@ -69,9 +69,11 @@ PROTOCOL: Final = "Lineage"
 SPEC: Final = "../specs/lineage.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "6aaa217224e640b957fa978f0c510d30bcde9c2e8a0f01534eac7f8bb790363a"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "7f44c5895e24bc7931d169e021cdc7ee61805af70ae1928ff3ff802ce77de241"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 
@@ -922,7 +924,7 @@ def _version_0eaddcf6() -> Mapping[str, object]:
     SPEC: Final = "lineage_1.accord"
     # Of the checked program, without ghosts, properties, local names and timing.
     SPEC_SHA256: Final = "0eaddcf6ae04c972888b45b07ab7cc3be867cdb1c2ae958ea4b77d6b29faad20"
-    # Identifies the same spec in the data, traces and handshakes of older modules.
+    # Identifies the same spec in the data and traces that older modules wrote.
     LEGACY_SHA256: Final = "7fa8f1ce14cf5e76165cd293c17745af6c2fbb66d4bcf2fdc351913c86a0e0b4"
     PROVED: Final = False
 

@@ -64,9 +64,11 @@ PROTOCOL: Final = "LinearizableRegister"
 SPEC: Final = "../specs/linearizable_register.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "1279e6978a15c6a351dd5e4b5e9328cc2c1d5e380601d18f7355bffb1d197656"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "908d520de9f4261f584027a9405626b62daecc25ffcd25acb1bf9a0e6ac39fb4"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

@@ -64,9 +64,11 @@ PROTOCOL: Final = "LoglessReconfiguration"
 SPEC: Final = "../specs/logless_reconfiguration.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "d0a83937a53b85ee6c83b4c413c5679203dacf614c3815de20009d035f1fba8e"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "61a1e7c54ee35130df3fc2c5618b400638482be5f13c86e9321acbb5cbbe85fd"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

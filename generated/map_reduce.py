@@ -64,9 +64,11 @@ PROTOCOL: Final = "MapReduce"
 SPEC: Final = "../specs/map_reduce.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "4e75201b0c1aab7510ea163ce9d6f4ae685b96041e2766bd3ac35c4e699ab10b"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "704d3ae6e4689c90548105c5eec3038bd5f0ccb9e1035b973179c76424ad5af8"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

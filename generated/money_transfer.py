@@ -55,9 +55,11 @@ PROTOCOL: Final = "MoneyTransfer"
 SPEC: Final = "../specs/money_transfer.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "ebb10c0561a579f238d7682648b75646ef7c86dd4121f88ad6fd5d01c695c73d"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "75fb6b98f99702626fb41ffb59fc928d2b0eb3a6e9438261fc441506d3d259f7"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

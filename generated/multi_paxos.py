@@ -81,9 +81,11 @@ PROTOCOL: Final = "MultiPaxos"
 SPEC: Final = "../specs/multi_paxos.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "71db2c8739d8b09d1093d2fe23c36157e306c0f4df576c09c9d8943f1bd7450c"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "6ec14bd13bdc51c2e4fe9cbe6a893beff4df48ce66ababee342d27b437dba05d"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 
@@ -1275,7 +1277,7 @@ def _version_0a1157f2() -> Mapping[str, object]:
     SPEC: Final = "multi_paxos_1.accord"
     # Of the checked program, without ghosts, properties, local names and timing.
     SPEC_SHA256: Final = "0a1157f2f98bb0c8721cd1b52130cfc0ccd4b61c939db127aee2208dc3cd9106"
-    # Identifies the same spec in the data, traces and handshakes of older modules.
+    # Identifies the same spec in the data and traces that older modules wrote.
     LEGACY_SHA256: Final = "5b17f52df31fd11f2133b22b9ad01d511cca27a6c9c3fdc0c73c9a5a7269b220"
     PROVED: Final = False
 

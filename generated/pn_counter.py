@@ -53,9 +53,11 @@ PROTOCOL: Final = "PnCounter"
 SPEC: Final = "../specs/pn_counter.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "1b29c95ea81a9fe51848b54edcb28ce430f5c13517f4c16b1066da0531a9c5ba"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "73995755bb0057b118d847c2f1c5047842d07d8a975f350856def74778d1037e"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

@@ -116,9 +116,11 @@ PROTOCOL: Final = "PreparedCommit"
 SPEC: Final = "../specs/prepared_commit.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "9922b92c80de26fa56773f37e2891991c6de8f89a6381c2ab26c5e3495c7664d"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "b79092135d2aa4ca5c91af9d2659472b0a41869e482029e2b533e6a8eca4c303"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 NodeId: TypeAlias = str
 

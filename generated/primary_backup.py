@@ -69,9 +69,11 @@ PROTOCOL: Final = "PrimaryBackup"
 SPEC: Final = "../specs/primary_backup.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "0126c088bb2effbae3735b0c171242ad6f0597020394750f20109e1f28dc7f9f"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "5977fa6d0cc3a5785fe507c8320537b4df42527bffc42213152cc57d4e4559d2"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

@@ -54,9 +54,11 @@ PROTOCOL: Final = "RaftElection"
 SPEC: Final = "../specs/raft_election.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "9c69597a1ed192e1137dbe1c1462f2b143bbfba4bd677bf98b7e0924c25f65de"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "84ad5146e945fd6090d7e9b4b2bb31530a40849772cec1decb8057bdad274aba"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

@@ -57,9 +57,11 @@ PROTOCOL: Final = "ReliableBroadcast"
 SPEC: Final = "../specs/reliable_broadcast.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "f291602d32f3ae12ed3af716d19eeddf7495ed4a26563628238bc444a3f6624b"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "018fb5f1ed141a68a1c2e395c5bc3f42da36f7573137b1c46d46c5e5de100b16"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

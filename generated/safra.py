@@ -67,9 +67,11 @@ PROTOCOL: Final = "Safra"
 SPEC: Final = "../specs/safra.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "0ed7d04ffbc0c288fc41d2c6d07244b981d090e15ff2e6c29bb7d1588e3d6818"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "402ae812108082cb64eac6bda78f1e0a0effacafeda0a9e7686750ca46a35ee5"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

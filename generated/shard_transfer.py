@@ -54,9 +54,11 @@ PROTOCOL: Final = "ShardTransfer"
 SPEC: Final = "../specs/shard_transfer.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "967ecb5f31bbebc64a344875356c6725052bf03f4e0ea14bdb14d0e707e802ce"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "83d303ddaa4a10501a51ad73f188e7fb37ecc95d827cad3e3496e2544c6fc4e6"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

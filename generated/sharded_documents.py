@@ -177,9 +177,11 @@ PROTOCOL: Final = "ShardedStore"
 SPEC: Final = "../specs/sharded_documents.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "ba187720bc21247eea3815747c491f7213084f67fc5757ac8a319f6cf2456b1a"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "eaa0fb2c4a89f9ff9f878144affdf6342b02a256bacabab20146aadd0447bae7"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 
@@ -10704,7 +10706,7 @@ def _version_33044ddc() -> Mapping[str, object]:
     SPEC: Final = "sharded_store.accord"
     # Of the checked program, without ghosts, properties, local names and timing.
     SPEC_SHA256: Final = "33044ddcfa311288d45ba10343987c25c4206f6f3c072f4ef9eade6d71493193"
-    # Identifies the same spec in the data, traces and handshakes of older modules.
+    # Identifies the same spec in the data and traces that older modules wrote.
     LEGACY_SHA256: Final = "4be7b3c8d2036cf9d89500b1991dca5538b344f1ec72442031845674911a0669"
     PROVED: Final = False
 

@@ -133,9 +133,11 @@ PROTOCOL: Final = "ShardedStore"
 SPEC: Final = "../specs/sharded_store.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "33044ddcfa311288d45ba10343987c25c4206f6f3c072f4ef9eade6d71493193"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "4be7b3c8d2036cf9d89500b1991dca5538b344f1ec72442031845674911a0669"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

@@ -68,9 +68,11 @@ PROTOCOL: Final = "TableCommit"
 SPEC: Final = "../specs/table_commit.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "60410663de40afdb603d451d8ba7a828abdde772cd10d3fa7b3dae671d15eaec"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "c6416deaf9fc9719fa189e4c53a2f42002aa7ba624d186c689c915f4e61cae9a"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 NodeId: TypeAlias = str
 

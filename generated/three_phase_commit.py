@@ -77,9 +77,11 @@ PROTOCOL: Final = "ThreePhaseCommit"
 SPEC: Final = "../specs/three_phase_commit.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "6b76fa7e95427289c5accd5242568fb4239cedc58ce13364441c4c77d667ff15"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "4a310a6fd5f0b18b5eb736170e426bdc7b1852c3682f4054d4651b9ea79814d0"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 
@@ -1218,7 +1220,7 @@ def _version_e72bdc6f() -> Mapping[str, object]:
     SPEC: Final = "three_phase_commit_1.accord"
     # Of the checked program, without ghosts, properties, local names and timing.
     SPEC_SHA256: Final = "e72bdc6f48eeec8c5b839cf9eb6cc538525a6c093863d15826c776584f567e48"
-    # Identifies the same spec in the data, traces and handshakes of older modules.
+    # Identifies the same spec in the data and traces that older modules wrote.
     LEGACY_SHA256: Final = "7ad3523c786f0bf452fc141f8d42845f9eac5bdb3ee282bfacef3e956a97cba4"
     PROVED: Final = False
 

@@ -65,9 +65,11 @@ PROTOCOL: Final = "TimedLease"
 SPEC: Final = "../specs/timed_lease.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "ce5e329bbde8473088c3ac5a009578faa301173443db1cdb3c925149901ea1d2"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "cba01b8b8e39b234130392d143374f3ba052b713a8b1c10902c14012bb4881f2"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

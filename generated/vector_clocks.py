@@ -52,9 +52,11 @@ PROTOCOL: Final = "VectorClocks"
 SPEC: Final = "../specs/vector_clocks.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "7c34571818f22df6b39ca4f0829360aa848ca13b99743ae5ceace664a192825a"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "73d43a2563cc56f0f2fcd9d08a3d7e4c53344decc5beee6ebbcbbd1482d51b06"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

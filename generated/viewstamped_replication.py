@@ -64,9 +64,11 @@ PROTOCOL: Final = "ViewstampedReplication"
 SPEC: Final = "../specs/viewstamped_replication.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "daf9fdbb886470cec871f01ff355044ea999e84f386de925aadf857a6b6f97e2"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "419d3398327a766bf0ac0341202f2bc8a1b04edab061ef65bf537a95137daff2"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 
@@ -1021,7 +1023,7 @@ def _version_1e71bf79() -> Mapping[str, object]:
     SPEC: Final = "viewstamped_replication_1.accord"
     # Of the checked program, without ghosts, properties, local names and timing.
     SPEC_SHA256: Final = "1e71bf7991f33868f5add5672425de8868be144f060c6dd1e43944448c457ae8"
-    # Identifies the same spec in the data, traces and handshakes of older modules.
+    # Identifies the same spec in the data and traces that older modules wrote.
     LEGACY_SHA256: Final = "ca17e118304f9b664a1ace6cb994ebe61d607990986041b72f8497f0af85f822"
     PROVED: Final = False
 

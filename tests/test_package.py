@@ -171,6 +171,15 @@ def test_all_is_there_in_an_empty_folder(from_wheel: Path, tmp_path: Path) -> No
 
 
 @pytest.mark.slow
+def test_the_wheel_has_only_its_three_packages_and_adds_nothing_to_a_start(from_wheel):
+    (packages,) = (from_wheel.parent / "lib").glob("python*/site-packages")
+    names = {path.name for path in packages.iterdir() if path.suffix != ".dist-info"}
+    assert names == {"accordant", "accordant_common", "accordant_runtime", "others.pth"}
+    command = [from_wheel / "python", "-I", "-c", "import runtime"]
+    assert b"ModuleNotFoundError" in subprocess.run(command, capture_output=True).stderr
+
+
+@pytest.mark.slow
 def test_a_projects_own_modules_are_its_own(from_wheel: Path, tmp_path: Path) -> None:
     for name, text in OWN.items():
         path = tmp_path / name

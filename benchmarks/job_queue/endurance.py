@@ -35,7 +35,7 @@ from accordant_runtime import start
 
 from benchmarks.job_queue.endurance_node import POISON
 from generated import job_queue
-from tests.job_queue.versions import SECOND_QUEUE
+from tests.job_queue.versions import second_queue
 from tests.servers.postgresql import PostgreSQL
 
 _NODES: Final = 3
@@ -188,7 +188,7 @@ class Run:
     def endure(self, seconds: float) -> None:
         """Run the queue under faults, and then until the jobs of that time have ended."""
         try:
-            self.running += [self._started(SECOND_QUEUE) for _ in range(_NODES)]
+            self.running += [self._started(second_queue()) for _ in range(_NODES)]
             self._wait_for_all()
             self.stalls.start()
             self._harm(seconds / 3)

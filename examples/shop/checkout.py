@@ -72,9 +72,11 @@ PROTOCOL: Final = "Checkout"
 SPEC: Final = "checkout.accord"
 # Of the checked program, without ghosts, properties, local names and timing.
 SPEC_SHA256: Final = "7b2471375c9e8cb8a8087aa11d220269b394925e0a17a245e2df630761cd946c"
-# Identifies the same spec in the data, traces and handshakes of older modules.
+# Identifies the same spec in the data and traces that older modules wrote.
 LEGACY_SHA256: Final = "a219ac4548e4340564f0fb90c770758739daf65406ee1ce93b6847410a0f4778"
 PROVED: Final = True
+# The version of the contract with the runtime.
+_FORMAT: Final = 1
 
 # --- what the spec says of its claims ---
 

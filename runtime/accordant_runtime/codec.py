@@ -27,7 +27,7 @@ from typing import Any, TypeAlias, assert_never
 
 from accordant_common.errors import AccordantError
 
-from accordant_runtime.contract import Message, Module, if_idle, question_of
+from accordant_runtime.contract import Message, Module, question_of
 from accordant_runtime.integers import DECIMAL_BITS, show
 from accordant_runtime.large_values import LARGE, Fingerprint
 from accordant_runtime.payloads import PayloadError, pack
@@ -154,7 +154,7 @@ class Codec:
         if isinstance(effect, module.Arm):
             timer = self.encode_message(effect.timer)
             data = {"arm": timer, "low": effect.low, "high": effect.high}
-            return {**data, "if_idle": True} if if_idle(effect) else data
+            return {**data, "if_idle": True} if effect.if_idle else data
         if isinstance(effect, module.Disarm):
             return {"disarm": self.encode_message(effect.timer)}
         if isinstance(effect, module.Ask):

@@ -9,6 +9,7 @@ the spec uses them. `TYPES`, `LINKS`, `CLOCK_DRIFT`, `TIME_BOUNDS`, `FIXED_ROLES
 `SHARED_CONSTANTS`, `FRESH`, `SETTINGS`, `TUNED_TIMERS` and the tables about services get a trailing
 underscore if the spec declares that name.
 
+- `_FORMAT`: The version of this contract; see `format_of`.
 - `PROTOCOL`, `SPEC`, `SPEC_SHA256`, `LEGACY_SHA256`, `PROVED`: The module's origin and version.
   `PROVED` covers safety.
 - `ROLES`, `MESSAGES`, `REQUESTS`, `OUTPUTS`, `QUESTIONS`, `ENUMS`, `RECORDS`, `TIMERS`: The classes
@@ -54,6 +55,8 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol, TypeAlias
 
+FORMAT: Final = 1
+
 NodeId: TypeAlias = str
 
 Message: TypeAlias = Hashable
@@ -79,7 +82,7 @@ class Write(Protocol):
 
     @property
     def value(self) -> object:
-        """Immutable. For a set: whether the last key is in it (older modules: the frozen set)."""
+        """Immutable. For a set: whether the last key is in it."""
 
     @property
     def initial(self) -> bool:
@@ -132,10 +135,9 @@ class Arm(Protocol):
     def high(self) -> int:
         """The greatest delay."""
 
-
-def if_idle(effect: Arm) -> bool:
-    """Whether the effect leaves a running timer alone. Older modules lack the field."""
-    return getattr(effect, "if_idle", False)
+    @property
+    def if_idle(self) -> bool:
+        """Whether a running timer is left alone."""
 
 
 class Disarm(Protocol):
@@ -182,6 +184,7 @@ class Module(Protocol):
     PROTOCOL: str
     SPEC: str  # relative to the module's file
     SPEC_SHA256: str
+    LEGACY_SHA256: str  # by which the oldest stored data and traces know the same spec
     PROVED: bool
 
     Cluster: Any  # raises ValueError for numbers that break an assumption of the spec
@@ -205,14 +208,19 @@ class Module(Protocol):
     ORDEREDS: Mapping[str, Any]  # ordered type -> its zero
     SINGLE: frozenset[str]  # roles with exactly one node
     NEVER_CRASHES: frozenset[str]
+    GIVEN_UP: frozenset[str]  # roles whose failure others act on
+    SENDS: Mapping[str, frozenset[tuple[str, str]]]  # role -> messages, with the receiving roles
     ANSWERS: Mapping[str, Any]  # question -> type of its answer
     most_faulty: Any  # only where a role has Byzantine faults, as the table FORGEABLE
 
 
-def legacy_hash(module: Module) -> str:
-    """Return the `SPEC_SHA256` that older modules of the same spec have; it may be one of them."""
-    found: str = getattr(module, "LEGACY_SHA256", module.SPEC_SHA256)
-    return found
+def format_of(names: Mapping[str, Any]) -> Any:
+    """Return the format of a module, given its global names.
+
+    Accordant 0.9.0 wrote the format 1 without its number. `__all__` is the last name that all
+    modules gained before that.
+    """
+    return names.get("_FORMAT", 1 if "__all__" in names else 0)
 
 
 def stopping(module: Module) -> frozenset[str]:
@@ -222,15 +230,6 @@ def stopping(module: Module) -> frozenset[str]:
     """
     found: frozenset[str] = getattr(module, "STOPS", frozenset())
     return found
-
-
-def given_up(module: Module, role: str) -> bool:
-    """Whether others act on a node of a role's being down, as far as the module says.
-
-    Some were built before they had the table `GIVEN_UP`: then others may.
-    """
-    found: frozenset[str] = getattr(module, "GIVEN_UP", frozenset(module.ROLES))
-    return role in found
 
 
 def pausing(module: Module) -> frozenset[str]:
@@ -248,16 +247,6 @@ def volatile_outputs(module: Module) -> frozenset[type]:
     A module has the table `VOLATILE_OUTPUTS` only if its spec has such an output.
     """
     return frozenset(module.OUTPUTS[name] for name in getattr(module, "VOLATILE_OUTPUTS", ()))
-
-
-def sends(module: Module, role: str) -> frozenset[tuple[str, str]] | None:
-    """Return what nodes of a role send, correct or faulty: messages, and to which roles.
-
-    None if the module does not say: some were built before they had the table `SENDS`, and tell it
-    only of roles with Byzantine faults.
-    """
-    table: Mapping[str, frozenset[tuple[str, str]]] = getattr(module, "SENDS", forgeable(module))
-    return table.get(role)
 
 
 def forgeable(module: Module) -> Mapping[str, frozenset[tuple[str, str]]]:
@@ -365,7 +354,8 @@ def _optional(module: Module, name: str, kind: type) -> Any:
     return names.get(name)
 
 
-SCALARS = ("PROTOCOL", "SPEC", "SPEC_SHA256", "PROVED")
+SCALARS = ("PROTOCOL", "SPEC", "SPEC_SHA256", "LEGACY_SHA256", "PROVED")
+SETS = ("SINGLE", "NEVER_CRASHES", "GIVEN_UP")
 CLASSES = ("Cluster", "Write", "Persist", "Send", "Tell", "Arm", "Disarm", "Ask")
 TABLES = (
     "ROLES",
@@ -379,5 +369,6 @@ TABLES = (
     "RECORDS",
     "ORDEREDS",
     "ANSWERS",
+    "SENDS",
 )
 METHODS = ("deliver", "request", "timeout", "start", "recover")

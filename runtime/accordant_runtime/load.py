@@ -12,8 +12,8 @@ import hashlib
 import importlib.util
 import os
 import re
+import shlex
 import sys
-import warnings
 from contextlib import suppress
 from pathlib import Path
 from types import ModuleType
@@ -23,15 +23,17 @@ from accordant_common.errors import AccordantError
 
 from accordant_runtime.contract import (
     CLASSES,
+    FORMAT,
     METHODS,
     SCALARS,
+    SETS,
     TABLES,
     Module,
     clock_drift,
+    format_of,
     links,
     time_bounds,
 )
-from accordant_runtime.legacy_answers import confused_questions
 from accordant_runtime.types import Types, TypeTableError
 
 _MARKS: Final = (rb"(?m)^PROTOCOL: Final = ", rb"(?m)^SPEC_SHA256: Final = ")
@@ -78,7 +80,7 @@ def load(path: ModuleLike, *, prefer_imported: bool = False) -> Module:
             raise LoadError(path.__name__, (_NOT_GENERATED,))
         if problems := conformance(path):
             raise LoadError(path.__name__, problems)
-        return _checked(path)
+        return _with_hints(path)
     file = locate(path)
     if file.suffix == ".accord":
         made = f"`accordant build {file}` makes a module of it, to be given here"
@@ -103,20 +105,7 @@ def load(path: ModuleLike, *, prefer_imported: bool = False) -> Module:
     if problems:
         sys.modules.pop(name, None)
         raise LoadError(str(path), problems)
-    return _checked(loaded)
-
-
-def _checked(module: ModuleType) -> Module:
-    """Return a module that keeps the contract, after a warning of a known bug in its code."""
-    for name in confused_questions(module):
-        warnings.warn(
-            f"{locate(module)} was built by an earlier Accordant: where several handlers of an "
-            f"event ask `{name}`, it takes the first answer for all of them, whatever their "
-            "arguments. Build it again.",
-            RuntimeWarning,
-            stacklevel=1,
-        )
-    return _with_hints(module)
+    return _with_hints(loaded)
 
 
 def _with_hints(module: ModuleType) -> Module:
@@ -208,14 +197,21 @@ def _execute(name: str, file: Path) -> ModuleType:
 def conformance(module: ModuleType) -> tuple[str, ...]:
     """Return what is missing for `module` to keep the contract; empty if it keeps it."""
     names = vars(module)
-    problems = [f"has no `{name}`" for name in (*SCALARS, *CLASSES, *TABLES) if name not in names]
+    if (found := format_of(names)) == 0:
+        file = locate(module)
+        spec = os.path.normpath(file.parent / str(names.get("SPEC", "SPEC.accord")))
+        command = shlex.join(["accordant", "build", spec, "--output", str(file.parent)])
+        return (f"was built by an Accordant older than 0.9.0; run `{command}`",)
+    if found != FORMAT:
+        return (f"has the format {found}, and this runtime only {FORMAT}; install a newer one",)
+    required = *SCALARS, *CLASSES, *TABLES, *SETS
+    problems = [f"has no `{name}`" for name in required if name not in names]
     problems += [
         f"`{name}` is not a table"
         for name in TABLES
         if name in names and not _is_table(names[name])
     ]
     problems += [f"`{name}` is not a class" for name in CLASSES if _not_a_class(names, name)]
-    problems += [f"has no `{name}`" for name in ("SINGLE", "NEVER_CRASHES") if name not in names]
     if problems:
         return tuple(problems)
     fields = {field.name for field in dataclasses.fields(names["Cluster"])}

@@ -27,7 +27,7 @@ class RaftState(msgspec.Struct, frozen=True):
     adopters: frozenset[NodeId]
     base: int
     matched: dict[NodeId, int]
-    committed: int | None = None  # which older runtimes do not report
+    committed: int
 
 
 def reconfigurable(module: Module) -> bool:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass
 from random import Random
 
-from accordant_runtime.contract import Arm, Message, Module, if_idle, optional_table
+from accordant_runtime.contract import Arm, Message, Module, optional_table
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +79,7 @@ class TunedTimers:
         if type(effect.timer) not in self._ends:
             return effect
         low, high = self.delay(effect.timer, effect.low, effect.high, value_of)
-        narrower: Arm = self._arm(effect.timer, low, high, if_idle(effect))
+        narrower: Arm = self._arm(effect.timer, low, high, effect.if_idle)
         return narrower
 
 

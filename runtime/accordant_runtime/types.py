@@ -30,10 +30,10 @@ from typing import Any, Final, TypeAlias, TypeVar, Union, assert_never
 
 from accordant_common.errors import AccordantError
 
+from accordant_runtime.annotations import from_annotation
 from accordant_runtime.calls import Calls
-from accordant_runtime.contract import Module, shared_fields
+from accordant_runtime.contract import Module, optional_table, shared_fields
 from accordant_runtime.frozen import FrozenMap
-from accordant_runtime.legacy_types import derive_table, from_annotation
 
 
 @dataclass(frozen=True, slots=True)
@@ -339,10 +339,7 @@ class Types:
 
     def __init__(self, module: Module) -> None:
         self._module = module
-        name, names = "TYPES", vars(module)
-        while name in names and not isinstance(names[name], Mapping):  # a name of the spec
-            name += "_"
-        self.table: Mapping[str, Any] = names[name] if name in names else derive_table(module)
+        self.table = optional_table(module, "TYPES") or {}
         self._classes: dict[object, ClassShape] = {}
 
     @cached_property
@@ -412,7 +409,7 @@ class Types:
         return {name: self._stored(type_) for name, type_ in self._role(role, "constants").items()}
 
     def variables(self, role: Any) -> dict[str, ConstantShape]:
-        """Return the shapes of a role's variables by attribute; older modules state none."""
+        """Return the shapes of a role's variables by attribute."""
         return {name: self._stored(type_) for name, type_ in self._role(role, "variables").items()}
 
     def shared(self) -> dict[str, tuple[tuple[Shape, ...], Shape]]:

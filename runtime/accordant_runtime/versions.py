@@ -54,7 +54,6 @@ from accordant_runtime.contract import (
     Module,
     NodeId,
     Write,
-    legacy_hash,
     optional_table,
 )
 from accordant_runtime.conversion import Conversion, Unrepresentable
@@ -297,7 +296,7 @@ def other_versions(module: Module) -> Mapping[str, Upgrade]:
 def upgrade_from(module: Module, sha256: str) -> Upgrade | None:
     """Return the upgrade from another version with this hash or legacy hash, if there is one."""
     known = upgrades(module)
-    if sha256 in (module.SPEC_SHA256, legacy_hash(module)):
+    if sha256 in (module.SPEC_SHA256, module.LEGACY_SHA256):
         return None
     if sha256 in known:
         return known[sha256]

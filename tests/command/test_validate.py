@@ -270,11 +270,10 @@ def test_upgrade_code_is_compared_if_the_earlier_spec_is_known():
     ]
 
 
-def test_a_module_of_an_older_version_is_unknown(once):
-    text = re.sub(r"(?m)^LEGACY_SHA256.*\n", "", once.read_text())
-    once.write_text(text[: text.index("\nFIXED_ROLES")])
-    result = run("validate", once)
-    assert (result.code, "from an older version of Accordant" in result.out) == (3, True)
+def test_a_module_of_0_9_0_has_no_format_number_and_is_validated(once):
+    text, count = re.subn(r"(?m)^_FORMAT.*\n", "", once.read_text())
+    once.write_text(text)
+    assert (count, run("validate", once).code) == (1, 0)
 
 
 # --- build ---------------------------------------------------------------------------------------

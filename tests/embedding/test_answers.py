@@ -8,7 +8,7 @@ import pytest
 from accordant.pipeline.files.modules import module_of
 from accordant_runtime import RequestIgnored, TaskEnded, connect, start
 from accordant_runtime.codec import Codec
-from accordant_runtime.host.clients import operations, taken_requests
+from accordant_runtime.host.clients import taken_requests
 from accordant_runtime.host.clients.taken_requests import TakenRequests
 
 from tests.compiling import compile_text
@@ -386,14 +386,3 @@ def test_an_overwritten_record_does_not_uncover_an_older_one(monkeypatch):
     after = TakenRequests(Codec(m), notes, notes.__setitem__)
     assert after.is_repeated(m.Order("rice", 1), [0])
     assert not after.is_repeated(m.Order("tea", 5), [0])
-
-
-def test_a_predicate_works_on_a_node_of_an_earlier_release(tmp_path, monkeypatch):
-    monkeypatch.delitem(operations.OPERATIONS, "candidates")
-    m = shop()
-
-    async def main():
-        async with web(tmp_path, "client where") as w:
-            assert await (await w.call(m.Next("tea"), m.Numbered)) == m.Numbered("tea", 1)
-
-    asyncio.run(main())

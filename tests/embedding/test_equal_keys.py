@@ -165,9 +165,7 @@ def test_equal_keys_have_one_row_and_old_rows_are_kept(new_node, capsys):
 
 
 @pytest.mark.slow
-def test_raft_begins_its_register_only_with_all_servers_and_keeps_it(
-    module, path, tmp_path, monkeypatch, capsys
-):
+def test_raft_keeps_its_register_in_snapshots(module, path, tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(of_service, "_LARGE", 0)  # so that no later scan repairs the register
 
     def restart(names):
@@ -178,13 +176,8 @@ def test_raft_begins_its_register_only_with_all_servers_and_keeps_it(
 
     with in_thread(RaftServers(path, "Store", tmp_path, log_bytes=1000)) as servers:
         everyone = [status.id for status in servers.run(servers.status())]
-        restart(everyone[1:])  # the missing one may be of an earlier release
         with caller(module, servers.url) as node:
             assert first_note(node, Decimal("1.0"), "first") == "first"
-            assert len(logged(capsys, "equal values may become different keys")) == 1
-            servers.run(servers.restart(everyone[0]))
-        restart(everyone)
-        with caller(module, servers.url) as node:
             assert first_note(node, Decimal("1.00"), "again") == "first"
             for number in range(50):  # until the log is compacted
                 first_note(node, number, "x" * 200)
@@ -193,22 +186,6 @@ def test_raft_begins_its_register_only_with_all_servers_and_keeps_it(
         with caller(module, servers.url) as node:
             assert first_note(node, Decimal(1), "again") == "first"
         assert not logged(capsys, "stored keys scanned")
-
-
-@pytest.mark.ci
-def test_a_restarted_raft_server_does_not_deny_the_register(module, path, tmp_path, capsys):
-    with (
-        in_thread(RaftServers(path, "Store", tmp_path, nodes=2)) as servers,
-        caller(module, servers.url) as node,
-        caller(module, servers.url) as other,
-    ):
-        first_note(node, Decimal("1.0"), "first")
-        alone, missing = (status.id for status in servers.run(servers.status()))
-        servers.run(servers.kill(missing))
-        servers.run(servers.restart(alone))  # without a majority, it applies none of its log
-        with pytest.raises(TaskEnded):
-            first_note(other, Decimal("1.00"), "second")
-        assert not logged(capsys, "equal values may become different keys")
 
 
 @pytest.mark.ci

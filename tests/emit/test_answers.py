@@ -9,7 +9,6 @@ from accordant.emit import emit
 from accordant.testing.campaign import Plan, simulate_seed
 from accordant.typecheck.code.questions import answer_keys
 from accordant.validation.validator import validate
-from accordant_runtime.load import load
 from accordant_runtime.schedule import dumps, loads
 from accordant_runtime.simulation.record import steps_of
 from accordant_runtime.simulation.replay import replay
@@ -18,10 +17,7 @@ from tests.command.running import run
 from tests.compiling import compile_text
 from tests.emit.building import loaded_text
 
-RELEASED = Path(__file__).parent / "released"
-ACCESS = (RELEASED / "access.accord").read_text("utf-8")
-OLD = (RELEASED / "access.txt").read_text("utf-8")
-"""The module for `ACCESS` from before `Ask` had a key."""
+ACCESS = Path(__file__).with_name("access.accord").read_text("utf-8")
 
 
 def emitted(text=ACCESS):
@@ -104,21 +100,9 @@ def statuses(module):
 def test_the_validator_accepts_only_the_right_keys():
     module = emitted()
     assert statuses(module) == {"validated"}
-    assert "differs" in statuses(OLD)
     for right in ('(answers, "allowed#2")', 'READ), "allowed#2")', '"allowed#2" not in'):
         assert module.count(right) == 1
         assert "differs" in statuses(module.replace(right, right.replace("#2", "#1")))
-
-
-def test_loading_warns_of_an_affected_module_only(tmp_path):
-    texts = {"old": OLD, "new": emitted(), "same": OLD.replace("(Right.READ))]", "(Right.WRITE))]")}
-    for name, text in texts.items():
-        (tmp_path / f"{name}.py").write_text(text, "utf-8")
-    with pytest.warns(RuntimeWarning, match="ask `allowed`, it takes the first answer"):
-        load(tmp_path / "old.py")
-    with warnings.catch_warnings(action="error"):
-        load(tmp_path / "new.py")
-        load(tmp_path / "same.py")
 
 
 @pytest.mark.parametrize("second", ["ask allowed(Read)", "not ask allowed(Read)"])

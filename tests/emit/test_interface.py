@@ -68,43 +68,10 @@ def test_exports_docstrings_and_tables(built):
 
 
 @pytest.mark.ci
-def test_an_earlier_module_validates_and_an_edited_table_does_not(built):
+def test_an_edited_table_does_not_validate(built):
     text = built.read_text()
     built.write_text(text.replace('frozenset({"Writer.Store.add"})', '{"Writer.Store.add_2"}'))
     assert "`CAUGHT_CALLS` is edited" in run("validate", built).out
-    for added in (r"__all__ = \[.*?skip\n", r"CAUGHT_CALLS.*?\n", r"AWAIT_LINES.*?\n}\n"):
-        text, count = re.subn(added, "", text, flags=re.DOTALL)
-        assert count == 1
-    text = text.replace("from collections.abc import Awaitable as _Awaitable\n", "")
-    text, count = re.subn(r"def (add.*) -> _Awaitable\[None\] \|", r"async def \1 ->", text)
-    built.write_text(text)
-    assert (count, run("validate", built).code) == (1, 0)
-
-
-GUESSES = """\
-protocol Guesses
-opaque Price
-request Guess(price: Price)
-output Same
-role Keeper:
-    durable last: option Price
-    on request Guess(price):
-        if last = some price: output Same
-        last := some price
-"""
-
-
-@pytest.mark.ci
-def test_a_module_validates_without_the_types_that_its_versions_compare(tmp_path):
-    (tmp_path / "old.accord").write_text(GUESSES)
-    newer = GUESSES.replace("    on request", "    durable count: int\n    on request")
-    (tmp_path / "guesses.accord").write_text(f"{newer}        count += 1\n")
-    earlier = f"--from={tmp_path / 'old.accord'}"
-    run("build", tmp_path / "guesses.accord", earlier, "--unproved", f"--output={tmp_path}")
-    module = tmp_path / "guesses.py"
-    text, count = re.subn(r'(?m)^ *COMPARED: .*\n|"COMPARED",', "", module.read_text())
-    module.write_text(text)
-    assert (count, run("validate", module, earlier).code) == (3, 0)
 
 
 PROGRAM = """\

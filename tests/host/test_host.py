@@ -22,10 +22,10 @@ from accordant_runtime.host.steps import DELIVER
 from accordant_runtime.storage.directory import StorageError
 from accordant_runtime.storage.store import Identity, SqliteStore, StoreFailure
 from accordant_runtime.wire.fragments import Assembler
-from accordant_runtime.wire.hello import OLDER, Hello, encode_hello
 
 from tests.host.applications import Recorder, eventually
 from tests.host.clusters import configure, running
+from tests.host.handshakes import handshake
 from tests.host.modules import generated
 from tests.runtime.building import module_of
 
@@ -501,8 +501,7 @@ def test_a_large_message_that_is_repeated_does_not_pile_up(tmp_path: Path) -> No
 
         async def listen(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             """Say hello, and read no more than a little until the node stops."""
-            hello = Hello(OLDER, SHARDS.PROTOCOL, SHARDS.SPEC_SHA256, "n2", "n1")
-            writer.write(encode_hello(hello))
+            writer.write(handshake(SHARDS, config, "n2", "n1"))
             await stop.wait()
             while await reader.read(2**20):
                 pass

@@ -1,4 +1,4 @@
-"""Data, traces and peers that carry the legacy hash of a spec, beside modules of this version."""
+"""Data and traces that carry the legacy hash of a spec, beside modules of this version."""
 
 import asyncio
 import io
@@ -12,7 +12,6 @@ from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.membership import make_cluster
 from accordant_runtime.simulation.simulator import simulate
 from accordant_runtime.storage.store import Identity, SqliteStore, StorageError
-from accordant_runtime.wire.hello import FORMAT, OLDER, OLDER_REFUSAL, Hello, fallback, objection
 
 from tests.compiling import compile_text
 from tests.host.clusters import configure
@@ -44,7 +43,7 @@ def built(text, changes=()):
 
 
 NEW = built(SPEC)
-OLD = built(SPEC, [(NEW.SPEC_SHA256, NEW.LEGACY_SHA256), ("LEGACY_SHA256", "_UNKNOWN")])
+OLD = built(SPEC, [(NEW.SPEC_SHA256, NEW.LEGACY_SHA256)])
 RENAMED = built(SPEC.replace("sender", "asker"))
 COLLIDING = built(SPEC.replace("reply Yes", "reply Yes\n        reply No"))
 
@@ -80,8 +79,8 @@ def test_new_data_is_refused_by_other_code_with_the_same_legacy_hash(tmp_path):
 
 @pytest.mark.parametrize(
     ("dialling", "dialled", "talk"),
-    [(NEW, OLD, True), (OLD, NEW, True), (NEW, RENAMED, True), (NEW, COLLIDING, False)],
-    ids=["new-old", "old-new", "renamed", "colliding"],
+    [(NEW, RENAMED, True), (NEW, COLLIDING, False)],
+    ids=["renamed", "colliding"],
 )
 def test_peers(tmp_path, dialling, dialled, talk):
     async def main():
@@ -98,13 +97,6 @@ def test_peers(tmp_path, dialling, dialled, talk):
             assert bool(connected["n2"]) == talk
 
     asyncio.run(main())
-
-
-def test_fallbacks_of_format_and_hash_add_up():
-    peer = Hello(OLDER, "Echo", "legacy", "n2", "")
-    second = fallback(Hello(FORMAT, "Echo", "new", "n1", "n2"), OLDER_REFUSAL, "legacy")
-    third = fallback(second, objection(peer, second), "legacy")
-    assert objection(peer, third) is None
 
 
 def test_old_traces_are_read(tmp_path):

@@ -16,8 +16,6 @@ from accordant_runtime.host.node_clock import NodeClock, SystemClock
 from accordant_runtime.host.timing import drift
 from accordant_runtime.host.timing import suspension as clocks
 from accordant_runtime.host.timing.drift import Comparison
-from accordant_runtime.wire.frames import FrameReader
-from accordant_runtime.wire.hello import OLDER, Hello, decode_handshake, encode_hello
 
 from tests.emit.building import loaded
 from tests.host.applications import eventually
@@ -155,20 +153,6 @@ def test_peers_report_a_clock_that_breaks_the_bound(
         reasons = [line["reason"] for line in lines if (line["node"], line["peer"]) == ("n1", "n3")]
         assert len(reasons) == 1
         assert "has gained" in reasons[0]
-
-    nodes.run(body)
-
-
-def test_an_older_runtime_is_refused(tmp_path: Path) -> None:
-    nodes = Nodes(M, {"Node": 2}, tmp_path)
-
-    async def body() -> None:
-        await nodes.start("n2")
-        reader, writer = await asyncio.open_connection("127.0.0.1", nodes["n2"].config.address.port)
-        writer.write(encode_hello(Hello(OLDER, M.PROTOCOL, M.SPEC_SHA256, "n1", "n2")))
-        answer: Any = decode_handshake(*next(FrameReader().feed(await reader.read())))
-        writer.close()
-        assert "older runtime" in answer
 
     nodes.run(body)
 

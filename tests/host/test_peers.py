@@ -28,8 +28,7 @@ from accordant_runtime.wire.frames import (
     frame,
 )
 from accordant_runtime.wire.hello import (
-    NEWEST,
-    OLDER,
+    FORMAT,
     Hello,
     decode_handshake,
     encode_hello,
@@ -40,6 +39,7 @@ from accordant_runtime.wire.value_count import MOST_VALUES
 
 from tests.host.applications import Recorder, eventually
 from tests.host.clusters import configure
+from tests.host.handshakes import handshake
 from tests.host.modules import generated
 
 PAXOS = generated("paxos")
@@ -47,7 +47,14 @@ SIZES = {"Proposer": 1, "Acceptor": 2, "Learner": 1}
 NODES = ("p1", "a1", "a2", "l1")
 ENCODE = msgspec.msgpack.Encoder().encode
 CODEC = MessageCodec(PAXOS, NODES)
-HELLO_FROM_A1 = Hello(OLDER, "Paxos", PAXOS.SPEC_SHA256, "a1", "p1")
+HELLO_FROM_A1 = Hello(FORMAT, "Paxos", PAXOS.SPEC_SHA256, "a1", "p1")
+
+
+def greeting(sender: str, receiver: str) -> bytes:
+    config, sockets = configure(PAXOS, SIZES)
+    for each in sockets.values():
+        each.close()
+    return handshake(PAXOS, config, sender, receiver)
 
 
 def encode(message: Message) -> bytes:
@@ -85,12 +92,13 @@ async def dial(host: Host) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     return await asyncio.open_connection("127.0.0.1", host.config.address.port)
 
 
-async def greet(host: Host, hello: Hello = HELLO_FROM_A1) -> tuple[Any, asyncio.StreamWriter]:
-    """Connect as `a1`, and return once the node has said hello."""
+async def greet(host: Host, sender: str = "a1") -> tuple[Any, asyncio.StreamWriter]:
+    """Connect as a peer, and return once the node has said hello."""
     reader, writer = await dial(host)
-    writer.write(encode_hello(hello))
-    header = await reader.readexactly(4)
-    await reader.readexactly(int.from_bytes(header, "big"))
+    writer.write(greeting(sender, "p1"))
+    for _ in range(3):
+        header = await reader.readexactly(4)
+        await reader.readexactly(int.from_bytes(header, "big"))
     return reader, writer
 
 
@@ -136,9 +144,7 @@ def test_a_frame_that_is_none_closes_its_connection_alone(name: str, tmp_path: P
     async def main() -> None:
         async with one_node(tmp_path) as (host, app):
             reader, writer = await greet(host)
-            _, other_writer = await greet(
-                host, Hello(OLDER, "Paxos", PAXOS.SPEC_SHA256, "a2", "p1")
-            )
+            _, other_writer = await greet(host, "a2")
             writer.write(PROMISE + STRANGE[name] + PROMISE)
             await closed(reader)
             assert host.statistics.refused == {"frame": 1}
@@ -171,15 +177,15 @@ def test_a_frame_that_ends_too_early_is_counted(tmp_path: Path) -> None:
 
 
 GREETINGS = {
-    "other format": Hello(OLDER - 1, "Paxos", PAXOS.SPEC_SHA256, "a1", "p1"),
-    "other protocol": Hello(OLDER, "Raft", PAXOS.SPEC_SHA256, "a1", "p1"),
-    "other spec": Hello(OLDER, "Paxos", "0" * 64, "a1", "p1"),
-    "other receiver": Hello(OLDER, "Paxos", PAXOS.SPEC_SHA256, "a1", "a2"),
-    "a stranger": Hello(OLDER, "Paxos", PAXOS.SPEC_SHA256, "x1", "p1"),
-    "the node itself": Hello(OLDER, "Paxos", PAXOS.SPEC_SHA256, "p1", "p1"),
+    "other format": Hello(FORMAT - 1, "Paxos", PAXOS.SPEC_SHA256, "a1", "p1"),
+    "other protocol": Hello(FORMAT, "Raft", PAXOS.SPEC_SHA256, "a1", "p1"),
+    "other spec": Hello(FORMAT, "Paxos", "0" * 64, "a1", "p1"),
+    "other receiver": Hello(FORMAT, "Paxos", PAXOS.SPEC_SHA256, "a1", "a2"),
+    "a stranger": Hello(FORMAT, "Paxos", PAXOS.SPEC_SHA256, "x1", "p1"),
+    "the node itself": Hello(FORMAT, "Paxos", PAXOS.SPEC_SHA256, "p1", "p1"),
 }
 REASONS = {
-    "other format": "speaks format 1, this node 4",
+    "other format": "speaks format 3, this node 4",
     "other protocol": "runs the protocol 'Raft', this node Paxos",
     "other spec": "another version of Paxos",
     "other receiver": "expected to reach 'a2', but this node is p1",
@@ -193,12 +199,16 @@ def test_who_does_not_fit_is_told_why(name: str, tmp_path: Path) -> None:
     async def main() -> None:
         async with one_node(tmp_path) as (host, _):
             reader, writer = await dial(host)
-            writer.write(encode_hello(GREETINGS[name]) + PROMISE)
+            _, *rest = FrameReader().feed(greeting("a1", "p1"))
+            said = b"".join(frame(kind, bytes(body)) for kind, body in rest)
+            writer.write(encode_hello(GREETINGS[name]) + said + PROMISE)
             answer = await closed(reader)
             ((kind, body),) = FrameReader().feed(answer)
             assert kind == REFUSAL
             assert REASONS[name] in msgspec.msgpack.decode(body)
-            assert host.statistics.refused == {"hello": 1}
+            assert host.statistics.refused == {
+                "cluster" if "called" in REASONS[name] else "hello": 1
+            }
             assert set(host.statistics.connected.values()) == {0}
             writer.close()
 
@@ -283,13 +293,10 @@ async def dialed(
     await server.wait_closed()
 
 
-HELLO_FROM_P1 = encode_hello(Hello(OLDER, "Paxos", PAXOS.SPEC_SHA256, "p1", "a1"))
-
-
 def test_what_comes_with_a_hello_may_be_as_large_as_any_frame(tmp_path: Path) -> None:
     async def main() -> None:
         accept = encode(PAXOS.Accept(PAXOS.Ballot(1, "p1"), bytes(100_000)))
-        async with dialed(tmp_path, Recorder(), HELLO_FROM_P1 + accept) as (host, _):
+        async with dialed(tmp_path, Recorder(), greeting("p1", "a1") + accept) as (host, _):
             await eventually(lambda: host.statistics.received["p1"] or host.statistics.refused)
             assert host.statistics.refused == {}
             assert host.statistics.connected["p1"] == 1
@@ -308,7 +315,7 @@ class Parting(Recorder):
 
 def test_a_node_that_stops_still_talks_to_those_it_has_dialed(tmp_path: Path) -> None:
     async def main() -> None:
-        async with dialed(tmp_path, Parting(), HELLO_FROM_P1) as (host, heard):
+        async with dialed(tmp_path, Parting(), greeting("p1", "a1")) as (host, heard):
             await eventually(lambda: host.statistics.connected["p1"])
         assert heard[-1] == (BYTES, b"goodbye")
 
@@ -337,14 +344,9 @@ def test_what_was_sent_before_there_was_a_connection_arrives_after_the_hello(
     async def main() -> None:
         async with one_node(tmp_path) as (host, _):
             assert await host.request(PAXOS.Propose("tea"))
-            reader, writer = await dial(host)
-            writer.write(encode_hello(HELLO_FROM_A1))
-            frames: list[tuple[int, bytes]] = []
-            cutter = FrameReader()
-            while len(frames) < 2:
-                frames += list(cutter.feed(await reader.read(1000)))
-            assert [kind for kind, _ in frames[:2]] == [HELLO, FIRST_MESSAGE]
-            assert CODEC.decode(*frames[1]) == PAXOS.Prepare(PAXOS.Ballot(1, "p1"))
+            reader, writer = await greet(host)
+            expected = encode(PAXOS.Prepare(PAXOS.Ballot(1, "p1")))
+            assert await reader.readexactly(len(expected)) == expected
             writer.close()
 
     asyncio.run(main())
@@ -419,7 +421,7 @@ def mutant(random: Random) -> bytes:
 async def fuzz(host: Host, count: int, seed: int) -> None:
     """Send `count` malformed inputs, each on a connection of its own, before and after a hello."""
     random = Random(seed)
-    hello = encode_hello(HELLO_FROM_A1)
+    hello = greeting("a1", "p1")
     for number in range(count):
         reader, writer = await dial(host)
         writer.write((hello if number % 4 else b"") + mutant(random))
@@ -434,7 +436,7 @@ def descriptors() -> int:
 
 async def survive(directory: Path, count: int) -> None:
     async with one_node(directory) as (host, app):
-        other, writer = await greet(host, Hello(OLDER, "Paxos", PAXOS.SPEC_SHA256, "a2", "p1"))
+        other, writer = await greet(host, "a2")
         await fuzz(host, 20, 0)
         before, tasks = descriptors(), len(asyncio.all_tasks())
         await fuzz(host, count, 1)
@@ -457,43 +459,6 @@ def test_malformed_input_changes_nothing(tmp_path: Path) -> None:
 @pytest.mark.soak("test_malformed_input_changes_nothing")
 def test_100_000_malformed_inputs_change_nothing(tmp_path: Path) -> None:
     asyncio.run(survive(tmp_path, 100_000))
-
-
-def test_an_older_node_is_spoken_to_in_its_own_format(tmp_path: Path) -> None:
-    async def main() -> None:
-        config, sockets = configure(PAXOS, SIZES)
-        for id in ("p1", "l1"):
-            sockets[id].close()
-        formats: list[int] = []
-
-        async def older(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            header = await reader.readexactly(6)
-            body = await reader.readexactly(int.from_bytes(header[:4], "big") - 2)
-            hello = decode_handshake(HELLO, body)
-            assert isinstance(hello, Hello)
-            formats.append(hello.format)
-            if hello.format == OLDER:
-                writer.write(encode_hello(Hello(OLDER, "Paxos", PAXOS.SPEC_SHA256, "a2", "a1")))
-                assert await reader.read() == b""  # it has nothing more to say
-            else:
-                writer.write(encode_refusal(f"it speaks format {hello.format}, this node 2"))
-            writer.close()
-
-        server = await asyncio.start_server(older, sock=sockets["a2"])
-        async with Host(
-            PAXOS,
-            "a1",
-            config,
-            tmp_path,
-            listener=sockets["a1"],
-            logger=node_logger("a1", "error"),
-        ) as host:
-            await eventually(lambda: host.statistics.connected["a2"])
-            assert formats == [NEWEST, OLDER]
-        server.close()
-        await server.wait_closed()
-
-    asyncio.run(main())
 
 
 def test_a_node_that_is_refused_says_so_once_and_tries_again(tmp_path: Path) -> None:
@@ -523,7 +488,7 @@ def test_a_node_that_is_refused_says_so_once_and_tries_again(tmp_path: Path) -> 
             logger=node_logger("a1", "error", log),
         ) as host:
             await eventually(lambda: len(tries) == 3)
-            assert tries[0] == Hello(NEWEST, "Paxos", PAXOS.SPEC_SHA256, "a1", "a2")
+            assert tries[0] == Hello(FORMAT, "Paxos", PAXOS.SPEC_SHA256, "a1", "a2")
             assert host.statistics.connected["a2"] == 0
         server.close()
         await server.wait_closed()

@@ -18,10 +18,10 @@ from accordant_runtime.storage.files import PREFIX, ValueFile, ValueFiles
 from accordant_runtime.storage.store import LOG
 from accordant_runtime.wire.fragments import Large, cut
 from accordant_runtime.wire.frames import BYTES
-from accordant_runtime.wire.hello import OLDER, Hello, encode_hello
 
 from tests.host.applications import Recorder, eventually
 from tests.host.clusters import configure, running
+from tests.host.handshakes import handshake
 from tests.host.modules import generated
 from tests.host.test_host import owned
 from tests.host.traces import read, replay
@@ -208,13 +208,12 @@ def test_a_peer_waits_while_too_much_waits_for_the_disk(
         config, sockets = configure(SHARDS, {"Node": 2})
         sockets["n1"].close()
         app, options = Storing(), Options(message_limit=4 * LARGE)
-        hello = Hello(OLDER, SHARDS.PROTOCOL, SHARDS.SPEC_SHA256, "n1", "n2")
         with slow_disk(monkeypatch) as ready:
             async with Host(
                 SHARDS, "n2", config, tmp_path, app, listener=sockets["n2"], options=options
             ) as host:
                 _, writer = await asyncio.open_connection(*sockets["n2"].getsockname())
-                writer.write(encode_hello(hello))
+                writer.write(handshake(SHARDS, config, "n1", "n2"))
                 for _ in range(12):
                     for piece in cut(Large(BYTES, VALUE), options.frame_limit):
                         writer.writelines(piece)

@@ -22,10 +22,11 @@ from accordant_runtime.host.security.certificates import (
     make_node,
 )
 from accordant_runtime.wire.frames import REFUSAL, FrameReader
-from accordant_runtime.wire.hello import OLDER, Hello, encode_hello
+from accordant_runtime.wire.hello import FORMAT, Hello, encode_hello
 
 from tests.host.applications import Recorder, eventually
 from tests.host.clusters import configure, running
+from tests.host.handshakes import handshake
 from tests.host.modules import generated
 
 PAXOS = generated("paxos")
@@ -79,7 +80,7 @@ async def try_to_greet(host: Host, context: ssl.SSLContext | None, sender: str) 
     reader, writer = await asyncio.open_connection(
         "127.0.0.1", host.config.address.port, ssl=context
     )
-    writer.write(encode_hello(Hello(OLDER, "Paxos", PAXOS.SPEC_SHA256, sender, "p1")))
+    writer.write(encode_hello(Hello(FORMAT, "Paxos", PAXOS.SPEC_SHA256, sender, "p1")))
     try:
         async with asyncio.timeout(10):
             return await reader.read()
@@ -148,7 +149,7 @@ def test_who_never_begins_with_tls_keeps_nobody_out(
             assert await silent[0][0].read() == b""
             known = context(files.ca, tmp_path / "certs" / "a1.pem")
             reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=known)
-            writer.write(encode_hello(Hello(OLDER, "Paxos", PAXOS.SPEC_SHA256, "a1", "p1")))
+            writer.write(handshake(PAXOS, host._cluster_config, "a1", "p1"))
             await reader.readexactly(4)
             assert host.statistics.connected["a1"] == 1
             assert host.statistics.refused == {"strangers": 2}

@@ -25,7 +25,7 @@ from accordant_runtime.services.sql.database import DatabaseConnection
 from generated import job_queue
 from tests.command.running import run
 from tests.job_queue.test_running import PAID, PATIENCE, opened
-from tests.job_queue.versions import FIRST_QUEUE, SECOND_QUEUE
+from tests.job_queue.versions import first_queue, second_queue
 from tests.manual import block, blocks, session
 from tests.servers.postgresql import PASSWORD, shared
 from tests.servers.raft import RaftServers, in_thread
@@ -185,12 +185,12 @@ def test_a_mistyped_url_creates_nothing(url, tmp_path):
 
 @pytest.mark.ci
 def test_an_earlier_version_is_not_upgraded(file):
-    bury(file, "a", "b", module=load(SECOND_QUEUE))
+    bury(file, "a", "b", module=load(second_queue()))
     assert "belongs to version" in run("queue", "retry", file, "--all").err
-    old = "--module", SECOND_QUEUE
+    old = "--module", second_queue()
     assert queue("retry", file, "a", *old)["retried"] == 1
     assert (queue("status", file, *old)["waiting"], dead(file, *old)) == (1, ["b"])
-    assert "has no set `dead`" in run("queue", "status", file, "--module", FIRST_QUEUE).err
+    assert "has no set `dead`" in run("queue", "status", file, "--module", first_queue()).err
 
 
 def test_jobs_and_options_come_in_any_order(file):

@@ -12,7 +12,7 @@ from accordant_runtime import HostOptions, start
 from accordant_runtime.load import load
 
 from generated import job_queue
-from tests.job_queue.versions import FIRST_QUEUE, SECOND_QUEUE
+from tests.job_queue.versions import first_queue, second_queue
 from tests.manual import block
 from tests.servers.postgresql import shared
 from tests.services.test_databases import sql
@@ -240,7 +240,7 @@ def test_pages_have_each_dead_letter_once_also_those_of_the_released_version(url
     letters = "SELECT n || ' ', '' || n, 'true' FROM s"
 
     async def main():
-        async with opened(url, tmp_path, load(SECOND_QUEUE)):
+        async with opened(url, tmp_path, load(second_queue())):
             sql(url, f"{numbers} INSERT INTO job_queue__database__dead {letters}")
         async with opened(url, tmp_path) as queue:
             queue.payments.failing.add(0)
@@ -263,15 +263,15 @@ def test_pages_have_each_dead_letter_once_also_those_of_the_released_version(url
 
 
 @pytest.mark.ci
-@pytest.mark.parametrize("released", [FIRST_QUEUE, SECOND_QUEUE], ids=["first", "second"])
+@pytest.mark.parametrize("released", [first_queue, second_queue], ids=["first", "second"])
 def test_the_data_of_a_released_version_goes_on(url, tmp_path, released):
-    earlier = load(released)
+    earlier = load(released())
 
     async def main():
         async with opened(url, tmp_path, earlier) as old:
             old.payments.failing.add("stuck")
             await old.enqueue("done")
-            await old.node("Worker", "w", **({} if released is FIRST_QUEUE else {"lease": 100}))
+            await old.node("Worker", "w", **({} if released is first_queue else {"lease": 100}))
             await old.finished("done")
             await old.enqueue("stuck")
             await old.charged(2)
@@ -279,7 +279,7 @@ def test_the_data_of_a_released_version_goes_on(url, tmp_path, released):
             await old.enqueue("waiting")
             async with opened(url, tmp_path, name="f2") as new:
                 await new.node("Worker", "w")
-                beside = new if released is FIRST_QUEUE else old  # that one needs a full stop
+                beside = new if released is first_queue else old  # that one needs a full stop
                 await beside.enqueue("later")
                 await beside.finished("stuck", "waiting", "later")
                 assert "done" not in new.payments.calls
@@ -302,7 +302,7 @@ def test_a_backlog_of_the_released_version_drains_in_order_while_jobs_arrive(url
     numbers = "WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 20000)"
 
     async def main():
-        async with opened(url, tmp_path, load(FIRST_QUEUE)):
+        async with opened(url, tmp_path, load(first_queue())):
             pass
         for table, value in (("open", "'true'"), ("leased", "'' || n")):
             rows = f"""SELECT '"j' || n || '" ', '"j' || n || '"', {value} FROM s"""

@@ -1,28 +1,58 @@
-"""The table `TYPES`: what it states, what is derived for older modules, and what is refused."""
+"""The table `TYPES`: what it states, and what is refused."""
 
 from __future__ import annotations
 
 import ast
+from collections.abc import Hashable
+from enum import EnumType
 from pathlib import Path
 from typing import Any, get_args
 
 import pytest
+from accordant_runtime.annotations import from_annotation
 from accordant_runtime.calls import services
 from accordant_runtime.contract import shared_fields
-from accordant_runtime.legacy_types import derive_table, from_annotation
 from accordant_runtime.load import LoadError
-from accordant_runtime.membership import make_cluster
-from accordant_runtime.simulation.simulator import simulate
 from accordant_runtime.types import MapShape, NodeShape, OpaqueShape, SetShape, TupleShape, Types
 
 from tests.emit.building import SPECS, emitted, loaded
 from tests.runtime.building import PAXOS, module_of
 
-WITHOUT_TABLE = [("\nTYPES:", "\n_UNUSED:")]
+
+def derive_table(module: Any) -> dict[str, tuple[Any, ...]]:
+    """Return the table, except for the roles' variables: Python discards their annotations."""
+
+    def fields(subject: Any, *skipped: str) -> dict[str, Any]:
+        found = getattr(subject, "__annotations__", {}).items()
+        return {name: from_annotation(text) for name, text in found if name not in skipped}
+
+    table: dict[str, tuple[Any, ...]] = {}
+    for role in module.ROLES:
+        nodes = module.Cluster.__annotations__[module.CLUSTER_FIELDS[role]]
+        table[from_annotation(nodes)[1]] = ("node", role)
+    table["NodeId"] = ("node", *module.ROLES)
+    for name, value in vars(module).items():
+        if value is int or (value is Hashable and name != "Hashable"):
+            table[name] = ("counter" if value is int else "opaque",)
+        elif isinstance(value, EnumType):
+            table[name] = ("enum",)
+        elif isinstance(value, type) and issubclass(value, tuple):
+            table[name] = ("ordered", *fields(value, "number").values())
+    for kind in ("record", "message", "request", "output", "timer", "question"):
+        for name, class_ in getattr(module, f"{kind.upper()}S").items():
+            answer = [from_annotation(module.ANSWERS[name])] if kind == "question" else []
+            table[class_.__name__] = (kind, fields(class_), *answer)
+    for class_ in module.ROLES.values():
+        handlers = (method for name, method in vars(class_).items() if name.startswith("on_"))
+        events = (fields(h).get(p) for h in handlers for p in ("message", "request", "timer"))
+        constants = fields(class_.__init__, "id", "cluster", "durable", "return")
+        handles = [event for event in dict.fromkeys(events) if event]
+        table[class_.__name__] = ("role", {"constants": constants, "handles": handles})
+    return table
 
 
 def with_lists(entry: Any) -> Any:
-    """Return a derived entry with `tuple[T, ...]` as a list, which no older module has."""
+    """Return a derived entry with `tuple[T, ...]` as a list."""
     match entry:
         case ("tuple", element, "..."):
             return "list", with_lists(element)
@@ -58,7 +88,7 @@ def test_the_table_agrees_with_the_annotations(spec: str) -> None:
                 if isinstance(node, ast.FunctionDef)
                 and "property" in map(ast.unparse, node.decorator_list)
             }
-            if services(module):  # the handlers of tasks have names that no older module has
+            if services(module):  # the handlers of tasks have other names
                 parts["handles"] = module.TYPES[class_.name][1]["handles"]
             # Constants are drawn in this order, so a seed depends on it.
             assert list(parts["constants"]) == list(module.TYPES[class_.name][1]["constants"])
@@ -97,16 +127,6 @@ def test_shapes_come_from_the_table_alone() -> None:
     assert types.variables(module.ROLES["Learner"])["votes"] == votes
 
 
-def test_a_module_without_the_table_runs_the_same() -> None:
-    modules = module_of(PAXOS), module_of(PAXOS, WITHOUT_TABLE)
-    new, old = (
-        [simulate(module, make_cluster(module), seed, steps=500).outputs for seed in range(10)]
-        for module in modules
-    )
-    assert any(new)
-    assert repr(new) == repr(old)
-
-
 @pytest.mark.parametrize(
     ("old", "new", "problem"),
     [
@@ -128,11 +148,6 @@ def test_a_wrong_table_is_a_load_error(old: str, new: str, problem: str) -> None
     assert problem in str(caught.value)
 
 
-def test_an_unknown_annotation_of_an_older_module_is_a_load_error() -> None:
-    with pytest.raises(LoadError, match="unsupported type 'float'"):
-        module_of(PAXOS, [*WITHOUT_TABLE, ("    value: Value\n", "    value: float\n")])
-
-
 def test_a_spec_that_declares_the_name_keeps_it(tmp_path: Path) -> None:
     spec = tmp_path / "clash.accord"
     spec.write_text(
@@ -140,7 +155,7 @@ def test_a_spec_that_declares_the_name_keeps_it(tmp_path: Path) -> None:
         "role Node:\n    last: option list\n\n"
         "    on request TYPES(value):\n        last := some value\n"
     )
-    for module in module_of(spec), module_of(spec, [("\nTYPES_:", "\n_UNUSED:")]):
-        request = module.REQUESTS["TYPES"]
-        assert request.__name__ == "TYPES"
-        assert Types(module).of_class(request).parts == (OpaqueShape("list_"),)
+    module = module_of(spec)
+    request = module.REQUESTS["TYPES"]
+    assert request.__name__ == "TYPES"
+    assert Types(module).of_class(request).parts == (OpaqueShape("list_"),)

@@ -30,7 +30,7 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.places import connect
 
 from generated import job_queue
-from tests.job_queue.versions import FIRST_QUEUE
+from tests.job_queue.versions import first_queue
 
 SECRET = "hunter2"
 SPEC = '''protocol Owners
@@ -108,7 +108,7 @@ def test_a_result_is_packed_and_may_name_any_node() -> None:
         return {"order": 1}, 2
 
     database = SimpleNamespace(claim=claim, enqueue=print, record=print, lookup=print)
-    queue = load(FIRST_QUEUE)
+    queue = load(first_queue())
 
     async def main():
         declaration = Declaration(queue, "Database", make_cluster(queue))

@@ -279,13 +279,13 @@ def test_a_migration_back_to_the_code_of_an_admitted_version_runs(kind, tmp_path
 
 
 @pytest.mark.ci
-def test_only_a_changed_type_makes_the_formats_that_earlier_releases_refuse(tmp_path):
+def test_only_a_changed_type_is_recorded_in_the_identity(tmp_path):
     third = edited(changes.UNUSED_MEMBER, ("FEE = 1", "FEE = 10"))
-    stored, formats = None, []
+    stored, recorded = None, []
     for module in modules(tmp_path, ORDERS, changes.OTHER_FEE, third):
         stored = admit(declared(module, "Shop"), stored, None)[0].text
-        formats.append((json.loads(stored)["format"], "records" in json.loads(stored)))
-    assert formats == [(1, False), (1, False), (2, True)]
+        recorded.append("records" in json.loads(stored))
+    assert recorded == [False, False, True]
     (entry,) = module.UPGRADES.values()
     assert (entry["proved"], entry["services"]["proved"]) == (None, "rolling")
 

@@ -26,7 +26,7 @@ from examples.jobs.stand_in import payment_server
 from generated import bucket_log, job_queue, table_commit
 from generated.job_queue import Charged, Outcome
 from tests.command.running import run
-from tests.job_queue.versions import FIRST_QUEUE
+from tests.job_queue.versions import first_queue
 from tests.manual import ROOT, blocks
 
 
@@ -152,8 +152,8 @@ def test_a_key_with_the_workers_name_is_caught(seed, faults, accordant_adapter) 
 
 @pytest.mark.ci
 def test_a_service_with_picks_and_a_clock(accordant_adapter) -> None:
-    assert "durations" in accordant_adapter(FIRST_QUEUE, "Database", Queue(True), rounds=8).text
-    assert accordant.check_adapter(FIRST_QUEUE, "Database", Queue(False)).status == "violation"
+    assert "durations" in accordant_adapter(first_queue(), "Database", Queue(True), rounds=8).text
+    assert accordant.check_adapter(first_queue(), "Database", Queue(False)).status == "violation"
 
 
 @pytest.mark.ci

@@ -7,6 +7,7 @@ import accordant
 import pytest
 from accordant.pipeline.files.modules import module_of
 from accordant_runtime.services.copies import rule
+from accordant_runtime.services.copies.records import parse_record
 
 from tests.compiling import ROOT, compile_spec
 
@@ -83,3 +84,15 @@ def test_the_runtime_decides_as_the_spec_does():
             rule.standing(kin, found, mark, is_listed=is_listed).name,
             rule.marked(kin, found, mark, is_listed=is_listed).name,
         ), request
+
+
+def test_a_record_that_0_9_0_stored_keeps_its_marks_and_former_originals():
+    """A record that does not parse counts as none, so a changed field would go unnoticed."""
+    text = (ROOT / "tests/released/b2039fe8-recovery/record_of_copies.json").read_text().strip()
+    record = parse_record(text)
+    entry = record.entry("log", "i")
+    [(copy, _)] = entry.marked
+    assert (entry.former, entry.original.timeline) == (("first",), 3)
+    assert entry.mark_of(entry.original) is rule.Mark.DOUBTED
+    assert entry.mark_of(copy) is rule.Mark.COPIED
+    assert record.text == text

@@ -91,14 +91,6 @@ def variables():
 
 
 @cache
-def locking():
-    """Return `variables` as an earlier release has built it, so that `now` locks the service."""
-    service = declared(module_of(compile_spec(VARIABLES).protocol))
-    del service.module.Store._INDEXES
-    return service
-
-
-@cache
 def of_text(text=COUNTER, name="Store", **sizes):
     return declared(module_of(compile_text(text).protocol), name, **sizes)
 
@@ -125,7 +117,7 @@ def call(service, url, operation, *arguments, **options):
 
 
 def released(*, earlier):
-    """Return a context in which new services get PostgreSQL's serializability if `earlier`."""
+    """Return a context in which services keep to PostgreSQL's serializability if `earlier`."""
     without = patch.object(database.DatabaseConnection, "_with_overlaps", lambda *a, **_: a[-1])
     return without if earlier else nullcontext()
 
@@ -488,14 +480,15 @@ def test_there_is_no_write_skew(earlier):
             state = (await one.state()).code
             assert (state.left, state.right) == (False, True)
 
-    asyncio.run(main())
+    with released(earlier=earlier):
+        asyncio.run(main())
 
 
 def test_now_never_decreases(url):
     """The second connection's clock is an hour behind, and the first call writes no variable."""
 
     async def main():
-        async with opened(locking(), url) as one, opened(locking(), url) as late:
+        async with opened(variables(), url) as one, opened(variables(), url) as late:
             own = re.sub(r' FROM (?=["$])', " - 3600000000 FROM ", late._database.sql["rows"])
             late._database.sql = {**late._database.sql, "rows": own}
             gate, before = Gate(one), time.time() * 1000
@@ -506,7 +499,8 @@ def test_now_never_decreases(url):
             gate.open.set()
             assert before - 1 <= await first == await second <= time.time() * 1000
 
-    asyncio.run(main())
+    with released(earlier=True):  # so that `now` locks the service, as with mapped tables
+        asyncio.run(main())
 
 
 def test_a_locked_sqlite_file_makes_calls_unknown(tmp_path, monkeypatch):
@@ -579,7 +573,7 @@ def test_a_paused_client_loses_its_locks():
     hasty = f"{url}?options=-c%20idle_in_transaction_session_timeout%3D500"
 
     async def main():
-        async with opened(locking(), hasty) as paused, opened(locking(), url) as other:
+        async with opened(variables(), hasty) as paused, opened(variables(), url) as other:
             show = [("SHOW idle_in_transaction_session_timeout", ())]
             assert await other._ask(lambda: other._database.run(show)) == [[("5s",)]]
             gate = Gate(paused)
@@ -591,7 +585,8 @@ def test_a_paused_client_loses_its_locks():
                 await marked
             assert await paused.call("mark", ()) >= now
 
-    asyncio.run(main())
+    with released(earlier=True):  # so that `now` locks the service
+        asyncio.run(main())
 
 
 @pytest.mark.ci
@@ -673,8 +668,7 @@ def test_other_state_is_refused(url):
     drop(url, "tally__store__left")
     with pytest.raises(ServiceError, match="tally__store__left"):
         call(service, url, "go_right")
-    present = '"format":1' if url.startswith("sqlite") else '"format":4'
-    sql(url, f"""UPDATE tally__store SET value = replace(value, '{present}', '"format":9')""")
+    sql(url, """UPDATE tally__store SET value = replace(value, '"format":4', '"format":9')""")
     with pytest.raises(ServiceError, match="has the format 9"):
         call(service, url, "add")
     sql(url, "DROP TABLE tally__store")

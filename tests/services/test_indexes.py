@@ -300,11 +300,15 @@ def test_a_node_starts_while_others_keep_leaving_work(tmp_path, monkeypatch):
     assert call(of_text(SMALL), url, "waiting") == 1 + next(steps)
 
 
-def test_a_service_without_searches_keeps_its_format(tmp_path):
+def test_an_identity_of_the_first_format_is_migrated_when_it_is_opened(tmp_path):
     url = f"sqlite:///{tmp_path}/s.db"
     call(of_text(), url, "add")
-    assert identity_of(url, "tally__store").keys().isdisjoint(("indexes", "timed"))
+    new = identity_of(url, "tally__store")
+    assert new["format"] == 4
+    sql(url, """UPDATE tally__store SET value = replace(value, '"format":4', '"format":1')""")
     assert identity_of(url, "tally__store")["format"] == 1
+    assert call(of_text(), url, "add") == 2
+    assert identity_of(url, "tally__store") == new
 
 
 # --- Raft ---

@@ -19,6 +19,7 @@ from accordant_runtime.services.sql import database, migration
 from accordant_runtime.services.sql import restore_marks as marks
 from accordant_runtime.services.sql.database import DatabaseConnection
 from accordant_runtime.services.sql.transaction import Transaction
+from msgspec.structs import replace
 from structlog.testing import CapturingLogger
 
 from tests.command.running import run
@@ -97,7 +98,7 @@ def test_all_tables_of_a_new_service_have_its_prefix(url):
 
 def test_a_service_with_the_earlier_names_keeps_them(url, monkeypatch):
     with monkeypatch.context() as earlier:
-        earlier.setattr(database, "with_prefix", lambda _, __, identity: identity)
+        earlier.setattr(database, "with_format", lambda *a: replace(a[-1], format=3))
         call(of_text(SHOP), url, "put", 9)
     before = sorted(tables(url))
     assert index_table(url).startswith('"_shop')

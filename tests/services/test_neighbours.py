@@ -8,24 +8,20 @@ import time
 from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 
 import pytest
-from accordant_runtime.host.monitoring.logger import node_logger
 from accordant_runtime.services.connection import ServiceError, Unknown
 from accordant_runtime.services.engines import overlaps, postgresql
 from accordant_runtime.services.engines.postgresql_script import CHECK
-from accordant_runtime.services.indexing import index_check
 from accordant_runtime.services.sql.transaction import Conflict
 
 from tests.servers.postgresql import PgBouncer, PostgreSQL, shared, wait_until
 from tests.services.test_databases import (
-    COUNTER,
     Gate,
     call,
     created,
-    having,
     of_text,
     opened,
+    released,
     sql,
-    upgraded,
 )
 from tests.services.test_indexes import identity_of
 from tests.services.test_overlaps import HOUR, QUEUE, overtaken, workers
@@ -297,27 +293,26 @@ def compares(url):
     return "indexes" in identity_of(url, "tally__store")
 
 
-@pytest.mark.parametrize("right", ["SELECT", "ALL"])
-def test_an_upgrade_turns_the_comparison_on_unless_other_users_write(right):
+def test_the_first_node_that_opens_an_earlier_database_turns_the_comparison_on():
     url = created(of_text(), earlier=True)
-    sql(url, f"GRANT {right} ON ALL TABLES IN SCHEMA public TO PUBLIC")
-    assert call(of_text(), url, "add") == 1
     assert not compares(url)
-    assert call(upgraded(COUNTER, having("more")), url, "add") == 2
-    assert compares(url) == (right == "SELECT")
+    assert call(of_text(), url, "add") == 1
+    assert compares(url)
 
 
-def test_running_nodes_stay_serializable_while_the_command_turns_the_comparison_on():
+def test_running_nodes_stay_serializable_while_another_turns_the_comparison_on():
     url = created(of_text(), earlier=True)
     waiting = "SELECT 1 FROM pg_locks WHERE NOT granted"
 
     async def main():
-        async with opened(of_text(), url) as one, opened(of_text(), url) as other:
+        async with AsyncExitStack() as stack:
+            with released(earlier=True):
+                one = await stack.enter_async_context(opened(of_text(), url))
+                other = await stack.enter_async_context(opened(of_text(), url))
             gate = Gate(one)
             first = asyncio.ensure_future(one.call("add", ()))
             await gate.wait()
-            change = index_check.rebuild(of_text().module, "Store", url, node_logger("indexes"))
-            changed = asyncio.ensure_future(change)
+            changed = asyncio.ensure_future(stack.enter_async_context(opened(of_text(), url)))
             await asyncio.to_thread(wait_until, lambda: sql(url, waiting))
             gate.open.set()
             await asyncio.gather(first, changed)

@@ -20,6 +20,7 @@ from tests.services.test_databases import (
     of_text,
     opened,
     opening,
+    released,
     sql,
     variables,
 )
@@ -118,7 +119,8 @@ def test_what_other_clients_leave_in_the_pool_has_no_effect(pooler, earlier, iso
             sql(url, "SET default_transaction_read_only = on")
             assert await settings_at_commit(connection, *wanted) == list(wanted.values())
 
-    asyncio.run(main())
+    with released(earlier=earlier):
+        asyncio.run(main())
     assert sql(direct, "SELECT value FROM public.tally__store__total") == [("1",)]
 
 

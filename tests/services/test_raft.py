@@ -239,7 +239,7 @@ def test_other_formats_stop_a_replica(store):
         log.append(b"write", None, format=b"service 2")
     image, _ = asyncio.run(log.snapshots.capture(log.machines[0]).write(None, None, 10**6))
     with pytest.raises(ImageError, match="later Accordant"):
-        log.snapshots.read(image.replace(b"\x01", b"\x03", 1))
+        log.snapshots.read(image.replace(b"\x02", b"\x03", 1))
     with pytest.raises(ImageError, match="checksum"):
         log.snapshots.read(image.replace(b"Store", b"Stare"))
     with pytest.raises(ReplicaError, match="this server lacks"):

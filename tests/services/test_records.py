@@ -96,7 +96,9 @@ def test_a_call_that_has_missed_a_write_is_recorded_before_it(paused, overtaking
             return (await one.state()).records
 
     fillers = [f"{letter}{n:060}" for letter in "abc" for n in range(200)]
-    assert "".join(arguments[0] for _, arguments, *_ in asyncio.run(main())[-2:]) == order
+    with released(earlier=True):
+        records = asyncio.run(main())
+    assert "".join(arguments[0] for _, arguments, *_ in records[-2:]) == order
 
 
 def test_numbered_records_of_an_earlier_release_keep_their_places():
@@ -117,7 +119,8 @@ def test_numbered_records_of_an_earlier_release_keep_their_places():
             await connection.call("take", ("d", "x"))
             return (await connection.state()).records
 
-    assert [arguments[0] for _, arguments, *_ in asyncio.run(main())] == list("abcd")
+    with released(earlier=True):
+        assert [arguments[0] for _, arguments, *_ in asyncio.run(main())] == list("abcd")
 
 
 @pytest.mark.parametrize(

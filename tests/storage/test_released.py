@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from accordant_runtime.contract import given_up
 from accordant_runtime.host.config import Address, ClusterConfig, NodeConfig
 from accordant_runtime.host.membership.identity import describe
 from accordant_runtime.host.membership.identity import identity as identity_of
@@ -107,7 +106,7 @@ def test_data_of_an_earlier_version(tmp_path: Path, stored: dict[str, Any]) -> N
         finally:
             store.close()
 
-    if given_up(module, role) or role in module.NEVER_CRASHES:
+    if role in module.GIVEN_UP or role in module.NEVER_CRASHES:
         with pytest.raises(StorageError, match="tart a new cluster, with new data") as refused:
             opened()
         assert "--from OLD" not in str(refused.value)  # no upgrade could restart this node

@@ -14,7 +14,7 @@ from accordant_runtime.load import load
 from accordant_runtime.schedule import ScheduleError, dumps, loads
 from accordant_runtime.simulation.stable_time import StableTime
 
-from tests.job_queue.versions import FIRST_QUEUE
+from tests.job_queue.versions import first_queue
 from tests.testing.test_liveness import phases, plan_of, written
 
 BEATS = """
@@ -104,7 +104,7 @@ def test_a_drifting_clock_reaches_a_time_exactly_when_it_is_due():
 
 
 def test_the_most_specific_time_counts():
-    module = load(FIRST_QUEUE)
+    module = load(first_queue())
     times = call_times(module, "Database.claim=0,5,Database=9")
     assert times == {
         "Database.enqueue": 9,
@@ -129,7 +129,7 @@ def test_the_most_specific_time_counts():
 )
 def test_a_wrong_call_time_is_refused(options, message):
     with pytest.raises(UsageError, match=message):
-        accordant.simulate(FIRST_QUEUE, **options)
+        accordant.simulate(first_queue(), **options)
 
 
 def test_a_call_time_that_could_have_no_effect_is_refused():
@@ -143,9 +143,9 @@ def test_a_call_time_that_could_have_no_effect_is_refused():
 def test_the_first_job_queue_never_ends_a_job_that_outlasts_its_lease(tmp_path):
     saved = tmp_path / "stuck.json"
     result = accordant.simulate(
-        FIRST_QUEUE, call_time="Payments.charge=700", seeds=8, save=saved, jobs=1
+        first_queue(), call_time="Payments.charge=700", seeds=8, save=saved, jobs=1
     )
     cause = "slow calls are the cause: `Payments.charge` takes 700 ms"
     assert cause in str(result)
-    assert cause in str(accordant.simulate(FIRST_QUEUE, replay=saved))
-    assert accordant.simulate(FIRST_QUEUE, call_time="Payments.charge=300", seeds=8, jobs=1).ok
+    assert cause in str(accordant.simulate(first_queue(), replay=saved))
+    assert accordant.simulate(first_queue(), call_time="Payments.charge=300", seeds=8, jobs=1).ok

@@ -3,7 +3,7 @@
 import pickle
 
 from accordant.testing.model_based.node import body_of
-from accordant_runtime.contract import clock_drift, if_idle
+from accordant_runtime.contract import clock_drift
 from accordant_runtime.node import keep
 from accordant_runtime.plain_json import PlainCodec
 from accordant_runtime.shared import build_cluster, shared_constants
@@ -79,6 +79,6 @@ class Wrapped:
             elif type(effect) is module.Disarm:
                 self.running.discard(effect.timer)
                 self.call(node.cancel_timer, content=effect.timer)
-            elif not (if_idle(effect) and effect.timer in self.running):
+            elif not (effect.if_idle and effect.timer in self.running):
                 self.running.add(effect.timer)
                 self.call(node.set_timer, content=effect.timer, after=(effect.high,))

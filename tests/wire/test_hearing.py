@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import msgspec
@@ -40,18 +39,6 @@ def test_each_role_is_heard_in_what_it_sends_to_this_one() -> None:
         "a1": {"Accepted"},
         "a2": {"Accepted"},
         "l1": none,
-    }
-
-
-def test_of_modules_that_say_less_less_is_refused() -> None:
-    """Such were built before the table `SENDS`: they tell it of roles with Byzantine faults."""
-    tables = {name: value for name, value in vars(JUDGED).items() if name != "SENDS"}
-    roles = {"j1": "Judge", "n1": "Node", "n2": "Node"}
-    everything = {"Reached", "Verdict"}
-    assert heard(SimpleNamespace(**tables), roles, "n2") == {
-        "j1": everything,
-        "n1": set(),
-        "n2": set(),
     }
 
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from accordant_runtime.contract import Effects, Message, Module, if_idle
+from accordant_runtime.contract import Effects, Message, Module
 from accordant_runtime.integers import show
 from accordant_runtime.types import Types
 
@@ -76,7 +76,7 @@ class StepEffects:
             elif isinstance(effect, module.Tell):
                 found.append(_occurrence(("output", *self._content(effect.output), None)))
             elif isinstance(effect, module.Arm):
-                kind: EffectKind = "arm if idle" if if_idle(effect) else "arm"
+                kind: EffectKind = "arm if idle" if effect.if_idle else "arm"
                 found.append(_occurrence((kind, *self._content(effect.timer), None)))
             elif isinstance(effect, module.Disarm):
                 found.append(_occurrence(("disarm", *self._content(effect.timer), None)))

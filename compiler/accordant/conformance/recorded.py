@@ -19,7 +19,7 @@ from typing import Any, assert_never
 from accordant_common.errors import AccordantError
 from accordant_runtime.calls import services
 from accordant_runtime.codec import Codec, CodecError, Json
-from accordant_runtime.contract import NANOSECONDS, Module, NodeId, legacy_hash
+from accordant_runtime.contract import NANOSECONDS, Module, NodeId
 from accordant_runtime.groups import grouped_services, service_of, wrong_label
 from accordant_runtime.membership import ClusterError, nodes
 from accordant_runtime.roster import open_roles
@@ -348,7 +348,7 @@ class _Reader:
     def _version_of(self, sha256: Json) -> int:
         if self._mixture is not None and (index := self._mixture.index(sha256)) is not None:
             return index
-        if sha256 not in (self._module.SPEC_SHA256, legacy_hash(self._module)) or self._mixture:
+        if sha256 not in (self._module.SPEC_SHA256, self._module.LEGACY_SHA256) or self._mixture:
             raise TraceError(
                 "the node ran a module built from another version of the spec; "
                 "name the newest version with --spec, and the earlier ones with --from"

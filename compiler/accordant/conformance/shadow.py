@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import replace
-from typing import Any, assert_never
+from typing import Any
 
 from accordant_runtime.calls import services
 from accordant_runtime.codec import Codec, CodecError, Json
@@ -25,36 +25,19 @@ from accordant_runtime.simulation.mixed import (
 from accordant_runtime.step import call
 from accordant_runtime.types import (
     BoolShape,
-    EnumShape,
     IntegerShape,
     ListShape,
     MapShape,
-    OpaqueShape,
-    OptionShape,
     SetShape,
-    Shape,
-    TupleShape,
 )
 from msgspec import structs
 
 from accordant.conformance.members import by_receiver, skipped
 from accordant.conformance.recorded import NodeTrace, RecordedStep, packed
 from accordant.model.layout import (
-    Flat,
-    Leaf,
-    Product,
     RoleLayout,
-    Stored,
-    StoredLeaf,
-    StoredMap,
-    StoredOption,
-    StoredProduct,
-    StoredSet,
-    StoredVariant,
     VariableLayout,
-    Variant,
 )
-from accordant.model.term import Sort
 
 
 class ForeignEffects(Exception):
@@ -177,8 +160,9 @@ class Shadow:
 
     def _arm(self, data: Json) -> object:
         timer = self._codec.decode_message(self._timers, data["arm"])
-        idle = {"if_idle": True} if data.get("if_idle") else {}  # older modules lack the field
-        return self._module.Arm(timer, data.get("low", 0), data.get("high", 0), **idle)
+        return self._module.Arm(
+            timer, data.get("low", 0), data.get("high", 0), bool(data.get("if_idle"))
+        )
 
     def _mixed(self, writes: list[Any]) -> Role:
         node = self.node
@@ -212,7 +196,7 @@ class Shadow:
             states: Any = type(getattr(code, code.VARIABLES[name]))
             return self._module.Write(name, (), states(value))
         stated = self._codec.types.variables(type(code))
-        shape = stated.get(code.VARIABLES.get(name, "")) or self._shape(variable.stored)
+        shape = stated[code.VARIABLES[name]]
         known: list[object] = []
         for key in keys:
             last = len(known) == len(keys) - 1
@@ -229,31 +213,6 @@ class Shadow:
         if isinstance(shape, MapShape):
             raise CodecError("a map must be written entry by entry")
         return self._module.Write(name, tuple(known), self._codec.decode(shape, value))
-
-    def _shape(self, stored: Stored | Flat) -> Shape:
-        """Return the shape of a variable of an older module, which does not state it."""
-        match stored:
-            case StoredLeaf(symbol=symbol):
-                return self._shape(Leaf(symbol.result))
-            case StoredProduct(record=str(record)) | Product(record=str(record)):
-                return self._codec.types.of_class(self._module.RECORDS[record])
-            case StoredProduct() | Product():
-                return TupleShape(tuple(map(self._shape, stored.parts)))
-            case StoredOption(content=content):
-                return OptionShape(self._shape(content))
-            case StoredSet(element=element):
-                return SetShape(self._shape(element))
-            case StoredMap(key=key, value=value):
-                return MapShape(self._shape(key), self._shape(value))
-            case Leaf(sort=Sort(name=name)):
-                if isinstance(zero := self._module.ORDEREDS.get(name), tuple):
-                    return self._codec.types.of_class(type(zero))
-                enum = self._module.ENUMS.get(name)
-                return OpaqueShape(name) if enum is None else EnumShape(enum)
-            case StoredVariant() | Variant():
-                raise CodecError("the module does not state the types of its variables")
-            case _:
-                assert_never(stored)
 
 
 class MixedShadow:

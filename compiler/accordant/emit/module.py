@@ -82,6 +82,9 @@ _PRIVATE_IMPORTS = {
 _CALLS = "# --- calls to services: what a driver passes between the nodes; see `CALLS` ---"
 _LATE = "# --- late effects: only for a driver whose steps are checked against the model ---"
 
+MODULE_FORMAT = 1
+"""Raise it, with `FORMAT` in the runtime's contract.py, if older runtimes must refuse modules."""
+
 _WORD = re.compile(r'''"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#.*|(\w+)''')
 """A word of a module; strings and comments are found as well, without one."""
 
@@ -172,6 +175,8 @@ class ModuleWriter:
         """Return the text, with each statement on one line."""
         body = [
             *self.constants(),
+            "# The version of the contract with the runtime.",
+            f"_FORMAT: Final = {MODULE_FORMAT}",
             "",
             *self.claims(),
             *(KEYED_PRELUDE if self.keys else PRELUDE).rstrip("\n").split("\n"),
@@ -299,7 +304,7 @@ class ModuleWriter:
             f"SPEC: Final = {literal(self.spec_path)}",
             "# Of the checked program, without ghosts, properties, local names and timing.",
             f'SPEC_SHA256: Final = "{current}"',
-            "# Identifies the same spec in the data, traces and handshakes of older modules.",
+            "# Identifies the same spec in the data and traces that older modules wrote.",
             f'LEGACY_SHA256: Final = "{legacy}"',
             f"PROVED: Final = {self.proved and claims(self.claimed, self.model_checked)}",
         ]

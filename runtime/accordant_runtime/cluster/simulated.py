@@ -50,7 +50,6 @@ from accordant_runtime.contract import (
     Tell,
     clock_drift,
     clock_names,
-    if_idle,
     pausing,
     stopping,
 )
@@ -490,7 +489,7 @@ class _World:
 
     def arm(self, node: Node, effect: Arm) -> None:
         """Have a timer fire later."""
-        if if_idle(effect) and effect.timer in node.timers:
+        if effect.if_idle and effect.timer in node.timers:
             return
         effect = self._tuned.narrowed(effect, self.answers[node.id].__getitem__)
         if self.clocks is None:

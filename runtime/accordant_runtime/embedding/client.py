@@ -16,12 +16,11 @@ from random import random
 from typing import Any, Final, Self
 
 from accordant_runtime.codec import CodecError, Json
-from accordant_runtime.contract import Message, Module, NodeId, legacy_hash
+from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.embedding.blocking import Blocking, BlockingClient
 from accordant_runtime.embedding.endpoint import TIMEOUT, Endpoint, Outputs, configuration
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.bridge import Where
-from accordant_runtime.host.clients.calling import ignored
 from accordant_runtime.host.clients.channel import Channel
 from accordant_runtime.host.clients.client_codec import client_codec
 from accordant_runtime.host.clients.requests import Requests
@@ -155,7 +154,7 @@ class Client(Endpoint):
             self._node.address, self._tls, self.id, self.module.SPEC_SHA256
         )
         module, welcome = self.module, channel.welcome
-        same = welcome["spec"] in (module.SPEC_SHA256, legacy_hash(module))
+        same = welcome["spec"] == module.SPEC_SHA256
         if not same and upgrade_from(module, welcome["spec"]) is None:
             await channel.__aexit__()
             raise ClientError(
@@ -207,24 +206,15 @@ class Client(Endpoint):
     ) -> Any:
         request = self._checked(request)
         calls = _Calls(self.module, await self.channel())
-        # A node of an earlier release refuses the argument `queue`.
         waiting: dict[str, Json] = {"queue": True} if queue else {"wait_if_ignored": insist}
         if where is None:
             return await calls.call(request, kinds, waiting)
-        # A predicate cannot be sent, so the candidates come here. A node of an earlier release does
-        # not select them: it sends all outputs of these classes.
-        selects = queue or "candidates" in calls.channel.welcome.get("operations", ())
-        if selects:
-            asked = {"request": calls.encoded(request), **waiting}
-            stream = _Stream(calls, "candidates", kinds, **asked)
-        else:
-            stream = _Stream(calls, "outputs", kinds)
+        # A predicate cannot be sent, so the candidates come here.
+        stream = _Stream(calls, "candidates", kinds, request=calls.encoded(request), **waiting)
         try:
-            taken = selects or await calls.request(request)
-            while stream.queue or taken or insist:
+            while True:
                 if where(output := await stream.next()):
                     return output
-            raise ignored(self.id, request)
         finally:
             stream.close()
 

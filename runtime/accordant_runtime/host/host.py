@@ -31,8 +31,6 @@ from accordant_runtime.contract import (
     Role,
     clock_drift,
     forgeable,
-    given_up,
-    legacy_hash,
     links,
     time_bounds,
 )
@@ -56,7 +54,7 @@ from accordant_runtime.host.creation import ORIGIN, open_data
 from accordant_runtime.host.events import DELIVER, OUTCOME, REQUEST, Taken
 from accordant_runtime.host.membership import anonymous, joining, zero_owner
 from accordant_runtime.host.membership.directory import effective
-from accordant_runtime.host.membership.identity import assumed, identity, shared
+from accordant_runtime.host.membership.identity import identity, shared
 from accordant_runtime.host.membership.members import Members, Removed
 from accordant_runtime.host.monitoring.health import Health, health
 from accordant_runtime.host.monitoring.logger import node_logger
@@ -89,7 +87,7 @@ from accordant_runtime.storage.store import Identity, OtherVersion, SqliteStore,
 from accordant_runtime.threads import refuse_eventlet, run_on
 from accordant_runtime.wire.fragments import Large
 from accordant_runtime.wire.frames import FrameError
-from accordant_runtime.wire.hello import NEWEST, Hello
+from accordant_runtime.wire.hello import FORMAT, Hello
 from accordant_runtime.wire.links import LinkError
 from accordant_runtime.wire.messages import Body
 from accordant_runtime.wire.number_limits import AheadError
@@ -330,15 +328,7 @@ class Host:
             new=store.incarnation == 0,
             forgetful=forgets(self._application),
         )
-        try:
-            self.code = module.ROLES[self.role](
-                self.id, self.cluster, store.load(), **self._constants
-            )
-        except TypeError as error:  # an older module expects whole sets
-            raise StorageError(
-                f"the module cannot read the data in {self._data} ({error}). If a newer build of "
-                "the spec has written it, build the module again"
-            ) from error
+        self.code = module.ROLES[self.role](self.id, self.cluster, store.load(), **self._constants)
         if begins == "go on" and PAUSED in notes:
             resume(self.code, notes[PAUSED])
             self.running_tasks.resume()
@@ -379,9 +369,7 @@ class Host:
             shared(module, self.cluster, self._cluster_config, owners),
             server_tls,
             dial_tls,
-            legacy_hash(module),
             once={class_ for class_, link in links(module).items() if link.once},
-            strict=bool(assumed(module, self.cluster)),
         )
         self._peers.dialects.load(
             module, self._cluster_config, self.id, owners, notes, lambda: self._codec, self.logger
@@ -614,7 +602,7 @@ class Host:
         """Store what the node needs to go on where it is."""
         try:
             steps.discard_taken()
-            if not forgets(self._application) and not given_up(self.module, self.role):
+            if not forgets(self._application) and self.role not in self.module.GIVEN_UP:
                 steps.pause(paused_state(self.module, self.cluster, self.code, self._constants))
         except Exception as error:  # as in a step, whatever goes wrong is a crash
             self.fail(error)
@@ -762,7 +750,7 @@ class Host:
         return self._codec.decode(kind, body, peer)
 
     def _hello(self, peer: NodeId) -> Hello:
-        return Hello(NEWEST, self.module.PROTOCOL, self.module.SPEC_SHA256, self.id, peer)
+        return Hello(FORMAT, self.module.PROTOCOL, self.module.SPEC_SHA256, self.id, peer)
 
     def introduce(self, peer: NodeId) -> dict[str, str]:
         """Return the ids of this node's disk and of the peer's disk, as this node knows them.

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, Literal, TypeAlias
 
-from accordant_runtime.contract import Message, Module, NodeId, Role, given_up, pausing, stopping
+from accordant_runtime.contract import Message, Module, NodeId, Role, pausing, stopping
 from accordant_runtime.frozen import is_frozen_map
 from accordant_runtime.storage.directory import StorageError
 
@@ -72,7 +72,7 @@ def beginning(
                 f"spec says that a {role} never crashes. Rebuild the module. {_ANEW}"
             )
         return "go on"
-    if PAUSED in notes and not forgetful and not given_up(module, role):
+    if PAUSED in notes and not forgetful and role not in module.GIVEN_UP:
         return "go on"
     return "recover"
 

@@ -46,7 +46,6 @@ from accordant_runtime.contract import (
     Send,
     Tell,
     Write,
-    if_idle,
     pausing,
     time_bounds,
     volatile_outputs,
@@ -212,7 +211,7 @@ class Batch:
 
     def arm(self, node: NodeId, effect: Arm) -> None:
         """Start a timer."""
-        if if_idle(effect) and self.timers.is_armed(effect.timer):
+        if effect.if_idle and self.timers.is_armed(effect.timer):
             return
         if self.tuned is not None:
             effect = self.tuned.narrowed(effect, self.settings.__getitem__)

@@ -116,7 +116,7 @@ class Administration:
 
         def lag(id: NodeId) -> tuple[int | None, bool]:
             own = views[id].raft if id in views else None
-            if not (leader and raft and own) or own.committed is None or raft.committed is None:
+            if not (leader and raft and own):
                 return None, False
             return max(0, raft.committed - own.committed), own.committed < raft.base
 

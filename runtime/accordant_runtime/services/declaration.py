@@ -15,7 +15,6 @@ from accordant_runtime.contract import Message, Module, NodeId, Role, Write, clo
 from accordant_runtime.effects import ContractError, Questions
 from accordant_runtime.groups import group_of, service_of
 from accordant_runtime.large_values import fingerprint
-from accordant_runtime.load import LoadError
 from accordant_runtime.random_values import Pool, drawer
 from accordant_runtime.roster import by_role, parameters
 from accordant_runtime.shared import build_cluster, decode_shared, encode_shared
@@ -81,12 +80,6 @@ class Declaration:
         self.codec, self.brief = Codec(module), Codec(module, fingerprint)
         self._calls, self._questions = Calls(module), Questions(module)
         role = module.ROLES[name]
-        if constants := self.codec.types.constants(role):  # earlier compilers accepted them
-            problem = (
-                f"{name} has the constant `{next(iter(constants))}`, which a node cannot give to a "
-                "service; move it to the top level of the spec, and build the module again"
-            )
-            raise LoadError(module.PROTOCOL, (problem,))
         shapes = self.codec.types.variables(role)
         self.variables: Mapping[str, Shape] = {n: shapes[a] for n, a in role.VARIABLES.items()}
         sites = (site for site in self._calls.sites.values() if site.service == name)

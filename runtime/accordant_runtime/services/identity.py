@@ -20,16 +20,9 @@ from accordant_runtime.codec import CodecError
 from accordant_runtime.services import stored_values
 from accordant_runtime.services.connection import ADAPTED, BrokenPlace, ServiceError
 from accordant_runtime.services.declaration import Declaration
-from accordant_runtime.services.stored_identity import LOCKING_FORMAT, Fields
+from accordant_runtime.services.stored_identity import FORMAT, LOCKING_FORMAT, Fields
 from accordant_runtime.services.stored_identity import Identity as Identity
 from accordant_runtime.versions import Upgrade, upgrade_from
-
-FORMAT: Final = 1
-GROWN_FORMAT: Final = 2
-"""The format once a stored type has changed. It keeps out runtimes that would misread the rows."""
-INDEXED_FORMAT: Final = 3
-"""The format once an SQL database has indexes, or compares its transactions itself. It keeps out
-runtimes that would write without doing either."""
 
 INSTANCE_OF: Final = "service "
 """With a service's name, the entry of `Identity.founding` that has its instance (deployment.py)."""
@@ -287,7 +280,7 @@ def _with_new_types(declaration: Declaration, upgrade: Upgrade, old: Identity) -
         return old
     records = {variable: old.records_of(variable) for variable in old.variables} | changed
     kept = {variable: paths for variable, paths in records.items() if paths}
-    return msgspec.structs.replace(old, format=max(old.format, GROWN_FORMAT), records=kept)
+    return msgspec.structs.replace(old, records=kept)
 
 
 def _founding(declaration: Declaration, old: Identity) -> dict[str, str]:
@@ -315,13 +308,13 @@ def _founding(declaration: Declaration, old: Identity) -> dict[str, str]:
 def parse_identity(name: str, stored: str | bytes) -> Identity:
     """Return the identity that the service `name` has stored. Raises `ServiceError`."""
     try:
-        if (found := json.loads(stored)["format"]) in range(FORMAT, LOCKING_FORMAT + 1):
+        if (found := json.loads(stored)["format"]) in range(1, LOCKING_FORMAT + 1):
             return msgspec.json.decode(stored, type=Identity)
     except (ValueError, TypeError, KeyError, msgspec.DecodeError):
         raise ServiceError(f"{name}: its stored identity is damaged; restore a backup") from None
     raise ServiceError(
         f"{name}: its state has the format {found}, and this version of Accordant supports only "
-        f"{FORMAT} to {LOCKING_FORMAT}; install a newer one"
+        f"1 to {LOCKING_FORMAT}; install a newer one"
     )
 
 

@@ -2,21 +2,21 @@
 
 The identity is a JSON object with these fields:
 
-- `format`: 1, or 2 once a stored type has changed, or 3 with indexes or compared transactions. It
-  is 4, with all that those have, once a name with a hash has the prefix. It is 5 if some variables
-  are in the application's tables, and 6 if its transactions also take locks. Any other is refused.
+- `format`: 4; 5 if some variables are in the application's tables; 6 if its transactions also take
+  locks. The formats 1 to 3 lack some fields, and are migrated when a node opens the place. Only an
+  SQL database whose tables have names of that time stays at 3 (table_names.py).
 - `protocol`, `service`: whose state it is.
 - `instance`: a random name, which nodes record.
 - `versions`: the `SPEC_SHA256` of each version that it has had, the newest last.
 - `admitted`: the versions that may use it, each with its parameters and shared constants.
 - `variables`, `removed`: the newest version's variables, and those that only earlier ones had.
-- `records`: from format 2 on: for each variable, the records whose fields have changed, by a path
+- `records`: once a type has changed: for each variable, the records with other fields, by a path
   such as `/value/content`. Each has the names of its `first` fields, and the `added` ones with
   their defaults. From the third version on, an SQL database lists all records with several fields.
-- `indexes`: from format 3 on: for each digest of a module's indexes, the newest `version` that has
+- `indexes`: for each digest of a module's indexes, the newest `version` that has
   them and the `variables` that they read.
-- `timed`: from format 3 on: whether operations that read `now` overlap others.
-- `mapped`: from format 5 on: the variables of all versions that are in the application's tables.
+- `timed`: whether operations that read `now` overlap others.
+- `mapped`: the variables of all versions that are in the application's tables.
 - `founding`: the nodes of each role that cannot grow, and the owners of `zero`, from the first
   cluster that used it. Its entries `service NAME` and `URL given for NAME` record the services that
   belong together. `unproved upgrade N` records the override by which the version at that position
@@ -34,9 +34,8 @@ from typing import Any, Final
 
 import msgspec
 
-PREFIXED_FORMAT: Final = 4
-"""The format once an SQL database has a table whose name has a hash after the service's prefix
-(table_names.py). It keeps out runtimes that would look for another name."""
+UNPREFIXED_FORMAT: Final = 3
+FORMAT: Final = 4
 
 MAPPED_FORMAT: Final = 5
 """The format of a service with mapped variables. It keeps out runtimes that would look for those in
@@ -67,10 +66,7 @@ class Identity(msgspec.Struct, frozen=True):
     `versions` are the hashes of all versions that it has had, the newest last. `admitted` has the
     `Declaration.settings` of those that may use it now. `variables` are those of the newest one,
     and `removed` those that only earlier ones had. `founding` has that of all its callers,
-    and the record of the services that it belongs with. `records` exists from format 2 on, and has
-    the changed records of each variable (stored_values.py). The format 3 has `indexes` by their
-    names (index_upkeep.py), and is `timed` once transactions that read `now` overlap others. The
-    format 4 may have any of these, and the format 5 also lists the `mapped` variables.
+    and the record of the services that it belongs with. The other fields are optional.
     """
 
     format: int
@@ -87,6 +83,10 @@ class Identity(msgspec.Struct, frozen=True):
     timed: bool | msgspec.UnsetType = msgspec.UNSET
     mapped: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
 
+    def migrated(self) -> Identity:
+        """Return the identity in the newest format, with which new names have the prefix."""
+        return msgspec.structs.replace(self, format=max(self.format, FORMAT))
+
     def records_of(self, variable: str) -> dict[str, Fields]:
         """Return the changed records of a variable, by their paths."""
         return {} if self.records is msgspec.UNSET else self.records.get(variable, {})
@@ -99,7 +99,7 @@ class Identity(msgspec.Struct, frozen=True):
     @property
     def is_prefixed(self) -> bool:
         """Whether names with a hash begin with the service's prefix too."""
-        return self.format >= PREFIXED_FORMAT
+        return self.format >= FORMAT
 
     @property
     def is_mapped(self) -> bool:

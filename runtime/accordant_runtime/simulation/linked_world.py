@@ -29,7 +29,6 @@ from accordant_runtime.contract import (
     Send,
     clock_drift,
     clock_names,
-    if_idle,
     links,
 )
 from accordant_runtime.node import Node
@@ -236,7 +235,7 @@ class DeclaredWorld(VirtualWorld):
         """Have a timer fire when the node's own clock reaches its deadline."""
         if self.clocks is None:
             super().arm(node, effect)
-        elif not (if_idle(effect) and effect.timer in node.timers):
+        elif not (effect.if_idle and effect.timer in node.timers):
             tuned = effect if self.tune is None else self.tune(node, effect)
             deadline = self._deadlines[node.id, effect.timer] = self.clocks.deadline(node.id, tuned)
             self._limits.arm(node.id, effect, self.clocks.now(node.id))

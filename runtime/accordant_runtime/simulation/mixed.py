@@ -28,8 +28,6 @@ from accordant_runtime.contract import (
     NodeId,
     Write,
     clock_drift,
-    if_idle,
-    legacy_hash,
     question_of,
 )
 from accordant_runtime.conversion import Conversion, Convert, is_alike
@@ -173,7 +171,7 @@ class Version:
                 found.append(composed.Tell(lift(effect.output)))
             elif kind is own.Arm:
                 timer = lift(effect.timer)
-                found.append(composed.Arm(timer, effect.low, effect.high, if_idle(effect)))
+                found.append(composed.Arm(timer, effect.low, effect.high, effect.if_idle))
             elif kind is own.Disarm:
                 found.append(composed.Disarm(lift(effect.timer)))
             else:
@@ -208,7 +206,7 @@ class Mixture:
 
     def index(self, sha256: object) -> int | None:
         """Return the position of the version with that hash."""
-        hashes = [(one.module.SPEC_SHA256, legacy_hash(one.module)) for one in self.versions]
+        hashes = [(one.module.SPEC_SHA256, one.module.LEGACY_SHA256) for one in self.versions]
         return next((i for both in (0, 1) for i, h in enumerate(hashes) if h[both] == sha256), None)
 
     def control(self, index: int, kind: str) -> Message | None:

@@ -33,7 +33,6 @@ from accordant_runtime.contract import (
     Tell,
     clock_drift,
     clock_names,
-    if_idle,
     stopping,
     volatile_outputs,
 )
@@ -400,7 +399,7 @@ class Player:
     def arm(self, node: Node, effect: Arm) -> None:
         """Note that a timer was armed."""
         self.armed[node.id, effect.timer] = None
-        if self.clocks and not (if_idle(effect) and (node.id, effect.timer) in self.deadlines):
+        if self.clocks and not (effect.if_idle and (node.id, effect.timer) in self.deadlines):
             self.deadlines[node.id, effect.timer] = self._now(node.id) + effect.low
             self._limits.arm(node.id, effect, self._now(node.id))
 

@@ -35,7 +35,6 @@ from accordant_runtime.contract import (
     NodeId,
     answer_keys,
     clock_drift,
-    if_idle,
     question_of,
     stopping,
 )
@@ -169,7 +168,7 @@ class TrackingPlayer(Player):
     def arm(self, node: Node, effect: Arm) -> None:
         """Start a timer."""
         super().arm(node, effect)
-        if not (if_idle(effect) and (node.id, effect.timer) in self.timers):
+        if not (effect.if_idle and (node.id, effect.timer) in self.timers):
             name = self._names[type(effect.timer)]
             self.timers[node.id, effect.timer] = Timer(self.issued, name, effect.low, effect.high)
             self.issued += 1

@@ -16,7 +16,7 @@ from itertools import count
 from random import Random
 from typing import Any, Final, Literal, TypeAlias
 
-from accordant_runtime.contract import Arm, Message, NodeId, Send, Tell, if_idle
+from accordant_runtime.contract import Arm, Message, NodeId, Send, Tell
 from accordant_runtime.node import Node
 from accordant_runtime.simulation.faults import Faults
 from accordant_runtime.simulation.network import TABLE_SIZE, latency_table
@@ -201,7 +201,7 @@ class VirtualWorld:
 
     def arm(self, node: Node, effect: Arm) -> None:
         """Have a timer fire later, by the node's own clock."""
-        if if_idle(effect) and effect.timer in node.timers:
+        if effect.if_idle and effect.timer in node.timers:
             return
         if self.tune is not None:
             effect = self.tune(node, effect)

@@ -58,7 +58,7 @@ from typing import Any, Final, Protocol, TypeAlias, get_args
 from accordant_common.errors import AccordantError
 from accordant_common.files import sync_directory
 
-from accordant_runtime.contract import Module, Write, legacy_hash
+from accordant_runtime.contract import Module, Write
 from accordant_runtime.storage.copying import Copy, link_files, remove_copies
 from accordant_runtime.storage.counter_file import CountFile, read_count
 from accordant_runtime.storage.directory import LOCK, DirectoryLock, StorageError, sync_data
@@ -599,7 +599,7 @@ def _both_hashes(stored: Mapping[str, str], own: str, module: Module) -> dict[st
     then on is the one that newer modules must match.
     """
     first, program = stored.get("spec_sha256", ""), stored.get("program_sha256")
-    if program is None and first == legacy_hash(module) and first != own:
+    if program is None and first == module.LEGACY_SHA256 and first != own:
         program = module.SPEC_SHA256
     if program is None or own not in (first, program):
         return {}

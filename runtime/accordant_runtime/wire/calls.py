@@ -11,7 +11,7 @@ and a JSON object as its body:
 
 The node's "spec" is the version that it speaks on this connection. Operations run concurrently,
 and start in the order in which they were sent. host/clients/operations.py has their table, and
-"operations" their names; earlier releases omit that field, and the "cause" of a refused connection.
+"operations" their names.
 """
 
 from __future__ import annotations

@@ -4,15 +4,11 @@ The side that dials says hello, and the other one answers with its own or with a
 on only if they run the same version of the same spec, speak the same format, and each is the one
 that the other one means. With its hello each says what a proof takes to be the same for all nodes:
 who they are, and the parameters. Where two differ in it, both are told in what.
-
-Older nodes only say hello. One that is dialled refuses the format; the next hello is in its own.
-Likewise a node with an older module refuses the hash and names its own: if that is this module's
-legacy hash, the next hello has it. Two nodes with newer modules never use it, as it is ambiguous.
+A directory (wire/directory.py) follows, and may change later.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from hashlib import sha256
 from typing import Final
@@ -22,11 +18,9 @@ import msgspec
 from accordant_runtime.contract import NodeId
 from accordant_runtime.wire.frames import HELLO, REFUSAL, SHARED, FrameError, frame
 
-FORMAT: Final = 3
+FORMAT: Final = 4
 """The version of frames and handshake."""
 
-NEWEST: Final = 4
-"""The version in which a directory (wire/directory.py) follows, and may change later."""
 
 DISK: Final = "disk"
 KNOWN: Final = "known disk"
@@ -39,8 +33,6 @@ FOREIGN: Final = (
 )
 """Why a peer is refused whose disks are unrelated to this node's."""
 
-OLDER: Final = 2
-"""The version before it, in which nodes say nothing of what they share."""
 
 LIMIT: Final = 4096
 """The largest hello."""
@@ -132,31 +124,17 @@ def decode_handshake(kind: int, body: bytes) -> Hello | str:
     raise FrameError(f"a frame of kind {kind} before the handshake")
 
 
-OLDER_REFUSAL: Final = f"it speaks format {FORMAT}, this node {OLDER}"
-"""What an older node says to a hello in the format of today."""
-
-
-def fallback(said: Hello, refusal: str, legacy: str | None) -> Hello | None:
-    """Return the hello to try next, if an older node has refused `said` only for being newer."""
-    older = re.fullmatch("it speaks format [0-9]+, this node ([23])", refusal)
-    if older is not None and int(older[1]) < said.format:
-        return msgspec.structs.replace(said, format=int(older[1]))
-    if legacy not in (None, said.spec) and refusal.endswith(f", this node's {legacy}"):
-        return msgspec.structs.replace(said, spec=legacy)
-    return None
-
-
-def objection(own: Hello, other: Hello, legacy: str | None = None) -> str | None:
+def objection(own: Hello, other: Hello, dialect: str | None = None) -> str | None:
     """Return why a node that would say `own` to this peer cannot talk to one that says `other`.
 
-    None if it can. `own.receiver` is the peer that is meant; empty for any. `legacy` is another
-    hash of the same spec.
+    None if it can. `own.receiver` is the peer that is meant; empty for any. `dialect` is the
+    hash of an earlier version of the spec that this node speaks too.
     """
-    if not OLDER <= other.format <= own.format:
+    if other.format != own.format:
         return f"it speaks format {other.format}, this node {own.format}"
     if other.protocol != own.protocol:
         return f"it runs the protocol {other.protocol!r:.80}, this node {own.protocol}"
-    if other.spec not in (own.spec, legacy or own.spec):
+    if other.spec not in (own.spec, dialect):
         return (
             f"it runs another version of {own.protocol}: its spec has the hash "
             f"{other.spec!r:.80}, this node's {own.spec}"

@@ -7,8 +7,7 @@ messages can go in between.
 
 `RUN` and `ACK` frames begin with the status of their sender: its backpressure level, and how many
 messages from the other side it has durably consumed. The first status on a connection is an empty
-run. To older runtimes that is an `ACK`; to others it also says that its sender understands the
-placeholders of `wire/versions.py`.
+run.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from accordant_runtime.contract import Module, NodeId, links, sends
+from accordant_runtime.contract import Module, NodeId, links
 from accordant_runtime.versions import other_versions
 from accordant_runtime.wire.frames import FIRST_MESSAGE, FrameError
 
@@ -36,15 +36,13 @@ class SenderCheck:
             *(upgrade.old for upgrade in other_versions(module).values() if links(module)),
         ]
         self.kinds = {
-            peer: frozenset().union(*(self._kinds(sends(version, role)) for version in versions))
+            peer: frozenset().union(*(self._kinds(version.SENDS[role]) for version in versions))
             for peer, role in roles.items()
         }
 
-    def _kinds(self, ways: frozenset[tuple[str, str]] | None) -> frozenset[int]:
+    def _kinds(self, ways: frozenset[tuple[str, str]]) -> frozenset[int]:
         role = self._roles[self._own]
-        return frozenset(
-            kind for kind, name in self._names.items() if ways is None or (name, role) in ways
-        )
+        return frozenset(kind for kind, name in self._names.items() if (name, role) in ways)
 
     def refusal(self, peer: NodeId, kind: int) -> FrameError:
         """Return what is wrong with a frame that is none of the `kinds` of `peer`."""

@@ -15,7 +15,7 @@ from typing import Any, Final
 import msgspec
 
 from accordant_runtime.codec import Codec
-from accordant_runtime.contract import Link, Message, Module, NodeId, links, sends
+from accordant_runtime.contract import Link, Message, Module, NodeId, links
 from accordant_runtime.conversion import Conversion
 from accordant_runtime.large_values import fingerprint
 from accordant_runtime.versions import other_versions
@@ -112,7 +112,7 @@ class VersionedCodec(MessageCodec):
     def convert(self, message: Message, source: str, target: str, peer: NodeId) -> Message | None:
         """Return a message as a peer of the version `target` gets it; None if it is discarded."""
         converted, module = self._conversion(source, target)(message), self._modules[target]
-        ways = None if target == self._order[0] else sends(module, self._roles[self._own])
+        ways = None if target == self._order[0] else module.SENDS[self._roles[self._own]]
         if converted is not None and ways is not None:
             # An older node has no handler for it, and would close the connection
             # (sender_checks.py).
@@ -123,22 +123,19 @@ class VersionedCodec(MessageCodec):
                 return None
         return converted
 
-    def translate(
-        self, parts: Iterable[bytes], source: str, target: str, peer: NodeId
-    ) -> tuple[bytes, bool]:
-        """Return the frames of a run in another version, and whether any is a `SKIP`."""
+    def translate(self, parts: Iterable[bytes], source: str, target: str, peer: NodeId) -> bytes:
+        """Return the frames of a run in another version."""
         decode, encode = self.of(source).decode, self.of(target).encode
-        found, skips = [], False
+        found = []
         for kind, body in frames(parts):
             message = decode(kind, body)
             converted = self.convert(message, source, target, peer)
             if converted is None:
                 record = discarded(self._modules[source], message).record
                 found.append(frame(SKIP, msgspec.json.encode(record)))
-                skips = True
             else:
                 found.append(whole(encode(converted)))
-        return b"".join(found), skips
+        return b"".join(found)
 
     def _conversion(self, source: str, target: str) -> Callable[[Message], Message | None]:
         if (source, target) not in self._conversions:

@@ -50,8 +50,6 @@ OPTIONAL: Final = (
 )
 """What the runtime looks for in a module, and only some modules have."""
 
-_MAY_BE_MISSING: Final = ("__all__", "AWAIT_LINES", "CAUGHT_CALLS", "COMPARED")
-"""Earlier compilers did not write these, and no step depends on them."""
 
 _UPGRADE_CODE: Final = re.compile(r"UPGRADES_*|_(version|migration)_[0-9a-f]{8}")
 _INDEX_MEMBER: Final = re.compile(r"_INDEXES|_index|_(entry|summed)_\d+")
@@ -77,12 +75,6 @@ def compare(
     except RecursionError:
         found = [(None, f"the code is nested too deeply to compare, {_UNCOVERED}")]
     found.sort(key=lambda finding: finding[0] or module.text.count("\n") + 1)
-    if found and assigned(module.tree, "LEGACY_SHA256") is None:
-        reason = (
-            "the module is from an older version of Accordant, whose tables differ and are not "
-            "covered by validation; build it again"
-        )
-        found = [(None, reason)]
     checks = [Check("", NAME, "unsupported", reason, line) for line, reason in found]
     return checks or [Check("", NAME, "validated")]
 
@@ -125,8 +117,7 @@ def upgrades_of(
         return None
     verdicts: dict[str, Literal["rolling", "stop"]]
     verdicts = {"proved to roll": "rolling", "proved after a full stop": "stop"}
-    # An earlier release has written only the last entry.
-    return recorded(plan, verdicts.get(verdict), rollback=rollback == "proved")[-len(stated) :]
+    return recorded(plan, verdicts.get(verdict), rollback=rollback == "proved")
 
 
 def _differences(text: str, emitted: str, *, upgrades_known: bool) -> Iterator[_Finding]:
@@ -134,16 +125,8 @@ def _differences(text: str, emitted: str, *, upgrades_known: bool) -> Iterator[_
     roles = _mentioned([assigned(reference, "ROLES") or ast.Pass()])
     tree = _normalized(text)
     mentioned = _mentioned([tree])
-    _drop_newer_tables(tree, reference)
     _drop_validated_upgrade_code(tree, reference)
     actual, expected = _definitions(tree, roles), _definitions(reference, roles)
-    for name in roles & actual.keys():
-        role = expected[name]
-        if isinstance(role, ast.ClassDef) and not _concerns_indexes(actual[name]):
-            # An earlier release has built it, and it always scans.
-            role.body = [member for member in role.body if not _concerns_indexes(member)]
-        elif isinstance(role, ast.ClassDef) and not any(map(_is_of_sum, ast.walk(actual[name]))):
-            _drop_sums(role)
     if not upgrades_known:
         unknown = [name for name in actual if _UPGRADE_CODE.fullmatch(name)]
         lines = [_line(actual.pop(name)) for name in unknown if name not in expected]
@@ -158,40 +141,9 @@ def _differences(text: str, emitted: str, *, upgrades_known: bool) -> Iterator[_
             yield line, f"`{name}` is edited, {_UNCOVERED}"
     for name, node in expected.items():
         unused = isinstance(node, ast.ImportFrom | ast.Import) and name not in mentioned
-        is_optional = name in _MAY_BE_MISSING or name.rstrip("_") in _MAY_BE_MISSING
+        is_optional = name == "_FORMAT"  # which 0.9.0 did not write
         if name in unread and name not in actual and not (unused or is_optional):
             yield None, f"`{name}` is missing, {_UNCOVERED}"
-
-
-def _drop_newer_tables(tree: ast.Module, reference: ast.Module) -> None:
-    """Remove the tables that an earlier compiler lacked, also from upgrade code and `__all__`."""
-    present = {node.id for node in ast.walk(tree) if isinstance(node, ast.Name)}
-    dropped = set[object]()
-    functions = [node for node in reference.body if isinstance(node, ast.FunctionDef)]
-    for body in (reference.body, *(function.body for function in functions)):
-        for node in list(body):
-            if isinstance(node, ast.AnnAssign) and isinstance(node.target, ast.Name):
-                name = node.target.id
-                if name.rstrip("_") in _MAY_BE_MISSING and name not in present:
-                    body.remove(node)
-                    dropped.add(name)
-    if isinstance(exported := assigned(reference, "__all__"), ast.List):
-        exported.elts = [one for one in exported.elts if ast.literal_eval(one) not in dropped]
-
-
-def _drop_sums(role: ast.ClassDef) -> None:
-    """Remove the indexes of sums, which an earlier compiler lacked."""
-    role.body = [member for member in role.body if not _is_of_sum(member)]
-    table = assigned(ast.Module(role.body, []), "_INDEXES")
-    if isinstance(table, ast.Dict) and "sums" in (parts := ast.literal_eval(table)):
-        del table.keys[-1], table.values[-1]
-        if not parts["indexes"]:
-            searcher = assigned(ast.Module(role.body, []), "_index")
-            role.body = [one for one in role.body if getattr(one, "value", role) is not searcher]
-
-
-def _is_of_sum(node: ast.AST) -> bool:
-    return isinstance(node, ast.FunctionDef) and node.name.startswith("_summed_")
 
 
 def _drop_validated_upgrade_code(tree: ast.Module, reference: ast.Module) -> None:
@@ -252,13 +204,6 @@ def _is_read(member: ast.stmt, class_: str, roles: set[str]) -> bool:
         return False
     is_entry = _INDEX_MEMBER.fullmatch(member.name)
     return (class_ in roles or member.name == "__post_init__") and not is_entry
-
-
-def _concerns_indexes(node: ast.AST) -> bool:
-    names = (
-        getattr(part, field, None) for part in ast.walk(node) for field in ("id", "attr", "name")
-    )
-    return any(isinstance(name, str) and _INDEX_MEMBER.fullmatch(name) for name in names)
 
 
 def _unread(definitions: _Definitions) -> set[str]:

@@ -37,7 +37,7 @@ class RunningTask:
     awaits: str
     """The operation that it waits for, or `sleep`."""
     line: str
-    """The line of the spec, such as `shop.accord:31`. It is empty for an older module."""
+    """The line of the spec, such as `shop.accord:31`."""
     age: float
     """The seconds since the task began."""
     key: str | None = None

@@ -23,8 +23,8 @@ class Task:
 
     `awaits` is the attribute that says where its runs wait, and `by` has the positions of its keys
     among the `request`'s fields. It can make the `outputs`, and no other code makes the `exclusive`
-    ones. A module that was built by an earlier compiler lists only the latter. Only `name` and
-    `awaits` are known of a task that no request starts, or whose keys are not whole fields of it.
+    ones. Only `name` and `awaits` are known of a task that no request starts, or whose keys are not
+    whole fields of it.
     """
 
     name: str
@@ -59,8 +59,7 @@ class Origin:
     that its caller has named. It has `ended` once its last outputs have been delivered, and then
     the functions in `at_end` are called. Their keys serve to remove them. `problem` says why one
     of its calls could not be made. `ended_by_unknown` is the label of the call whose unknown
-    outcome no `except` has caught. A module of an earlier compiler does not say which are caught,
-    so there it is any call whose unknown outcome was the run's last step. It has `met_outage` once
+    outcome no `except` has caught. It has `met_outage` once
     it has waited for a service whose latest outcome was unknown. `context` is its caller's, and
     `adapter_error` the latest exception that an adapter has raised for it. `refused` has the
     different calls that could not be made, and `last_failure` says why its latest call has failed.

@@ -74,8 +74,8 @@ class Channel(asyncio.Protocol):
             if isinstance(error, Disconnected | ssl.SSLError | ConnectionResetError):
                 likely = "it has no TLS, or rejects this certificate" if tls else "it needs TLS"
                 raise Unavailable(
-                    f"{where} closed the connection in the handshake: it is stopping, {likely}, "
-                    "or it runs an older runtime; see its log"
+                    f"{where} closed the connection in the handshake: it is stopping, or {likely}; "
+                    "see its log"
                 ) from error
             if isinstance(error, OSError) and not isinstance(error, ClientError):
                 raise Unavailable(f"cannot reach {where}: {str(error) or 'no answer'}") from None

@@ -78,7 +78,6 @@ class Channel:
         self.unacknowledged = 0  # bytes received since the last acknowledgement
         self.interrupted = 0  # messages that were in flight when a connection ended
         self.level: int | None = None  # the peer's; None until it has sent its status
-        self.skips = False  # whether the peer has shown that it understands `SKIP` frames
         self.announced: tuple[int, int] | None = None  # this node's status, as last sent
         self.frames: Iterator[list[bytes | memoryview]] | None = None  # the rest of a run
 
@@ -389,7 +388,6 @@ class Links:
         """Forget the state of a connection."""
         channel = self.channels[peer]
         channel.level = channel.announced = channel.frames = None
-        channel.skips = False
         channel.interrupted += channel.outgoing.rewind()
         channel.incoming.disconnected()
 
@@ -408,7 +406,6 @@ class Links:
         if kind == RUN and len(body) >= RUN_HEADER.size:
             level, count, first = RUN_HEADER.unpack_from(body)
             empty = len(body) == RUN_HEADER.size
-            channel.skips |= empty
             self._status(channel, level, count)
             if empty:
                 return
@@ -456,7 +453,7 @@ class Links:
             if parts is None:
                 channel.frames = None
                 translator = self._translator
-                translate = partial(translator, peer.id, channel.skips) if translator else None
+                translate = partial(translator, peer.id) if translator else None
                 run = channel.outgoing.transmit(translate)
                 if run is None:
                     break

@@ -44,8 +44,6 @@ from accordant_runtime.wire.hello import (
     DISK,
     FOREIGN,
     KNOWN,
-    NEWEST,
-    OLDER,
     SHARED_LIMIT,
     Hello,
     decode_handshake,
@@ -54,7 +52,6 @@ from accordant_runtime.wire.hello import (
     encode_hello,
     encode_refusal,
     encode_shared,
-    fallback,
     objection,
 )
 from accordant_runtime.wire.hello import LIMIT as HELLO_LIMIT
@@ -111,7 +108,7 @@ class Connection(asyncio.Protocol):
         if self._expected is not None:
             # A fallback is for one attempt: the peer may have been upgraded by the next.
             id = self._expected.id
-            self._greet(id, peers.fallbacks.pop(id, peers.hello(id)))
+            self._greet(id, peers.fallbacks.pop(id, peers.hello(id).spec))
 
     def data_received(self, data: bytes) -> None:
         """Take what has arrived."""
@@ -142,10 +139,10 @@ class Connection(asyncio.Protocol):
             if kind in service.kinds:
                 service.frame(peer, kind, bytes(body))
                 return
-        if kind == DIRECTORY and self.gossips and self._peers.directory is not None:
+        if kind == DIRECTORY and self._peers.directory is not None:
             self._peers.directory.merge(peer, decode_directory(kind, bytes(body)))
             return
-        if kind == REFUSAL and self._peers.strict:
+        if kind == REFUSAL:
             self.refused = True
             raise FrameError(f"it refuses this node: {decode_handshake(kind, bytes(body))}")
         if kind in (BEGINNING, PIECE):
@@ -198,25 +195,16 @@ class Connection(asyncio.Protocol):
         self.transport.close()
         self._end()
 
-    @property
-    def gossips(self) -> bool:
-        """Whether the peer exchanges directories."""
-        return self._hello is not None and self._hello.format == NEWEST
-
     # --- the handshake ---------------------------------------------------------------------
 
-    def _greet(self, peer: NodeId, like: Hello) -> None:
-        """Say hello with the format and hash of `like`, and what this node shares with others."""
-        hello = structs.replace(self._peers.hello(peer), format=like.format, spec=like.spec)
+    def _greet(self, peer: NodeId, spec: str) -> None:
+        """Say hello with a version's hash, and what this node shares with others."""
+        hello = structs.replace(self._peers.hello(peer), spec=spec)
         self._said = hello
-        if hello.format == OLDER:
-            self.transport.write(encode_hello(hello))
-        else:
-            disks = self._peers.receiver.introduce(peer)
-            shared = (self._peers.dialects.of(hello.spec) or self._peers).shared
-            self.transport.write(encode_hello(hello) + encode_shared({**shared, **disks}))
-        if hello.format == NEWEST:
-            self._send_directory()
+        disks = self._peers.receiver.introduce(peer)
+        shared = (self._peers.dialects.of(spec) or self._peers).shared
+        self.transport.write(encode_hello(hello) + encode_shared({**shared, **disks}))
+        self._send_directory()
 
     def _send_directory(self) -> None:
         if (directory := self._peers.directory) is not None:
@@ -227,12 +215,10 @@ class Connection(asyncio.Protocol):
         frames = self._reader.feed(data)
         for kind, body in frames:
             if self._hello is not None:
-                entries = {} if self._shared is None else decode_directory(kind, body)
                 if self._shared is None:
                     self._shared = decode_shared(kind, body)
-                    if self.gossips:
-                        continue
-                if not self._meet(self._hello, self._shared, entries):
+                    continue
+                if not self._meet(self._hello, self._shared, decode_directory(kind, body)):
                     return
                 break
             if kind == CLIENT and self._expected is None and self._peers.adopt is not None:
@@ -253,9 +239,6 @@ class Connection(asyncio.Protocol):
                 self._object("certificate" if certificate else "hello", problem)
                 return
             self._hello = hello
-            if hello.format == OLDER:
-                self._welcome(self._peers.members[hello.sender])
-                break
             self._reader.limit = SHARED_LIMIT
         else:
             return
@@ -271,7 +254,7 @@ class Connection(asyncio.Protocol):
         problem = difference((peers.dialects.of(hello.spec) or peers).shared, said)
         if problem is not None and directory and directory.meet_restore(sender, entries):
             if self._expected is None:  # so that it sees the same
-                self._greet(sender, hello)
+                self._greet(sender, hello.spec)
             self._refuse("cluster", problem, gently=True)
             return False
         disks = {id: e.disk for id, e in entries.items()} | {sender: disk, hello.receiver: known}
@@ -293,7 +276,7 @@ class Connection(asyncio.Protocol):
             self._welcome(peers.members[sender])
             return True
         if self._expected is None:  # it sees by what this node knows what is wrong
-            self._greet(sender, hello)
+            self._greet(sender, hello.spec)
         if lost is None:
             self.close()
         else:
@@ -311,12 +294,11 @@ class Connection(asyncio.Protocol):
         peers, peer = self._peers, self._expected
         if peer is None or self._said is None:
             raise FrameError("a refusal without a preceding handshake")
-        other = fallback(self._said, reason, peers.dialects.named(reason) or peers.legacy)
+        spec = peers.dialects.named(reason)
         if reason == AGAIN:
-            other = peers.hello(peer.id)
-        if other is not None:
-            if other.format == NEWEST or other.sender < peer.id:  # older nodes know no knock
-                peers.fallbacks[peer.id] = other
+            peers.fallbacks[peer.id] = peers.hello(peer.id).spec
+        elif spec is not None and spec != self._said.spec:
+            peers.fallbacks[peer.id] = spec
         elif peers.refusals.get(peer.id) != reason:
             peers.refusals[peer.id] = reason
             about = self._about() | peers.dialects.advice(reason)
@@ -326,20 +308,11 @@ class Connection(asyncio.Protocol):
     def _problem(self, hello: Hello) -> str | None:
         own = self._peers.hello("" if self._expected is None else self._expected.id)
         dialect = self._peers.dialects.of(hello.spec)
-        problem = objection(own, hello, hello.spec if dialect else self._peers.legacy)
+        problem = objection(own, hello, hello.spec if dialect else None)
         if problem is not None:
             return problem
-        if hello.format == OLDER and (dialect or self._peers).strict:
-            return "it runs an older runtime, which does not provide what the spec assumes"
-        directory, plain = self._peers.directory, hello.format != NEWEST
-        if plain and directory is not None and directory.grown:
-            return "it runs an older runtime, which cannot follow changes of members"
-        if plain and hello.sender not in self._peers.members:
-            return f"no other node of the cluster is called {hello.sender!r:.80}"
         if self._certified is not None and self._certified != hello.sender:
             return f"it claims to be {hello.sender}, but its certificate is for {self._certified}"
-        if plain and self._expected is None and hello.sender > own.sender:
-            return f"{own.sender} dials {hello.sender}, not the other way round"
         if dialect and self._expected is None and not self._peers.dialects.believes(hello.sender):
             return AGAIN
         return None
@@ -350,15 +323,10 @@ class Connection(asyncio.Protocol):
             self._timeout.cancel()
         peers.strangers.pop(self, None)
         assert self._hello is not None
-        older = self._hello.format == OLDER
         if self._expected is None:
-            self._greet(peer.id, self._hello)
-        elif self.gossips and peers.directory and peers.directory.revision != self._revision:
+            self._greet(peer.id, self._hello.spec)
+        elif peers.directory and peers.directory.revision != self._revision:
             self._send_directory()
-        if older:
-            peers.logger.warning(
-                "older peer, which does not say what cluster it is of", peer=peer.id
-            )
         old, dialect = peer.connection, peers.dialects.of(self._hello.spec)
         if dialect is not peer.dialect:
             peers.dialects.switch(peer, dialect)
@@ -431,12 +399,10 @@ class Peers:
         shared: Mapping[str, str],
         server_tls: ssl.SSLContext | None,
         dial_tls: ssl.SSLContext | None,
-        legacy: str | None = None,
         *,
         once: Collection[type] = (),
-        strict: bool = False,
     ) -> None:
-        """`once` are the messages whose copies count; `strict` refuses the older handshake."""
+        """`once` are the messages whose copies count."""
         self.services: list[Service] = []
         self.dialects = Dialects()
         self.directory: Roster | None = None
@@ -445,7 +411,6 @@ class Peers:
         self._addresses: dict[NodeId, tuple[Address, ...]] = {n: (a,) for n, a in addresses.items()}
         self._dialing: dict[NodeId, asyncio.Task[None]] = {}
         self.adopt: Callable[[asyncio.Transport, bytes], None] | None = None  # takes clients
-        self.strict = strict
         self._once = once
         self.loop = loop
         self.receiver = receiver
@@ -457,7 +422,6 @@ class Peers:
         self.statistics = statistics
         self.logger = logger
         self.hello = hello
-        self.legacy = legacy  # the hash by which older modules know the spec
         self.shared = shared
         self.server_tls = server_tls
         self._dial_tls = dial_tls
@@ -467,7 +431,7 @@ class Peers:
         self.strangers: dict[Connection, tuple[socket.socket, Any]] = {}
         self.held: set[Connection] = set()
         self.refusals: dict[NodeId, str] = {}  # what peers say again and again, to log it once
-        self.fallbacks: dict[NodeId, Hello] = {}  # what to say next to older peers
+        self.fallbacks: dict[NodeId, str] = {}  # the hash to say next to peers of other versions
         self._ignored: set[NodeId] = set()  # of which the log says that a message was
 
     def listen(self, listener: socket.socket) -> None:
@@ -508,7 +472,7 @@ class Peers:
         """Write changes of the directory to all peers, ahead of whatever waits."""
         for peer in self.members.values():
             connection = cast(Connection | None, peer.connection)
-            if connection is not None and connection.gossips:
+            if connection is not None:
                 if not connection.transport.is_closing():
                     connection.transport.write(frames)
             elif connection is not None and self.directory and self.directory.grown:

@@ -15,7 +15,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from accordant_runtime.contract import Module, NodeId, Role, Write, legacy_hash, pausing
+from accordant_runtime.contract import Module, NodeId, Role, Write, pausing
 from accordant_runtime.host.calls.open_calls import OPEN_CALL
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.membership import zero_owner
@@ -207,7 +207,7 @@ def _version(stored: Mapping[str, str]) -> str:
 
 
 def _upgrade(module: Module, data: Path, stored: Mapping[str, str]) -> Upgrade | None:
-    if _version(stored) in (module.SPEC_SHA256, legacy_hash(module)):
+    if _version(stored) in (module.SPEC_SHA256, module.LEGACY_SHA256):
         return None
     upgrade = upgrade_from(module, _version(stored))
     if upgrade is None:
@@ -335,8 +335,8 @@ class _Conversion:
         notes[VERSIONS] = json.dumps([*history(before), {**way, "time": int(time.time()), **entry}])
         rows += [module.Write(NOTES, (key,), note) for key, note in notes.items()]
         hashes = {}
-        if not self._forward and legacy_hash(module) != module.SPEC_SHA256:
-            hashes = {"spec_sha256": legacy_hash(module), "program_sha256": module.SPEC_SHA256}
+        if not self._forward and module.LEGACY_SHA256 != module.SPEC_SHA256:
+            hashes = {"spec_sha256": module.LEGACY_SHA256, "program_sha256": module.SPEC_SHA256}
         changed = self.store.rewrite(module, self._target.identity, rows, hashes)
         dropped = sum(
             isinstance(key, int) and note is DISCARDED and before[key] is not DISCARDED

@@ -1,7 +1,7 @@
 """Connections to peers of an earlier version: this node speaks theirs, if that was proved safe.
 
 An older peer knows nothing of this version, so the handshake is entirely in its terms. One that is
-dialled refuses our hash and names its own, which the next hello has (`wire/hello.py`).
+dialled refuses our hash and names its own, which the next hello has.
 
 That peer may be upgraded between the two hellos, and two nodes of one version must not talk through
 an older one, which would drop fields. So a node refuses the first older hello of each peer. A truly
@@ -19,7 +19,7 @@ from typing import Any, Final, cast
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.membership import zero_owner
-from accordant_runtime.host.membership.identity import assumed, shared
+from accordant_runtime.host.membership.identity import shared
 from accordant_runtime.host.network.peer import Peer
 from accordant_runtime.host.upgrades.history import earlier_config, history, left
 from accordant_runtime.versions import other_versions, upgrade_from
@@ -40,7 +40,6 @@ class Dialect:
     version: str
     shift: int
     shared: Mapping[str, str]
-    strict: bool
 
 
 class Dialects:
@@ -78,8 +77,7 @@ class Dialects:
             except ConfigError as error:
                 logger.info("cannot talk to older peers", version=version, reason=str(error))
                 continue
-            strict = bool(assumed(old, cluster))
-            self._known[version] = Dialect(version, self.codec.shift(version), facts, strict)
+            self._known[version] = Dialect(version, self.codec.shift(version), facts)
 
     @property
     def codec(self) -> VersionedCodec:
@@ -107,7 +105,7 @@ class Dialects:
         if self._module is None or "it runs another version" not in problem:
             return {}
         for upgrade in other_versions(self._module).values():
-            if upgrade.sha256 in problem or upgrade.legacy_sha256 in problem:
+            if upgrade.sha256 in problem:
                 return {"advice": "the upgrade needs a full stop: stop and upgrade all other nodes"}
         return {
             "advice": "harmless in a rolling upgrade, if `connected` follows; otherwise build the "

@@ -104,8 +104,8 @@ class RunTranslator:
         self._peers = peers
         self._blocked: dict[NodeId, object] = {}  # the connection on which a link cannot continue
 
-    def __call__(self, peer: NodeId, skips: bool, run: Run) -> Run | None:
-        """Return a run as it is transmitted to a peer, which may understand `skips`.
+    def __call__(self, peer: NodeId, run: Run) -> Run | None:
+        """Return a run as it is transmitted to a peer.
 
         None if it has to wait for the peer's upgrade.
         """
@@ -117,13 +117,10 @@ class RunTranslator:
         if self._blocked.get(peer) is member.connection:
             return None
         try:
-            data, skipped = dialects.codec.translate(run.parts, source, target, peer)
+            data = dialects.codec.translate(run.parts, source, target, peer)
         except FrameError as error:
-            reason = str(error)
-        else:
-            if skips or not skipped:
-                return run._replace(parts=(data,))
-            reason = "its version lacks a message, and its runtime is too old to skip one"
-        self._blocked[peer] = member.connection
-        self._peers.logger.warning("link waits for the peer's upgrade", peer=peer, reason=reason)
-        return None
+            self._blocked[peer] = member.connection
+            warn = self._peers.logger.warning
+            warn("link waits for the peer's upgrade", peer=peer, reason=str(error))
+            return None
+        return run._replace(parts=(data,))

@@ -45,7 +45,6 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import Identity, admit
 from accordant_runtime.services.snapshots import Reading
 from accordant_runtime.services.spellings.compared import Compared, Spellings, Typed
-from accordant_runtime.services.spellings.of_service import NoRegister
 from accordant_runtime.versions import upgrade_from
 from accordant_runtime.wire.calls import LIMIT, ClientError, ClientsNotServed, Unavailable
 
@@ -157,8 +156,10 @@ class _Client:
         identity, is_new = admit(declaration, stored, self._caller.instance)
         if not is_new:
             self.instance = identity.instance
+            if identity != identity.migrated():
+                await self.update_identity(Identity.migrated)
             return
-        about = About(identity, by_role(declaration.module, declaration.cluster))
+        about = About(identity.migrated(), by_role(declaration.module, declaration.cluster))
         upgrade = None
         if found is not None and found.identity.versions != identity.versions:
             upgrade = upgrade_from(declaration.module, found.identity.versions[-1])
@@ -251,12 +252,8 @@ class _Client:
             sent = False
             try:
                 channel = await self._channel(id)
-                operations = channel.welcome.get("operations")  # the first release lists none
-                if operations is not None and "service" not in operations:
+                if "service" not in channel.welcome.get("operations", ()):
                     raise ClientsNotServed("it has no service")
-                can_register = commands.REGISTERS in (operations or ())
-                if isinstance(request, commands.Register) and not can_register:
-                    raise NoRegister
                 if uses_state and self._compared.get(id) is not channel:
                     await self._compare_marks(channel)
                     self._compared[id] = channel
@@ -303,7 +300,7 @@ class _Client:
             raise ClientError(str(error)) from None
 
     async def _compare_marks(self, channel: Channel) -> None:
-        """Tell the caller if the log has gone back. Servers of earlier releases show no index."""
+        """Tell the caller if the log has gone back."""
         before = self._index
         restores = self._restores
         reply = await self._exchange(channel, commands.Describe())
@@ -348,7 +345,7 @@ class _Client:
         match (await self._ask(request, commands.Outcomes)).outcomes:
             case [commands.Returned(entries)]:
                 return dict(entries)
-        raise NoRegister
+        raise Unknown("its server did not register the spellings")
 
     async def stored_values(self, compared: Compared) -> AsyncIterator[list[Typed]]:
         """Yield the keys and values that can contain some types."""

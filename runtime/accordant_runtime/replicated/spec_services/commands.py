@@ -48,7 +48,7 @@ UPGRADE_FORMAT: Final = b"service 2"
 REGISTER_FORMAT: Final = b"service 3"
 
 REGISTERS: Final = "service with spellings"
-"""A server that knows `Register` lists this among its operations, and tells it to its peers."""
+"""Callers and servers of 0.9.0 send `Register` only if each server announces this."""
 
 Nodes: TypeAlias = dict[str, tuple[NodeId, ...]]
 

@@ -38,16 +38,9 @@ from accordant_runtime.replicated.spec_services.commands import (
     REGISTERS,
     REQUESTS,
     Adopt,
-    Describe,
-    Outcomes,
-    Register,
-    Reply,
     Request,
     Upgrade,
-    decode_reply,
     decode_request,
-    encode_reply,
-    encode_request,
 )
 from accordant_runtime.replicated.spec_services.service_machine import Machine
 from accordant_runtime.replicated.spec_services.snapshots import Snapshots
@@ -116,7 +109,6 @@ class Server(Service[Machine]):
     async def start(self, node: Node) -> None:
         """Begin; `ConfigError` unless the protocol is Raft."""
         await super().start(node)
-        self._heard_all_by = self.loop.time() + 6 * _TICK  # from the servers that are up
         self._ticking: asyncio.Handle = self.loop.call_soon(self._tick)
 
     async def stop(self) -> None:
@@ -137,10 +129,6 @@ class Server(Service[Machine]):
         json.loads(f"{'[' * _SPARE}{data}{']' * _SPARE}")
         if class_ in (Adopt, Upgrade):
             self._check_version(cast(Adopt | Upgrade, decode_request(class_, data)))
-        if class_ is Register and not (
-            await self._all_can_register() or await self._has_register()
-        ):
-            return self._leader(), encode_reply(Reply(Outcomes([]), None)).decode()
         reply = await self._execute(class_, data)
         last = max(len(reply) - 1, 0) // _PIECE * _PIECE
         for start in range(0, last, _PIECE):
@@ -163,24 +151,6 @@ class Server(Service[Machine]):
             unsent = isinstance(reply, errors.Unavailable)
             raise (Unavailable if unsent else Disconnected)(str(reply))
         return reply
-
-    async def _has_register(self) -> bool:
-        """Ask the leader how long the log is, since a server that lags may lack its `Register`."""
-        reply = await self._execute(Describe, encode_request(Describe()))
-        if self.machine.spellings:
-            return True
-        if self.machine.index < (decode_reply(Describe(), reply.decode()).index or 0):
-            raise Unavailable("it has not caught up with the log")
-        return False
-
-    async def _all_can_register(self) -> bool:
-        """Whether the log may have a `Register`, at which a server of 0.6.0 would stop."""
-        others = {*voters(self.node), *learners(self.node)} - {self.node.id}
-        while not self.machine.spellings:
-            if others <= self._versions.keys() or self.loop.time() > self._heard_all_by:
-                return all(REGISTERS in self._versions.get(id, ()) for id in others)
-            await asyncio.sleep(_TICK / 10)
-        return True
 
     def _check_version(self, request: Adopt | Upgrade) -> None:
         """Keep a version out of the log if it would stop this server, or a running cluster."""

@@ -24,11 +24,10 @@ from accordant_runtime.replicated.log.slices import Slices
 from accordant_runtime.replicated.log.snapshot_files import File, Files, ImageError
 from accordant_runtime.replicated.spec_services.commands import About, Nodes
 from accordant_runtime.replicated.spec_services.service_machine import Machine
-from accordant_runtime.services import identity
 
-_MAGIC: Final = b"accordant service \x01"
-_LATER_MAGIC: Final = b"accordant service \x02"
-"""For a head with `previous_nodes` or a later identity, which earlier releases would drop."""
+_MAGIC: Final = b"accordant service \x02"
+_FIRST_MAGIC: Final = b"accordant service \x01"
+"""Such a head has no `previous_nodes`."""
 _SLICE: Final = 0.003
 
 
@@ -40,11 +39,6 @@ class _Head(msgspec.Struct, array_like=True, omit_defaults=True):
     files: list[File]
     data: bytes
     previous_nodes: Nodes | None = None
-
-    @property
-    def magic(self) -> bytes:
-        first = self.about is None or self.about.identity.format == identity.FORMAT
-        return _MAGIC if first and self.previous_nodes is None else _LATER_MAGIC
 
 
 class _Capture:
@@ -65,7 +59,7 @@ class _Capture:
                 part.clear()
             await slices.rest()
         head.data = bytes(part)
-        image = head.magic + msgspec.msgpack.encode(head)
+        image = _MAGIC + msgspec.msgpack.encode(head)
         return image + crc32(image).to_bytes(4), size + len(part)
 
     def close(self) -> None:
@@ -121,7 +115,7 @@ class Snapshots:
 
 
 def _head(image: object) -> _Head:
-    if not isinstance(image, bytes) or not image.startswith((_MAGIC, _LATER_MAGIC)):
+    if not isinstance(image, bytes) or not image.startswith((_MAGIC, _FIRST_MAGIC)):
         raise ImageError("it is of another application, or of a later Accordant")
     if crc32(memoryview(image)[:-4]).to_bytes(4) != image[-4:]:
         raise ImageError("it is damaged: its checksum is wrong")

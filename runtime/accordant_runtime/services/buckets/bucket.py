@@ -116,14 +116,14 @@ class Bucket:
                         f"{store.where} has objects but no {IDENTITY}; restore that, or use "
                         "another URL"
                     )
-            if not is_new:
-                if old["settled"]:
-                    self.instance = identity.instance
-                    return identity
+            if not (is_new or old["settled"]):
                 time.sleep(2 * LEASE)
+            elif not is_new and identity == identity.migrated():
+                self.instance = identity.instance
+                return identity
             settled = stored is None or not is_new
             own = {"layout": LAYOUT, "operations": operations, "settled": settled}
-            text = _content(identity, own)
+            text = _content(identity.migrated(), own)
             if stored is None:
                 persistently(store.create, IDENTITY, text)
             else:

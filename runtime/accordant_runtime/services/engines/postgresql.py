@@ -130,12 +130,6 @@ _OVERLAPS: Final = {
     "ALTER writes SET STORAGE EXTERNAL",
     "check_commits": 'WITH old AS (DELETE FROM "{0}" WHERE false) '
     'INSERT INTO "{0}" SELECT * FROM "{0}" WHERE false',
-    # Whether the user can add a table that all who may use the table {0} can use too.
-    "is_private": "SELECT 1 FROM pg_catalog.pg_class "
-    "WHERE oid = to_regclass(format('%I.%I', $literal::text, '{0}')) "
-    "AND pg_get_userbyid(relowner) = current_user AND has_schema_privilege(relnamespace, 'CREATE') "
-    "AND NOT EXISTS (SELECT FROM aclexplode(relacl) "
-    "WHERE grantee <> relowner AND privilege_type = 'INSERT')",
     "since": 'SELECT coalesce(max(number), 0) FROM "{0}"',
     "commit_lock": f"SELECT pg_advisory_xact_lock({_LOCKS}, hashtext('commit'))",
     "unlock": UNLOCK,

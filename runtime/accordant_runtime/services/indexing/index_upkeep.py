@@ -31,7 +31,6 @@ from accordant_runtime.codec import CodecError
 from accordant_runtime.contract import Role
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.engines.overlaps import Footprint
-from accordant_runtime.services.identity import INDEXED_FORMAT
 from accordant_runtime.services.indexing import index_rows
 from accordant_runtime.services.indexing.index_names import stored_name
 from accordant_runtime.services.indexing.index_positions import DIGITS, END, Range, beginning_with
@@ -156,8 +155,7 @@ class IndexUpkeep:
             listed[name] = StoredIndexes(version, self._read)
         if not listed and not identity.is_indexed:
             return identity
-        format_ = max(identity.format, INDEXED_FORMAT)
-        return msgspec.structs.replace(identity, format=format_, indexes=listed)
+        return msgspec.structs.replace(identity, indexes=listed)
 
     def create_table(self) -> None:
         """Create the table of the indexes, unless it exists."""

@@ -113,9 +113,7 @@ class Indexes(Sequence[Index]):
         self, declaration: Declaration, name: str = "", mapped: Collection[str] = ()
     ) -> None:
         module = declaration.module
-        table = getattr(module.ROLES[declaration.name], "_INDEXES", None)
-        self.are_described = table is not None
-        table = table or {"indexes": []}
+        table: Any = getattr(module.ROLES[declaration.name], "_INDEXES", {"indexes": []})
         self.name = name
         self._all = [
             msgspec.convert({**one, "number": number}, Index)

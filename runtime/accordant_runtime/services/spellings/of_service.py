@@ -4,7 +4,7 @@ The id of a row does not lead to the rows of equal keys. So a place has a *regis
 list of spellings under the digest of each value. A call first offers its own, and the first offer
 wins. Entries only grow, so that needs no transaction in common with the call, and can be cached.
 
-Releases up to 0.6.0 ignore the register. A node therefore enters the spellings of the stored rows
+Rows that releases up to 0.6.0 stored are not in the register. So a node enters their spellings
 before its first offer. For a large state it leaves a mark, which spares later nodes that scan.
 """
 
@@ -37,16 +37,12 @@ def scan_mark(compared: Compared) -> str:
     return "scanned-" + sha256(" ".join(sorted(compared.names)).encode()).hexdigest()
 
 
-class NoRegister(Exception):
-    """Some servers of a place are too old to keep a register."""
-
-
 @runtime_checkable
 class Registers(Protocol):
     """A `Connection` with a register. Both methods raise like `call`."""
 
     async def register(self, offers: Spellings, *, are_stored: bool) -> Spellings:
-        """Replace each entry atomically by its `merged` form, and return them; or `NoRegister`."""
+        """Replace each entry atomically by its `merged` form, and return them."""
 
     def stored_values(self, compared: Compared) -> AsyncIterator[list[Typed]]:
         """Yield the stored keys and values that can contain some types, in any portions."""
@@ -80,7 +76,6 @@ class ServiceSpellings:
         self._scanning: asyncio.Task[None] | None = None
         self._turn = asyncio.Lock()
         self._waiting: dict[bool, Spellings] = {False: {}, True: {}}  # by `are_stored`
-        self._has_warned = False
         self._is_stale = False
         self._has_scanned = False
 
@@ -130,25 +125,15 @@ class ServiceSpellings:
             self._cache.clear()
         if (known := self._cached(offers)) is not None:
             return known
-        try:
-            await self._scanned()
-            # Calls that wait together share a commit, as their operations do.
-            self._waiting[are_stored] |= offers
-            async with self._turn:
-                if (known := self._cached(offers)) is not None:
-                    return known
-                batch = self._waiting[are_stored] | offers
-                self._waiting[are_stored] = {}
-                return await self._register(batch, are_stored=are_stored)
-        except NoRegister:
-            if not self._has_warned:
-                self._has_warned = True
-                self._logger.warning(
-                    "equal values may become different keys",
-                    service=self._declaration.label,
-                    advice="run this version of Accordant on all servers of the service",
-                )
-            return {}
+        await self._scanned()
+        # Calls that wait together share a commit, as their operations do.
+        self._waiting[are_stored] |= offers
+        async with self._turn:
+            if (known := self._cached(offers)) is not None:
+                return known
+            batch = self._waiting[are_stored] | offers
+            self._waiting[are_stored] = {}
+            return await self._register(batch, are_stored=are_stored)
 
     def _cached(self, offers: Spellings) -> Spellings | None:
         """A spelling that a cached entry lacks may have been added since."""

@@ -9,9 +9,9 @@ Before its snapshot, it also keeps all tables that it may read from being rewrit
 Operations that read `now` store the time that they have used even if they write nothing else, so it
 never decreases. They must take effect at the moment when the clock was read.
 
-In PostgreSQL, overlaps.py keeps transactions apart. A service that an earlier release has created
-uses the server's serializable transactions until `_with_overlaps` changes that, and those that read
-`now` lock the whole service, as all transactions do in SQLite.
+In PostgreSQL, overlaps.py keeps transactions apart. A mapped service uses the server's
+serializable transactions instead, and those that read `now` lock the whole service, as all
+transactions do in SQLite.
 
 outcomes.py decides when a transaction is repeated, restore_marks.py notices a state that has gone
 back, index_upkeep.py keeps the indexes right, and call_records.py keeps the calls of traced nodes.
@@ -59,7 +59,6 @@ from accordant_runtime.services.declaration import Declaration, Ran
 from accordant_runtime.services.engines import overlaps
 from accordant_runtime.services.engines.overlaps import Footprint, SlowOperations, Turns, Way
 from accordant_runtime.services.identity import (
-    INDEXED_FORMAT,
     Identity,
     admit,
     check_still_admitted,
@@ -79,7 +78,7 @@ from accordant_runtime.services.sql.argument_parts import ArgumentParts
 from accordant_runtime.services.sql.migration import has_migration, migrate
 from accordant_runtime.services.sql.outcomes import Committed, Draft, MaybeCommitted, commit
 from accordant_runtime.services.sql.restore_marks import Marks, Seen
-from accordant_runtime.services.sql.table_names import table_names, with_prefix
+from accordant_runtime.services.sql.table_names import table_names, with_format
 from accordant_runtime.services.sql.tables import (
     Table,
     by_variable,
@@ -267,10 +266,7 @@ class DatabaseConnection:
             self._upkeep.pause()
 
     async def rebuild_indexes(self) -> None:
-        """Drop all indexes, and build this module's again. Raises `ServiceError` and `Unknown`.
-
-        From then on overlaps.py applies, also if there are none.
-        """
+        """Drop all indexes, and build this module's again. Raises `ServiceError` and `Unknown`."""
         rebuild = partial(self._open_state, searching=True, afresh=True)
         await self._builder.catch_up(partial(self._ask, rebuild))
 
@@ -508,14 +504,14 @@ class DatabaseConnection:
         before = msgspec.json.decode(stored, type=Identity) if stored else None
         seen = self._marks.check(run([self._marks.query()])[0]) if exists else {}
         identity = self._with_mapping(before, identity)
-        identity = self._with_overlaps(before, identity, is_asked=afresh)
+        identity = self._with_overlaps(identity)
         is_damaged = before is not None and self._has_damaged_indexes(before)
         afresh |= is_damaged or (
             before is not None and has_migration(declaration, before, identity)
         )
         identity = field_orders.with_all_orders(declaration, identity)
         identity = self._upkeep.with_own(identity, searching=searching, afresh=afresh)
-        identity = with_prefix(declaration, before, identity)
+        identity = with_format(declaration, before, identity)
         self._name_tables(identity)
         try:
             if identity != before or afresh:
@@ -598,27 +594,15 @@ class DatabaseConnection:
             run([] if self._takes_turns else [sql("check_commits", self._commits)])
         run([s for name in names for s in (sql("put", name, [], [], []), sql("delete", name, []))])
 
-    def _with_overlaps(
-        self, before: Identity | None, after: Identity, *, is_asked: bool
-    ) -> Identity:
-        """Return the identity `after`, under which overlaps.py applies if it can or must.
+    def _with_overlaps(self, identity: Identity) -> Identity:
+        """Return an identity under which overlaps.py applies, if it can.
 
-        The change is always sound: it waits for all open transactions, and every later one follows
-        it or is refused. But it stops nodes of runtimes that lack the format, and of users without
-        rights on the new tables. So a mere restart makes it only if the module needs it for `now`.
+        The change is sound: it waits for all open transactions, and every later one follows it.
         """
-        is_old_module = bool(self._timed) and not self._upkeep.indexes.are_described
-        if self._takes_turns or is_old_module or after.is_mapped:
-            return after
-        format_ = max(after.format, INDEXED_FORMAT)
-        compared = msgspec.structs.replace(after, format=format_, indexes=after.listed_indexes)
-        if self._timed:
-            return msgspec.structs.replace(compared, timed=True)
-        if before is None or is_asked:
-            return compared
-        is_upgrade = before.versions != after.versions  # which follows that of all runtimes
-        is_harmless = is_upgrade and self._database.run([self._sql("is_private")])[0]
-        return compared if is_harmless else after
+        if self._takes_turns or identity.is_mapped:
+            return identity
+        timed = True if self._timed else identity.timed
+        return msgspec.structs.replace(identity, indexes=identity.listed_indexes, timed=timed)
 
     def _stored_identity(self) -> str:
         [rows] = self._database.run([self._sql("rows", "", ["identity"])])

@@ -1,8 +1,8 @@
 """The names of all tables of a service, and whether they share a prefix.
 
-Before `PREFIXED_FORMAT`, every name with a hash began with `_`, so a dump by the service's prefix
+Before the format 4, every name with a hash began with `_`, so a dump by the service's prefix
 left those tables out. A service that has such a table keeps its names, which queries and grants
-use. Any other gets that format as soon as it makes a difference.
+use, and therefore the format 3.
 
 See docs/reference/runtime/databases.md.
 """
@@ -18,7 +18,7 @@ from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.identity import stored_variables
 from accordant_runtime.services.sql.tables import table_name, variable_table
 from accordant_runtime.services.sql_views.views import view_name
-from accordant_runtime.services.stored_identity import PREFIXED_FORMAT, Identity
+from accordant_runtime.services.stored_identity import UNPREFIXED_FORMAT, Identity
 
 
 class TableNames(NamedTuple):
@@ -53,13 +53,11 @@ def table_names(
     )
 
 
-def with_prefix(declaration: Declaration, before: Identity | None, after: Identity) -> Identity:
-    """Return the identity `after`, in the prefixed format if only new names depend on that."""
-    if before is not None and (before.is_prefixed or _depends_on_prefix(declaration, before)):
-        return after
-    if not _depends_on_prefix(declaration, after):
-        return after
-    return msgspec.structs.replace(after, format=max(after.format, PREFIXED_FORMAT))
+def with_format(declaration: Declaration, before: Identity | None, after: Identity) -> Identity:
+    """Return the identity `after` in the newest format under which no existing name changes."""
+    if before is not None and not before.is_prefixed and _depends_on_prefix(declaration, before):
+        return msgspec.structs.replace(after, format=UNPREFIXED_FORMAT)
+    return after.migrated()
 
 
 def _depends_on_prefix(declaration: Declaration, identity: Identity) -> bool:

@@ -73,10 +73,10 @@ def record_version(declaration: Declaration, url: str, directory: Path, known: s
         # The system behind an adapter may outlive a change of the constants.
         stored = without_settings(old).text if old else None
         identity, is_new = admit(declaration, stored, None)
-        if is_new:
+        if is_new or identity != identity.migrated():
             upsert = "ON CONFLICT (id) DO UPDATE SET value = excluded.value"
             insert = f"INSERT INTO {table} (id, value) VALUES ({mark}1, {mark}2) {upsert}"
-            row = declaration.label, identity.text
+            row = declaration.label, identity.migrated().text
             # Our SQLite connection inserts a list of values for each column.
             database.run([(insert, [[value] for value in row] if is_sqlite else row)])
         return Draft(identity.instance)
