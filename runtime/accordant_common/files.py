@@ -59,6 +59,17 @@ def write_atomically(
         sync_directory(path.parent)
 
 
+def private(path: str | Path, flags: int) -> int:
+    """An `opener` for `open`. A file that it creates is for its owner alone."""
+    return os.open(path, flags, 0o600)
+
+
+def write_privately(path: Path, text: str) -> None:
+    """Write text that has users' values. A new file is for its owner alone."""
+    with open(path, "w", encoding="utf-8", opener=private) as file:
+        file.write(text)
+
+
 def rewrite(path: Path, data: bytes) -> None:
     """Replace the content of a user's file, keeping its mode and the symbolic links to it."""
     with drafting(path.resolve(), mode=0o600) as draft:

@@ -16,8 +16,8 @@ import gc
 import io
 import os
 import sys
-from collections.abc import Callable, Sequence
-from contextlib import nullcontext
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING
 
 from accordant_common import hangups
@@ -43,6 +43,10 @@ _COMPILING = frozenset({"check", "show", "verify", "infer", "coverage", "explore
 """Commands that run no code of the user's, and so leave no object that must be finalized."""
 
 
+_ON_USERS_DATA = frozenset({"audit", "check-history", "check-trace", "torture"})
+"""The commands whose reports and drawings can show the values of a real run."""
+
+
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command; return its exit code."""
     if arguments is None:
@@ -64,7 +68,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
             from accordant.deadline import last_resort
 
             with rare_collections(), last_resort(_give_up if arguments is None else None):
-                code = _run(arguments)
+                with _private_files() if _ON_USERS_DATA.intersection(given[:1]) else nullcontext():
+                    code = _run(arguments)
                 if arguments is None and not _COMPILING.isdisjoint(sys.argv[1:2]):
                     gc.freeze()  # or Python looks for cycles among all objects before it exits
             sys.stdout.flush()
@@ -83,6 +88,16 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except KeyboardInterrupt:
         sys.stderr.write("interrupted\n")
         return INTERRUPTED
+
+
+@contextmanager
+def _private_files() -> Iterator[None]:
+    """Let only its owner read a new file."""
+    mask = os.umask(0o077)
+    try:
+        yield
+    finally:
+        os.umask(mask)
 
 
 def _give_up() -> None:

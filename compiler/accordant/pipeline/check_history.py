@@ -129,6 +129,7 @@ def _save(drawing: str, history: Path, save: bool | Path, call: Call) -> str | N
     try:
         if file.exists() and file.samefile(history):
             raise OSError(0, "it is the history")
+        file.touch(mode=0o600)  # it shows the users' values
         file.write_text(drawing, "utf-8", "backslashreplace")
     except OSError as error:  # the result is still worth having
         call.warn(f"accordant: cannot write {file}: {error.strerror}\n")

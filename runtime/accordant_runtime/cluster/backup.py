@@ -27,7 +27,7 @@ from secrets import token_hex
 from typing import Final
 
 import msgspec
-from accordant_common.files import sync_directory
+from accordant_common.files import private, sync_directory
 
 from accordant_runtime.cluster.driver import NodeDown
 from accordant_runtime.cluster.errors import ClusterFailure
@@ -129,7 +129,6 @@ async def back_up_remotely(cluster: Administration, target: Path) -> Manifest:
     """
     began = round(time.time(), 3)
     with _Target(target.absolute()) as fresh:
-        fresh.chmod(0o700)
         view, index = await cluster.copy(data := fresh / "leader")
         known = view.directory
         data = data.rename(fresh / "nodes" / known.node)
@@ -164,7 +163,7 @@ def checksums(data: Path) -> dict[str, str]:
 
 
 class _Target:
-    """A directory that is there under its name when all is well, and else not at all."""
+    """A private directory that is there under its name when all is well, and else not at all."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -175,7 +174,8 @@ class _Target:
             raise ClusterFailure(f"{self._path} already exists; give the backup another name")
         try:
             shutil.rmtree(self._fresh, ignore_errors=True)
-            (self._fresh / "nodes").mkdir(parents=True)
+            self._fresh.mkdir(mode=0o700, parents=True)
+            (self._fresh / "nodes").mkdir()
         except OSError as error:
             raise ClusterFailure(f"cannot write {self._fresh}: {error.strerror}") from None
         return self._fresh
@@ -212,7 +212,7 @@ def _copy_rest(
         if trace.exists():
             (fresh / "traces").mkdir(exist_ok=True)
             _copy_start(trace, fresh / "traces" / trace.name, lengths.get(id))
-    shutil.copyfile(layout.config, fresh / layout.config.name)
+    shutil.copy(layout.config, fresh / layout.config.name)
     roles = {node.id: node.role for node in config.nodes.values()}
     manifest = Manifest(FORMAT, config.protocol, round(time.time(), 3), roles)
     (fresh / MANIFEST).write_bytes(msgspec.json.encode(manifest))
@@ -224,7 +224,7 @@ def _ignored(folder: str, names: list[str]) -> list[str]:
 
 def _copy_start(source: Path, target: Path, length: int | None) -> None:
     """Copy the first bytes of a file, all if there is no `length`."""
-    with source.open("rb") as old, target.open("wb") as new:
+    with source.open("rb") as old, open(target, "wb", opener=private) as new:
         left = source.stat().st_size if length is None else length
         while left and (data := old.read(min(left, 1024 * 1024))):
             new.write(data)
@@ -309,7 +309,7 @@ def put_in_place(layout: Layout, fresh: Mapping[NodeId, Path], prefix: str) -> l
         place = layout.data(id)
         for old, name in ((place, id), (layout.trace(id), f"{id}.trace")):
             if old.exists():
-                aside.mkdir(exist_ok=True)
+                aside.mkdir(mode=0o700, exist_ok=True)
                 shutil.move(old, aside / name)
                 moved.append(aside / name)
         if path.exists():
@@ -323,6 +323,6 @@ def _copy_the_rest(layout: Layout, backup: Path, nodes: Iterable[NodeId]) -> Non
     for id in nodes:
         trace = backup / "traces" / layout.trace(id).name
         if trace.exists():
-            shutil.copyfile(trace, layout.trace(id))
+            _copy_start(trace, layout.trace(id), None)
     if not layout.config.exists():
-        shutil.copyfile(backup / "cluster.toml", layout.config)
+        shutil.copy(backup / "cluster.toml", layout.config)

@@ -78,7 +78,7 @@ class Layout:
     def node(self, id: NodeId) -> Path:
         """Return the directory of a node; it is made if there is none."""
         path = self.directory / "nodes" / id
-        path.mkdir(parents=True, exist_ok=True)
+        path.mkdir(mode=0o700, parents=True, exist_ok=True)
         return path
 
     def data(self, id: NodeId) -> Path:
@@ -88,7 +88,7 @@ class Layout:
     def trace(self, id: NodeId) -> Path:
         """Return the path of a node's trace."""
         path = self.directory / "traces"
-        path.mkdir(exist_ok=True)
+        path.mkdir(mode=0o700, exist_ok=True)
         return path / f"{id}.trace"
 
 

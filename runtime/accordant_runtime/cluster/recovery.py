@@ -144,7 +144,7 @@ def _found(
             directory.write_directory(new, directory.recorded(founding, id, owners, None))
             disk_ids.DiskIds(new)
             if (old / APPLICATION).exists():
-                (old / APPLICATION).rename(new / APPLICATION)
+                (old / APPLICATION).rename(new / APPLICATION).chmod(0o700)
             sync_files(new)
             for file in _FILES:
                 if (new / file).exists():

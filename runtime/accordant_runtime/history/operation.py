@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from accordant_common.errors import AccordantError
+from accordant_common.files import write_privately
 from accordant_common.text_files import TextError, printable, read_text
 
 FORMAT = "accordant history"
@@ -73,7 +74,7 @@ def write(path: Path, operations: Sequence[Operation]) -> None:
     lines = [json.dumps(header())]
     lines += [json.dumps(encode(operation)) for operation in operations]
     lines.append(json.dumps({"end": len(operations)}))
-    path.write_text("\n".join(lines) + "\n", "utf-8")
+    write_privately(path, "\n".join(lines) + "\n")
 
 
 def read(*paths: Path) -> list[Operation]:

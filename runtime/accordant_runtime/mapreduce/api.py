@@ -137,7 +137,7 @@ def _try_to_load(plan: Plan) -> None:
 @contextmanager
 def _directory(data: Path | None) -> Iterator[Path]:
     if data is not None:
-        data.mkdir(parents=True, exist_ok=True)
+        data.mkdir(mode=0o700, parents=True, exist_ok=True)
         yield data.resolve()
         return
     with tempfile.TemporaryDirectory(prefix="accordant-", ignore_cleanup_errors=True) as name:

@@ -127,11 +127,12 @@ async def before_start(declaration: Declaration, url: str, path: Path, *, traced
             kept = replace(kept, empty=empty)
     kept = replace(kept, empty=kept.empty and traced, final=None)
     if traced or path.exists():
-        path.parent.mkdir(exist_ok=True)
-        write_atomically(path, msgspec.json.encode(kept))
+        path.parent.mkdir(mode=0o700, exist_ok=True)
+        write_atomically(path, msgspec.json.encode(kept), mode=0o600)
     return kept.empty
 
 
 async def after_stop(declaration: Declaration, url: str, path: Path) -> None:
     """Add the final state to a service's file. Raises `ServiceError` and `OSError`."""
-    write_atomically(path, msgspec.json.encode(await read_final(declaration, url, read_kept(path))))
+    kept = await read_final(declaration, url, read_kept(path))
+    write_atomically(path, msgspec.json.encode(kept), mode=0o600)

@@ -264,6 +264,8 @@ class SqliteStore:
         begun = self._check(identity)
         if identity.must_exist and not begun:
             raise MissingData(f"{self.directory} holds no data")
+        if not path.exists():  # SQLite would let everybody read it, and its log
+            path.touch(mode=0o600)
         self._connection = connection = sqlite3.connect(path, isolation_level=None)
         self._cursor = connection.cursor()
         # The directory is locked for others anyway; this saves the locks of each transaction.

@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from accordant_common.files import sync, write_all
+from accordant_common.files import private, sync, write_all
 
 DATABASE: Final = "state.sqlite"
 LOG: Final = f"{DATABASE}-wal"
@@ -117,7 +117,7 @@ def make_room(directory: Path) -> None:
     log = directory / LOG
     missing = ROOM - file_size(log)
     if missing > 0:
-        with log.open("ab") as file:
+        with open(log, "ab", opener=private) as file:
             file.write(bytes(missing))
 
 

@@ -95,7 +95,7 @@ class Trace:
         self._lines: list[bytes] = []
         flags = os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC
         try:
-            self._file = os.open(path, flags, 0o644)
+            self._file = os.open(path, flags, 0o600)
         except OSError as error:
             raise ConfigError(f"cannot write the trace {path}: {error.strerror}") from None
         size = os.fstat(self._file).st_size
