@@ -130,6 +130,19 @@ def test_the_output_at_a_break_waits_for_the_next_start(tmp_path):
     asyncio.run(main())
 
 
+def test_by_default_no_stored_output_is_dropped(tmp_path, monkeypatch):
+    monkeypatch.setattr("accordant_runtime.embedding.node.KEEP", 2)
+    file = single(tmp_path)
+
+    async def main():
+        async with node(file, "n1", M) as first:
+            for value in range(5):
+                await first.request(M.Put(value))
+            assert await waiting(first) == list(range(5))
+
+    asyncio.run(main())
+
+
 def test_only_outputs_that_nobody_has_asked_for_are_dropped(tmp_path):
     file = single(tmp_path)
 

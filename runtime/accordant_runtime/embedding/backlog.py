@@ -18,6 +18,9 @@ from accordant_runtime.contract import Message
 from accordant_runtime.embedding.endpoint import Outputs
 from accordant_runtime.module_copies import translated
 
+KEEP: Final = 10_000
+"""How many unread outputs are kept by default, of those that the node's end would lose anyway."""
+
 GRACE: Final = 60.0
 """Seconds after the start during which redelivered outputs are kept beyond the limit."""
 
@@ -48,14 +51,18 @@ class _Reader:
 
 
 class Backlog:
-    """Keeps at most `keep` outputs of the kinds that no iterator has ever asked for."""
+    """Keeps at most `keep` outputs of the kinds that no iterator has ever asked for.
 
-    def __init__(self, keep: int | None, logger: Any) -> None:
+    If it `spares_stored` outputs, only those without a number count, and only those are dropped.
+    """
+
+    def __init__(self, keep: int | None, logger: Any, *, spares_stored: bool = False) -> None:
         self.loop = asyncio.get_running_loop()
         self.readers: set[_Reader] = set()
         self.ended = False
         self.failure: Callable[[], BaseException] | None = None
         self._keep, self._logger = keep, logger
+        self._spares_stored = spares_stored
         self._entries: dict[_Entry, None] = {}  # in order; all but those that were left
         self._unwanted: OrderedDict[_Entry, None] = OrderedDict()
         self._wanted: set[type] = set()
@@ -81,11 +88,15 @@ class Backlog:
         for reader in readers:
             reader.queue.append(entry)
             reader.ready.set()
-        if type(output) not in self._wanted:
+        if type(output) not in self._wanted and not (number and self._spares_stored):
             self._unwanted[entry] = None
             self._trim()
         elif len(self._entries) >= self._alarm:
-            self._logger.warning("outputs are read too slowly", waiting=len(self._entries))
+            self._logger.warning(
+                "outputs are read too slowly",
+                waiting=len(self._entries),
+                advice="iterate over `outputs()`, or pass `keep=0` to `start` to drop unread ones",
+            )
             self._alarm *= 2
         return entry.taken
 

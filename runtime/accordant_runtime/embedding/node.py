@@ -8,13 +8,13 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from inspect import isawaitable, iscoroutine, iscoroutinefunction
 from pathlib import Path
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Literal, Self, TypeVar
 
 from prometheus_client import generate_latest
 
 from accordant_runtime.contract import Message, Module, NodeId
 from accordant_runtime.embedding import termination
-from accordant_runtime.embedding.backlog import Backlog, LocalOutputs
+from accordant_runtime.embedding.backlog import KEEP, Backlog, LocalOutputs
 from accordant_runtime.embedding.blocking import Blocking
 from accordant_runtime.embedding.blocking_node import BlockingNode, LocalNode
 from accordant_runtime.embedding.endpoint import configuration
@@ -36,7 +36,6 @@ from accordant_runtime.settings import declared_settings
 
 _T = TypeVar("_T")
 
-KEEP: Final = 10_000
 _LEVELS: Final = "debug", "info", "warning", "error", "critical"
 
 
@@ -52,7 +51,7 @@ def start(
     settings: Mapping[str, int] | None = None,
     answers: Mapping[Any, object] | None = None,
     serve_clients: bool = False,
-    keep: int | None = KEEP,
+    keep: int | Literal["durable"] | None = "durable",
     pause_on_stop: bool = False,
     options: Options = DEFAULT_OPTIONS,
     log_level: str = "info",
@@ -76,7 +75,8 @@ def start(
       function that takes the question.
     - `serve_clients` lets remote clients make requests and see outputs.
     - `keep` limits how many outputs the node keeps for you until you first ask for them with
-      `outputs`. Beyond the limit, the oldest are dropped. None means no limit.
+      `outputs`. Beyond the limit, the oldest are dropped. None means no limit. By default, it
+      keeps all that are stored in its data directory, and 10,000 others.
     - `pause_on_stop` makes a graceful stop a pause instead of a crash, as for an `Application`.
 
     Raises `LoadError` or `ConfigError`. Entering the block can raise `StorageError`.
@@ -99,7 +99,7 @@ def start(
         if not isinstance(settings, Mapping):
             raise ConfigError('settings: give each by its name, as in {"lease": 5000}')
         options = replace(options, settings={**options.settings, **settings})
-    if keep is not None and (not isinstance(keep, int) or keep < 0):
+    if keep not in (None, "durable") and (not isinstance(keep, int) or keep < 0):
         raise ConfigError(f"keep: {keep!r} is neither None nor a whole number, 0 or more")
     if log_level not in _LEVELS:
         raise ConfigError(f"log_level: {log_level!r} is none of {', '.join(_LEVELS)}")
@@ -107,12 +107,13 @@ def start(
         options = replace(options, serve_clients=True)
     if node is None and options.stop_timeout is None:
         options = replace(options, stop_timeout=STOP_TIMEOUT)
+    kept = KEEP if keep == "durable" and data is None else keep
     # The child of a fork must find the same files, even if it changes its directory.
     working_directory = Path.cwd() if node is None else None
 
     def make() -> tuple[Host, _Program]:
         name = anonymous.new_name() if node is None else node
-        program = _Program(code, answers or {}, keep, pause_on_stop)
+        program = _Program(code, answers or {}, kept, pause_on_stop)
         file = alone(code, name, role, constants or {}) if cluster is None else cluster
         config = configuration(file, code)
         directory = None if data is None else Path(data)
@@ -128,7 +129,11 @@ class _Program:
     """The `Application` of an embedded node."""
 
     def __init__(
-        self, module: Module, answers: Mapping[Any, object], keep: int | None, pause_on_stop: bool
+        self,
+        module: Module,
+        answers: Mapping[Any, object],
+        keep: int | Literal["durable"] | None,
+        pause_on_stop: bool,
     ) -> None:
         self.pause_on_stop = pause_on_stop
         self.backlog: Backlog
@@ -148,7 +153,10 @@ class _Program:
 
     async def start(self, node: Node) -> None:
         self._host: Any = node
-        self.backlog = Backlog(self._keep, node.logger)
+        if self._keep == "durable":
+            self.backlog = Backlog(KEEP, node.logger, spares_stored=True)
+        else:
+            self.backlog = Backlog(self._keep, node.logger)
 
     def output(self, output: Message) -> Awaitable[object] | None:
         return self.backlog.add(self._host.output_number, output, self._host.callers.answered)

@@ -77,6 +77,12 @@ class Origin:
     context: Context | None = None
     adapter_error: BaseException | None = None
     at_end: dict[object, Callable[[], object]] = field(default_factory=dict)
+    batch: int = -1
+    """The batch of the request's step. What it asks of others leaves the node after that batch."""
+    has_sent: bool = False
+    """Whether the request's step has sent a message."""
+    delivered: set[type] = field(default_factory=set)
+    """The classes of its outputs so far."""
 
 
 class Tasks:
@@ -88,6 +94,7 @@ class Tasks:
         self._events: dict[type, tuple[Task, int]] = {}  # with the number of keys
         self._running: dict[tuple[Task, Values], Origin] = {}
         self._ending: list[Origin] = []
+        self._batch = 0
         self._starting: set[type] = set()  # the events that can start a task
         self._starts: dict[Task, set[type]] = {}  # the same, by task
         self._with_unknown_keys: dict[Origin, None] = {}
@@ -211,6 +218,8 @@ class Tasks:
 
     def started(self, effects: Effects, origin: Origin) -> None:
         """Learn that a handler has taken a request; set `origin.task` if that has started a run."""
+        origin.batch = self._batch
+        origin.has_sent = any(effect.__class__ is self._module.Send for effect in effects)
         run = self.run_in(effects)
         if run is None:
             self._ending.append(origin)
@@ -235,6 +244,7 @@ class Tasks:
 
     def delivered(self) -> None:
         """Learn that the outputs of all steps so far have been delivered."""
+        self._batch += 1
         ending = self._ending
         self._ending = []
         for origin in ending:

@@ -7,13 +7,16 @@ no origin.
 Several outputs may fit a call. The node decides by the code that made the output:
 
 - An output of the call's own handler or task always answers it.
-- An output of an equal request answers it, unless the call's own task still runs. So a read may get
-  the result of an equal read that began earlier.
+- An output of an equal request answers it, unless the call's own task still runs.
 - An output that is another request's own answer does not answer it. The exception is a call with
   `where` whose request a plain handler has taken.
 - Any other output answers it if it was made after the request's step, for example by a message
   handler. Such an output answers all calls that it fits, as one decision answers all proposals. If
   the call's own task can make that class of output too, the call first waits for the task to end.
+- No call shares the answer to an equal request of an earlier batch, since that may have been read
+  before the call began. Such an answer is the first fitting output of that request's task. If both
+  requests have sent messages, it is the output that answers the earlier call; the later one then
+  waits for the next, unless it has a `where`. `wait_if_ignored=True` lifts this rule.
 
 An output is a request's *own answer* if two things hold. It agrees with the request in all fields
 of the same name. And either the request's `call` named the output's class without a `where`, or
@@ -198,8 +201,8 @@ class Callers:
             waiting.position = self._made
             waiting.request = request  # as the node spells it
             waiting.own = origin
-            is_own = origin.task or waiting.only_own
-            self._follow(waiting, origin if is_own else self._equal_run(request) or origin)
+            equal = None if origin.task or waiting.only_own else self._equal_run(request)
+            self._follow(waiting, equal if equal and not _is_earlier(equal, waiting) else origin)
         if from_caller and not _is_identified(request, origin):
             self.taken.add(request, durable=durable)
         else:
@@ -261,9 +264,12 @@ class Callers:
             return
         position = self._made - len(self._undelivered)
         origin = self._undelivered.popleft()
+        answered: list[Origin] = []
         for names, by_values in self._waiting.get(type(output), {}).items():
             for waiting in by_values.get(_values(self._unspelled(output), names), ()):
                 if not _may_answer(waiting, output, origin, position, self._agree):
+                    continue
+                if _is_stale(waiting, output, origin, answered):
                     continue
                 is_foreign = origin is None or origin is not waiting.follows
                 if names and is_foreign and not self._agree(waiting.request, output):
@@ -272,6 +278,9 @@ class Callers:
                     waiting.held.append(output)
                 elif _offer(waiting, output):
                     self.answered = True
+                    answered += filter(None, [waiting.own])
+        if origin is not None:
+            origin.delivered.add(type(output))
 
     def _agree(self, request: Message, output: Message) -> bool:
         """Whether the fields of the same name are equal, however they are spelled."""
@@ -301,6 +310,8 @@ class Callers:
             f"{self._node}: the task for {type(waiting.request).__name__} has ended without that "
             "output. Its calls may have taken effect, or may still do so"
         )
+        if waiting.follows.task is None:
+            text += ". To wait for the task of an earlier request first, pass `queue=True`"
         tasks = () if waiting.where or waiting.insists else self.tasks.of(waiting.request)
         if waiting.follows.problem is not None:
             error = TaskEnded(f"{text}. {waiting.follows.problem}")
@@ -342,6 +353,26 @@ def _may_answer(
     elif _is_answer_to(origin, output, type(waiting.request), agree):
         return waiting.where is not None and own is not None and run is None
     return own is not None or waiting.repeats or _selects(waiting, type(output))
+
+
+def _is_earlier(work: Origin, waiting: Waiting) -> bool:
+    """Whether some work may have read its result before a caller's request, who minds that."""
+    return not waiting.insists and waiting.own is not None and work.batch < waiting.own.batch
+
+
+def _is_stale(
+    waiting: Waiting, output: Message, origin: Origin | None, answered: list[Origin]
+) -> bool:
+    """Whether an output is the answer to an earlier, equal request. It has `answered` some."""
+    if origin is not None and origin.task and origin.request == waiting.request:
+        return type(output) not in origin.delivered and _is_earlier(origin, waiting)
+    own = waiting.own
+    if own is None or own is origin or not own.has_sent or waiting.where:
+        return False
+    return any(
+        other.has_sent and other.request == own.request and _is_earlier(other, waiting)
+        for other in answered
+    )
 
 
 def _is_answer_to(origin: Origin, output: Message, competitor: type, agree: _Agree) -> bool:
