@@ -46,7 +46,6 @@ def contestants(
             connection.execute(table.insert(), [{"id": n, "balance": 0} for n in range(threads)])
         binds[table] = engine
     databases = stack.enter_context(Databases(urls, decisions=urls["east"], retention=5))
-    stack.enter_context(databases.sweeping())
     connections = [
         [stack.enter_context(psycopg.connect(url)) for url in urls.values()] for _ in range(threads)
     ]

@@ -154,6 +154,8 @@ def use_the_adapter(shell: Shell) -> None:
 
 def run_on_real_services(shell: Shell) -> None:
     page = "docs/operators/deploy.md"
+    program = block("docs/products/job-queue.md", "python", "class Payments")
+    shell.write("payments.py", program.partition("async def main")[0])
     shell.start(block(page, "sh", "--service"), '"started"').stop()
     node = '[nodes.w1]\nrole = "Worker"\naddress = "127.0.0.1:0"\n'
     shell.write("cluster.toml", f'protocol = "JobQueue"\n{node}{block(page, "toml", "[services]")}')

@@ -46,7 +46,8 @@ class Bank:
 
     def databases(self, **options):
         urls = {"east": self.east, "west": self.west}
-        return Databases(urls, **{"decisions": self.decisions, "grace": 0, **options})
+        defaults = {"decisions": self.decisions, "grace": 0, "sweep": False}
+        return Databases(urls, **defaults | options)
 
     def arguments(self):
         return [f"east={self.east}", f"west={self.west}", "--decisions", self.decisions]

@@ -165,7 +165,7 @@ def test_ordinary_roles(bank, servers):
     )
     sql(bank.east, "GRANT ALL ON accounts TO tenant")
     url = bank.east.replace(f"{USER}:", "app:")
-    with Databases({"east": url}, decisions=url, grace=0) as databases:
+    with Databases({"east": url}, decisions=url, grace=0, sweep=False) as databases:
         with psycopg.connect(url) as east, databases.transaction(east):
             east.execute("SET LOCAL ROLE tenant")
             east.execute(PAY)

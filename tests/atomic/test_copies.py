@@ -308,7 +308,7 @@ def test_a_restart_a_pooler_and_another_name_need_no_step(own, caplog):
 
 
 @pytest.mark.slow
-def test_a_failover_needs_no_step_and_a_doubt_needs_one(own, bank, caplog):
+def test_a_failover_needs_no_step_and_a_doubt_needs_one(own, bank):
     server, first = own
     bank = replace(bank, decisions=first.decisions.replace("test_2", "postgres"))
     transfer(bank)
@@ -320,9 +320,12 @@ def test_a_failover_needs_no_step_and_a_doubt_needs_one(own, bank, caplog):
         with promoted(second, **PREPARING) as third:
             become_standby(second)
             after = replace(bank, decisions=on(third, bank.decisions))
-            transfer(after)  # it has no password for the standby
-            assert "it is unclear whether the database of the decisions" in caplog.text
+            with pytest.raises(UsageError, match="unclear whether the database of the decisions"):
+                transfer(after)  # it has no password for the standby
+            with after.databases(accept_unclear=True) as databases:
+                after.transfer(databases)
             assert sweep(after) == sweep(after, "--every", "1") == 2
             assert sweep(after, "--accept-unclear") == 0
             assert main(["confirm", *after.arguments()]) == 0
             assert sweep(after) == 0
+            transfer(after)

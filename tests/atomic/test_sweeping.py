@@ -5,12 +5,14 @@ import re
 import signal
 import subprocess
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from random import Random
 
 import psycopg
 import pytest
-from accordant_runtime.atomic import Databases, Outcome, UsageError, command, log
+from accordant_runtime.atomic import Aborted, Databases, Outcome, UsageError, command, log
 from accordant_runtime.atomic.protocol import spec
 
 from tests.atomic.bank import abandon, sql
@@ -30,6 +32,19 @@ def test_young_branches_are_spared_and_keep_their_decision(bank, databases):
     assert sorted(found) == sorted([(committed, "east"), (committed, "west"), (undecided, "east")])
     databases.sweep()
     assert (bank.moved(), databases.in_doubt()) == ((1, 1), [])
+
+
+def test_a_process_that_runs_transactions_also_sweeps(bank, databases):
+    abandon(bank, databases, 3)
+    with Databases(
+        {"east": bank.east, "west": bank.west}, decisions=bank.decisions, grace=0
+    ) as new:
+        # Without any grace, the sweeper may abort this block too.
+        with suppress(Aborted), bank.connections() as both, new.transaction(*both):
+            pass
+        wait_until(lambda: not bank.prepared())
+    assert bank.moved() == (1, 1)
+    assert "accordant sweeper" not in [thread.name for thread in threading.enumerate()]
 
 
 def test_prepared_transactions_of_others_are_never_touched(bank, databases, servers, caplog):

@@ -58,7 +58,7 @@ def test_a_name_that_an_earlier_version_has_recorded_hides_nothing(bank, databas
 def test_a_second_name_can_be_deliberate(bank, databases):
     abandon(bank, databases, 4)
     urls = {"other": bank.west, "west": bank.west}
-    with Databases(urls, decisions=bank.decisions, grace=0) as both:
+    with Databases(urls, decisions=bank.decisions, grace=0, sweep=False) as both:
         assert len(both.in_doubt()) == 1
         both.sweep()
     with Databases({"east": bank.east, "other": bank.west}, decisions=bank.decisions) as renamed:
@@ -71,7 +71,7 @@ def test_a_second_name_can_be_deliberate(bank, databases):
 
 def test_a_sweeper_from_before_the_first_block_notices_its_wrong_url(bank, databases):
     urls = {"east": bank.east, "west": bank.decisions}
-    with Databases(urls, decisions=bank.decisions, retention=0) as early:
+    with Databases(urls, decisions=bank.decisions, retention=0, sweep=False) as early:
         early.sweep()
         abandon(bank, databases, 4)
         with pytest.raises(UsageError, match="another database"):

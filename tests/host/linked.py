@@ -7,6 +7,7 @@ import io
 import json
 import shutil
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -22,7 +23,8 @@ class Nodes:
 
     def __init__(self, module: Any, sizes: dict[str, int], directory: Path, **options: Any) -> None:
         self.module, self.directory, self.options = module, directory, options
-        self.config, sockets = configure(module, sizes)
+        config, sockets = configure(module, sizes)
+        self.config = replace(config, require_init=False)  # tests start only some of the nodes
         self._sockets = sockets  # kept bound, so that nobody else takes the ports
         self.hosts: dict[str, Any] = {}
         self.apps: dict[str, Any] = {}

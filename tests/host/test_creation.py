@@ -2,10 +2,12 @@
 
 import asyncio
 import io
+import os
 import shutil
 from dataclasses import replace
 
 import pytest
+from accordant_runtime import start
 from accordant_runtime.cluster import Cluster, ClusterFailure
 from accordant_runtime.host.config import ConfigError, dump_config, read_config
 from accordant_runtime.host.creation import create_data
@@ -48,9 +50,8 @@ def test_data_is_created_once(config, tmp_path):
     for key in "ab":
         with pytest.raises(StorageError, match="already holds"):
             create_data(SHARDS, "n1", config, data)
-        keys, log = put(config, data, key)
+        keys, _ = put(config, data, key)
     assert keys == {"a", "b"}
-    assert "require_init" not in log
 
 
 @pytest.mark.parametrize("left", [None, "disks", "state.sqlite"])
@@ -73,10 +74,47 @@ def test_an_interrupted_creation_can_be_repeated(config, tmp_path):
     assert put(config, tmp_path, "a")[0] == {"a"}
 
 
-def test_an_older_file_logs_the_risk_and_can_opt_in(config, tmp_path):
-    _, log = put(replace(config, require_init=False), tmp_path, "a")
-    assert "require_init = true" in log
-    assert put(config, tmp_path, "b")[0] == {"a", "b"}
+def test_a_cluster_file_without_the_setting_remembers_that_a_node_has_run(config, tmp_path):
+    path = tmp_path / "cluster.toml"
+    path.write_text(dump_config(replace(config, require_init=None)))
+    config = read_config(path)
+    put(config, tmp_path / "data", "a")
+    (tmp_path / "data").rename(tmp_path / "mounted")
+    with pytest.raises(StorageError, match="holds no data of n1, which has run on") as refusal:
+        put(config, tmp_path / "data", "b")
+    assert put(config, tmp_path / "mounted", "b")[0] == {"a", "b"}
+    assert put(replace(config, require_init=False), tmp_path / "scratch", "c")[0] == {"c"}
+    os.remove(str(refusal.value).rpartition("delete ")[2])
+    assert put(config, tmp_path / "data", "d")[0] == {"d"}
+
+
+@pytest.mark.parametrize("advice", ["start the others", "require_init = false"])
+def test_a_new_replica_takes_no_step_until_it_has_met_the_others(tmp_path, advice):
+    """n3 may be the only one that knows of an earlier disk of n1."""
+    config, sockets = configure(SHARDS, {"Node": 3})
+    for listener in sockets.values():
+        listener.close()
+
+    def node(id, config=config):
+        return start(SHARDS, id, config, tmp_path / id, log_level="critical")
+
+    async def main():
+        async with node("n2"):
+            async with node("n1") as first:
+                with pytest.raises(TimeoutError):
+                    await first.request(SHARDS.Put("a", 1), timeout=0.2)
+                assert "waits to meet" in first.health().problems[0]
+                assert first.host.statistics.steps["Put"] == 0
+                if advice == "start the others":
+                    async with node("n3"):
+                        await first.request(SHARDS.Put("b", 1), timeout=30)
+            if advice != "start the others":
+                async with node("n1", replace(config, require_init=False)):
+                    pass
+            async with node("n1") as again:
+                await again.request(SHARDS.Put("c", 1), timeout=30)
+
+    asyncio.run(main())
 
 
 def test_the_setting_is_a_boolean(config, tmp_path):
@@ -84,7 +122,7 @@ def test_the_setting_is_a_boolean(config, tmp_path):
     path.write_text(dump_config(config))
     assert read_config(path).require_init
     path.write_text(dump_config(config).replace("= true", '= "no"'))
-    with pytest.raises(ConfigError, match="Expected `bool`, got `str`"):
+    with pytest.raises(ConfigError, match="got `str` - at"):
         read_config(path)
 
 

@@ -51,7 +51,8 @@ class Site:
         self.tls = ""
 
     def file(self, owner: str, names: str, extra: str = "") -> Path:
-        text = f'protocol = "{self.module.PROTOCOL}"\n{self.tls}'
+        # Without it, a wiped node would refuse to start, and its peers would not be tested.
+        text = f'protocol = "{self.module.PROTOCOL}"\nrequire_init = false\n{self.tls}'
         for name in names.split():
             if name not in self.ports:
                 with socket.socket() as free:

@@ -173,7 +173,7 @@ def test_sigterm_stops_gracefully(tmp_path: Path) -> None:
     assert metrics["accordant_batch_steps_count"] >= metrics["accordant_commit_seconds_count"] >= 20
     assert metrics['accordant_commit_seconds_bucket{le="+Inf"}'] >= 20
     happenings = [json.loads(line)["event"] for line in err.splitlines()]
-    assert happenings == ["started", "an empty data directory is accepted", "stopped"]
+    assert happenings == ["started", "stopped"]
     lives = read(trace)
     assert "end" in lives[0][-1]
     durable = {place: write.value for place, write in replay(SHARDS, lives).items()}
@@ -240,8 +240,7 @@ def test_a_disk_that_is_full_ends_the_node_and_loses_nothing(tmp_path: Path) -> 
         resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (200_000, 200_000))
         out, err = node.communicate(timeout=60)
     assert node.returncode == 1
-    warning, failed = map(json.loads, err.splitlines())
-    assert "require_init" in warning["advice"]
+    [failed] = map(json.loads, err.splitlines())
     assert failed["event"] == "failed"
     assert "StoreFailure" in failed["reason"]
     *numbers, word = out.split()

@@ -8,13 +8,13 @@ from collections import Counter
 from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
-from accordant_runtime import HostOptions, start
+from accordant_runtime import ConfigError, HostOptions, start
 from accordant_runtime.load import load
 
 from generated import job_queue
 from tests.job_queue.versions import first_queue, second_queue
 from tests.manual import block
-from tests.servers.postgresql import shared
+from tests.servers.postgresql import shared, wait_until
 from tests.services.test_databases import sql
 
 PAID = job_queue.Outcome.PAID
@@ -318,3 +318,24 @@ def test_a_backlog_of_the_released_version_drains_in_order_while_jobs_arrive(url
             assert max(int(job[1:]) for job in calls) <= len(calls) + 4 * 10
 
     asyncio.run(main())
+
+
+def test_a_worker_without_payments_records_no_job_as_paid(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    services = {"Database": "sqlite:///jobs.db"}
+    with start(job_queue, role="Front", services=services) as front:
+
+        def outcome():
+            return front.call(job_queue.Query("order"), job_queue.Status).outcome
+
+        front.call(job_queue.Enqueue("order"), job_queue.Queued)
+        with (
+            pytest.raises(ConfigError, match="`--service Payments=URL`"),
+            start(job_queue, "w1", role="Worker", data="w1", services=services),
+        ):
+            pass
+        assert (outcome(), [file.name for file in tmp_path.glob("*.db")]) == (None, ["jobs.db"])
+        services["Payments"] = payments = Payments()
+        with start(job_queue, "w1", role="Worker", data="w1", services=services):
+            wait_until(outcome)
+        assert (outcome(), payments.calls) == (PAID, ["order"])

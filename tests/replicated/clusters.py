@@ -10,11 +10,15 @@ from typing import Any
 
 import pytest
 from accordant_runtime import HostError, replicated
+from accordant_runtime.host.config import ClusterConfig, NodeConfig, parse_address
 from accordant_runtime.replicated.proxy import Runner
 from accordant_runtime.replicated.user_objects import object_service
 from accordant_runtime.storage.directory import StorageError
 
 from benchmarks.kv.systems import free_ports
+
+DIVERGING = "uuid.uuid4", "random.getrandbits"
+"""With these, tests make replicas diverge."""
 
 
 def addresses(count: int) -> dict[str, str]:
@@ -32,12 +36,17 @@ class Replicas(dict[str, Any]):
 
     def __init__(self, directory: Path, count: int) -> None:
         self.directory, self.cluster = directory, addresses(count)
-        self.config: Any = self.cluster
+        nodes = {
+            id: NodeConfig(id, "Server", parse_address(at, id)) for id, at in self.cluster.items()
+        }
+        # Tests start only some of the nodes.
+        self.config: Any = ClusterConfig("Raft", nodes, require_init=False)
         self.runners: dict[str, Runner] = {}
 
     async def start(self, class_: Any, *ids: str, **options: Any) -> None:
         for id in ids or self.cluster:
             options = {"timeout": 30, "log_level": "critical", **options}
+            options.setdefault("harmless", DIVERGING)
             runner = replicated.start(class_, id, self.config, self.directory / id, **options)
             self[id] = await runner.__aenter__()
             self.runners[id] = runner

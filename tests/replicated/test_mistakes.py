@@ -30,7 +30,7 @@ from accordant_runtime.replicated.log.batch import Header, pack
 from accordant_runtime.replicated.user_objects import encoding as state
 from accordant_runtime.replicated.user_objects.objects import INVOKE, ObjectMachine
 
-from tests.replicated.clusters import Replicas, addresses, run, until
+from tests.replicated.clusters import DIVERGING, Replicas, addresses, run, until
 
 
 class Store:
@@ -342,7 +342,9 @@ def test_a_call_returns_when_its_own_node_fails_or_stalls(tmp_path: Path) -> Non
             entered.set()
             resume.wait()
 
-    with replicated.start(Stuck, "s1", addresses(1), tmp_path, timeout=0.5) as store:
+    with replicated.start(
+        Stuck, "s1", addresses(1), tmp_path, timeout=0.5, harmless=DIVERGING
+    ) as store:
         try:
             while not entered.is_set():
                 with pytest.raises((replicated.Unavailable, replicated.Uncertain)):
@@ -373,7 +375,8 @@ class Counter:
     def log(self, time): pass
     def crash(self): os._exit(3)
 
-with replicated.start(Counter, "s1", {"s1": sys.argv[1]}, "data", **eval(sys.argv[2])) as counter:
+options = {"harmless": ["time.time"], **eval(sys.argv[2])}
+with replicated.start(Counter, "s1", {"s1": sys.argv[1]}, "data", **options) as counter:
     print(counter.add(), flush=True)
     if not os.fork():
         try: counter.add()
@@ -395,7 +398,6 @@ def test_a_fork_a_clock_and_a_method_that_ends_the_process(tmp_path: Path) -> No
     address = addresses(1)["s1"]
     printed, log = started("{}")
     assert printed == ["1", "s1 belongs to the process that opened it; open it after the fork"]
-    assert log["not deterministic"]["place"] == "<string>:7"
     printed, log = started("{}")
     assert printed == []
     printed, log = started(

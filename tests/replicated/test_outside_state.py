@@ -1,4 +1,4 @@
-"""State that no snapshot holds: a running node warns of it, and `check` shows what it does."""
+"""State that no snapshot holds: a running node stops at it, and `check` shows what it does."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import re
 import subprocess
 import sys
 import time
+from contextlib import suppress
 from datetime import UTC, datetime
 from functools import cache, cached_property, partial
 from pathlib import Path
@@ -18,11 +19,9 @@ from unittest import mock
 
 import pytest
 from accordant_runtime import replicated
-from accordant_runtime.replicated import proxy
 from accordant_runtime.replicated.classes import versions
 from accordant_runtime.replicated.user_objects.objects import ObjectMachine
 from hypothesis import strategies as st
-from structlog.testing import CapturingLogger
 
 from tests.replicated.clusters import Replicas, run
 from tests.replicated.test_mistakes import call
@@ -142,21 +141,50 @@ def test_a_changed_variable_is_found_with_its_line(method: str, name: str) -> No
     assert Path(file).read_text().splitlines()[int(line) - 1].endswith("# changes")
 
 
-def test_a_node_warns_once_and_keeps_running(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    log = CapturingLogger()
-    monkeypatch.setattr(proxy, "node_logger", lambda *_: log)
+class Counting:
+    def __init__(self) -> None:
+        self.count = 0
 
+    def add(self) -> int:
+        Order.last += 1
+        self.count += 1
+        return self.count
+
+
+def test_a_node_stops_unless_the_change_is_called_harmless(tmp_path: Path) -> None:
     async def body(nodes: Replicas) -> None:
-        await nodes.start(Shop)
-        for item in "abc":
-            await nodes["s1"].place(item)
-        assert len(await nodes["s1"].orders) == 3
+        await nodes.start(Counting)
+        with suppress(replicated.Uncertain):
+            await nodes["s1"].add()
+        failure = await nodes.failure("s1")
+        assert __file__ in failure
+        assert "pass `harmless=['Order.last']`" in failure
+        await nodes.start(Counting, harmless=["Order.last"])
+        assert await nodes["s1"].add() == 2
 
     run(body, tmp_path, 1)
-    [warning] = [one.kwargs for one in log.calls if "not in snapshots" in one.args[0]]
-    assert (warning["name"], warning["place"].split(":")[0]) == ("Order.last", __file__)
+
+
+class Stamps:
+    def __init__(self) -> None:
+        self.count = 0
+
+    def add(self) -> int:
+        LOG.debug("added at %s", time.time())
+        self.count += 1
+        return self.count
+
+
+def test_a_class_that_reads_the_clock_starts_only_if_that_is_called_harmless(
+    tmp_path: Path,
+) -> None:
+    async def body(nodes: Replicas) -> None:
+        with pytest.raises(replicated.ClassError, match=r"pass `harmless=\['time.time'\]`"):
+            await nodes.start(Stamps)
+        await nodes.start(Stamps, harmless=["time.time"])
+        assert await nodes["s1"].add() == 1
+
+    run(body, tmp_path, 1)
 
 
 class Tags:
@@ -229,8 +257,8 @@ def test_copies_run_at_another_time_and_without_reads(calls: Any) -> None:
 
 
 @pytest.mark.slow
-def test_a_class_that_passes_is_warned_of_its_clocks() -> None:
-    with pytest.warns(UserWarning, match=r"(time\.time|datetime\.now) at .*state.py:\d+"):
+def test_a_class_that_passes_is_refused_for_its_clocks() -> None:
+    with pytest.raises(replicated.ClassError, match=r"time\.time at .*state.py:\d+"):
         replicated.check(Till, [("add",), ("price",), ("pay",)])
 
 

@@ -23,7 +23,7 @@ from accordant_runtime.replicated.user_objects.objects import ObjectMachine
 from structlog.testing import CapturingLogger
 
 from tests.host.test_credentials import issue
-from tests.replicated.clusters import Replicas, addresses, run, until
+from tests.replicated.clusters import DIVERGING, Replicas, addresses, run, until
 from tests.replicated.test_mistakes import Extended, Store, call
 
 
@@ -188,7 +188,7 @@ def test_certificates_are_reloaded_from_another_thread(
         'protocol = "Raft"\n[tls]\nca = "certs/ca.pem"\n[nodes.s1]\nrole = "Server"\n'
         f'address = "{addresses(1)["s1"]}"\n'
     )
-    with replicated.start(Store, "s1", file, tmp_path / "s1") as store:
+    with replicated.start(Store, "s1", file, tmp_path / "s1", harmless=DIVERGING) as store:
         renew(tmp_path / "certs", "s1")
         assert replicated.host(store).reload()
         assert logged(log, "certificates reloaded")

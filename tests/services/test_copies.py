@@ -13,7 +13,6 @@ from accordant_runtime import ServiceError, start
 from accordant_runtime.products.main import main
 from accordant_runtime.services.copies import command, operating, records
 from accordant_runtime.services.copies.connections import source_of
-from accordant_runtime.services.copies.partners import Partners
 from accordant_runtime.services.copies.records import Address
 from accordant_runtime.services.copies.rule import Found
 from accordant_runtime.services.snapshots import Reading
@@ -53,15 +52,6 @@ FILES = {"directory": "one/directory", "a": "one/a", "b": "one/b"}
 COPIES = {name: file.replace("one", "two") for name, file in FILES.items()}
 
 
-@pytest.fixture
-def doubts(monkeypatch):
-    """The warnings of all nodes."""
-    found = []
-    init = Partners.__init__
-    monkeypatch.setattr(Partners, "__init__", lambda self, warn: init(self, found.append))
-    return found
-
-
 def create(spec=WITH_DIRECTORY):
     Path("one").mkdir()
     with node(spec, **FILES) as client:
@@ -92,7 +82,7 @@ def copies(monkeypatch):
 
 
 @both
-def test_a_copied_file_is_refused_beside_originals(spec, doubts):
+def test_a_copied_file_is_refused_beside_originals(spec):
     create(spec)
     shutil.copytree("one", "two")
     refused(spec, **FILES | {"b": COPIES["b"]})
@@ -102,7 +92,6 @@ def test_a_copied_file_is_refused_beside_originals(spec, doubts):
     with node(spec, **COPIES) as client:
         assert add(client, "a", "staging") == 2
     refused(spec, **COPIES | {"b": FILES["b"]})
-    assert not doubts
 
 
 def test_a_late_group_is_refused_if_it_is_a_copy():
@@ -115,7 +104,7 @@ def test_a_late_group_is_refused_if_it_is_a_copy():
 
 
 @pytest.mark.parametrize("way", ["rename", "copy and delete", "link", "other machine"])
-def test_a_folder_moves_without_a_step(way, doubts, monkeypatch):
+def test_a_folder_moves_without_a_step(way, monkeypatch):
     create()
     if way == "rename":
         Path("one").rename("two")
@@ -127,7 +116,6 @@ def test_a_folder_moves_without_a_step(way, doubts, monkeypatch):
     if way == "other machine":
         monkeypatch.setattr(socket, "gethostname", lambda: "elsewhere")
     opens(WITH_DIRECTORY, **COPIES)
-    assert not doubts
     shutil.copytree("two", "three")
     refused(WITH_DIRECTORY, **COPIES | {"directory": "three/directory"})
 
@@ -155,7 +143,8 @@ def test_a_copy_stays_one_until_it_is_confirmed(copies):
     refused(WITH_DIRECTORY, **FILES | {"b": "copy"})
     Path("copy.db").replace("one/b.db")
     refused(WITH_DIRECTORY, "copies confirm", **FILES)
-    assert copies("confirm", **FILES) == 0
+    assert copies("confirm", **FILES) == 2
+    assert copies("confirm", "--accept-unclear", **FILES) == 0
     opens(WITH_DIRECTORY, **FILES)
 
 
@@ -177,7 +166,7 @@ def test_the_originals_vouch_against_a_copy_from_before_the_record(monkeypatch):
     refused(WITH_DIRECTORY, **FILES | {"directory": COPIES["directory"]})
 
 
-def test_without_records_an_original_is_found_beside_its_partner(copies, doubts, monkeypatch):
+def test_without_records_an_original_is_found_beside_its_partner(copies, monkeypatch):
     with monkeypatch.context() as earlier:
         earlier.setattr(records.Record, "updated", lambda self, news: self)
         create()
@@ -185,8 +174,8 @@ def test_without_records_an_original_is_found_beside_its_partner(copies, doubts,
     shutil.copy("one/b.db", "two")
     mixed = FILES | {"b": COPIES["b"]}
     assert copies("detach", "--accept-unclear", **mixed) == 2
-    opens(WITH_DIRECTORY, **mixed)
-    assert ["has the same state, and no original is recorded" in one for one in doubts] == [True]
+    refused(WITH_DIRECTORY, "has the same state, and no original is recorded", **mixed)
+    opens(WITH_DIRECTORY, options={"accept_unclear": True}, **mixed)
     opens(WITH_DIRECTORY, **FILES)
     refused(WITH_DIRECTORY, **mixed)
 
@@ -261,8 +250,9 @@ def test_confirm_asks_about_a_dump_whose_original_cannot_be_checked(copies, caps
         assert "Do you want to confirm anyway?" in capsys.readouterr().err
         opens(WITH_DIRECTORY, **urls)
         make_read_only(urls["directory"])
-        assert copies("confirm", **mixed) == 0  # without a terminal
-        assert "warning: " in capsys.readouterr().err
+        assert copies("confirm", **mixed) == 2  # without a terminal
+        assert "repeat the command with --accept-unclear" in capsys.readouterr().err
+        assert copies("confirm", "--accept-unclear", **mixed) == 0
         opens(WITH_DIRECTORY, **mixed)
 
 
@@ -331,7 +321,7 @@ def test_a_role_with_few_rights_notices_a_clone():
 
 
 @pytest.mark.slow
-def test_a_clone_is_noticed_without_the_originals_password(doubts, copies):
+def test_a_clone_is_noticed_without_the_originals_password(copies):
     with PostgreSQL() as server:
         urls = {"directory": server.database(), "a": "a"}
         opens(WITH_DIRECTORY, **urls)
@@ -346,11 +336,10 @@ def test_a_clone_is_noticed_without_the_originals_password(doubts, copies):
             refused(WITH_DIRECTORY, "copies confirm", **mixed)
             assert copies("confirm", **mixed) == 0
             opens(WITH_DIRECTORY, **mixed)
-            assert not doubts
 
 
 @pytest.mark.slow
-def test_after_a_failover_the_old_primary_is_the_copy(doubts):
+def test_after_a_failover_the_old_primary_is_the_copy():
     with PostgreSQL() as first:
         urls = {"directory": first.database(), "a": "a"}
         opens(WITH_DIRECTORY, **urls)
@@ -361,7 +350,6 @@ def test_after_a_failover_the_old_primary_is_the_copy(doubts):
                 become_standby(second)
                 ports = f"{second.port},127.0.0.1:{third.port}"
                 opens(WITH_DIRECTORY, **urls | {"directory": first.url("test_0", port=ports)})
-                assert not doubts
                 first.start()
                 refused(WITH_DIRECTORY, **urls)
 
@@ -387,7 +375,7 @@ def test_a_name_that_comes_to_mean_a_clone_is_refused_under_a_running_node():
 
 
 @pytest.mark.slow
-def test_a_copied_raft_cluster_is_refused_and_another_name_for_it_is_not(doubts, tmp_path):
+def test_a_copied_raft_cluster_is_refused_and_another_name_for_it_is_not(tmp_path):
     protocol = compile_text(WITH_DIRECTORY).protocol
     Path("tally.py").write_text(emit(protocol, spec_path="tally.accord", proved=False))
     with in_thread(RaftServers(tmp_path / "tally.py", "Store", tmp_path / "raft", 1)) as servers:
@@ -402,7 +390,6 @@ def test_a_copied_raft_cluster_is_refused_and_another_name_for_it_is_not(doubts,
         servers.run(servers.restart("s1"))
         with in_thread(RaftServers(tmp_path / "tally.py", "Store", tmp_path / "clone", 1)) as clone:
             refused(WITH_DIRECTORY, a=clone.url)
-    assert not doubts
 
 
 @pytest.mark.ci

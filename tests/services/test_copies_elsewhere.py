@@ -86,7 +86,7 @@ def test_a_local_address_vouches_for_no_copy_beside_a_shared_server(case):
     labels = ["hub", "group"]
     entries = zip(labels, map(on_old_machine, before), strict=True)
     record = Record({label: Entry(one) for label, one in entries})
-    partners = Partners(lambda _: None)
+    partners = Partners()
     for label, one in zip(labels, now, strict=True):
         source = Unreachable(one.address)
         partners.admit(Member(label, label, source, View(one, record), is_hub=label == "hub"))
@@ -101,7 +101,7 @@ def test_a_restarted_container_with_a_new_name_needs_no_step_for_a_server_that_c
     before = {"hub": local(), "east": local(), "west": local(5433)}
     record = Record({label: Entry(on_old_machine(one)) for label, one in before.items()})
     for site in "east", "west":
-        partners = Partners(lambda _: None)
+        partners = Partners()
         for label in "hub", site:
             now = changed(before[label])
             is_hub = label == "hub"
@@ -118,7 +118,7 @@ def test_a_dump_is_refused_beside_a_site_that_may_have_moved_to_its_server():
     elsewhere = changed(server("other.example", "192.0.2.2"))
     record = Record({"hub": Entry(REMOTE), "east": Entry(REMOTE)})
     source = Unreachable(elsewhere.address)
-    partners = Partners(lambda _: None)
+    partners = Partners()
     partners.admit(
         Member("hub", "hub", source, View(replace(elsewhere, lineage="d"), record), True)
     )
@@ -132,7 +132,7 @@ def test_local_clones_do_not_record_themselves_before_they_meet_a_remote_site():
     record = Record({label: Entry(one) for label, one in before.items()})
     clone = changed(local())
     source = Unreachable(clone.address)
-    partners = Partners(lambda _: None)
+    partners = Partners()
     partners.admit(Member("hub", "hub", source, View(clone, record), is_hub=True))
     partners.admit(Member("east", "east", source, View(clone, Record()), False, keeps_record=False))
     assert partners.take_news("hub") is None

@@ -98,13 +98,15 @@ def refused(tmp_path):
 @pytest.mark.parametrize(("stored", "adapted"), ["AB", "BA"])
 def test_a_new_node_cannot_replace_an_adapter_by_a_stand_in(refused, stored, adapted):
     works("w1", "AB", **{stored: "db", adapted: Adapter()})
-    refused(f"used with an adapter.*--rebind {adapted}=adapter", "w2", "AB", **{stored: "db"})
-    refused("used with an adapter", "w2", "AB", **{stored: "db", adapted: "other"})
+    advice = f"used with an adapter.*--rebind {adapted}=adapter"
+    refused(advice, "w2", "AB", **{stored: "db", adapted: "other"})
     works("w2", "AB", **{stored: "db", adapted: Adapter()})
 
 
 def test_staging_and_production_do_not_mix(refused):
     works("p", "AB", A="a1", B="b1")
+    Path("a2.db").touch()
+    Path("b2.db").touch()
     works("s", "AB", A="a2", B="b2")
     refused("used with the instance", "w", "AB", A="a1", B="b2")
     refused("but this node has no state", "w", "AB", A="typo", B="b2")
@@ -115,15 +117,10 @@ def test_staging_and_production_do_not_mix(refused):
 def test_roles_with_other_subsets_pass_the_record_on(refused):
     works("ab", "AB", A="a", B="b")
     works("bc", "BC", B="b", C="c")
+    Path("other.db").touch()
     works("a", "A", A="other")
     refused("this C has been used with the instance .* for A", "ac", "AC", A="other", C="c")
     works("ac", "AC", A="a", C="c")
-
-
-def test_a_node_that_does_not_call_a_service_still_prevents_its_stand_in(refused):
-    works("front", "A", A="a", B="b")
-    refused("was told where B runs", "w", "AB", A="a")
-    works("w", "AB", A="a", B=Adapter())
 
 
 def test_a_node_that_does_not_call_an_adapter_still_records_it(refused):
@@ -132,16 +129,6 @@ def test_a_node_that_does_not_call_an_adapter_still_records_it(refused):
     works("w", "AB", rebind={"B": "adapter"}, A="a", B="b")
     works("front", "A", A="a", B=Adapter())
     works("w", "AB", A="a", B="b")
-
-
-def test_a_state_of_an_earlier_release_gets_no_new_stand_in(refused):
-    works("w1", "AB", A="a", B=Adapter())
-    earlier = json.dumps(identity("a", "A") | {"founding": {}})
-    with closing(sqlite3.connect("a.db")) as database, database:
-        database.execute("UPDATE mix__a SET value = ? WHERE id = 'identity'", (earlier,))
-    refused("from an earlier Accordant", "w2", "AB", A="a")
-    works("w1", "AB", A="a", B=Adapter())
-    refused("used with an adapter", "w2", "AB", A="a", B="b")
 
 
 def test_of_two_nodes_that_start_together_one_is_refused(monkeypatch):
@@ -157,7 +144,7 @@ def test_of_two_nodes_that_start_together_one_is_refused(monkeypatch):
             await record(connection, deployment)
 
         monkeypatch.setattr(service_opening, "_record", together)
-        nodes = node("w1", "AB", A="a", B=Adapter()), node("w2", "AB", A="a")
+        nodes = node("w1", "AB", A="a", B=Adapter()), node("w2", "AB", A="a", B="b")
         return await asyncio.gather(*map(work, nodes), return_exceptions=True)
 
     outcomes = asyncio.run(asyncio.wait_for(main(), 30))
@@ -196,18 +183,18 @@ def test_a_record_that_was_interrupted_is_completed(monkeypatch, refused, error)
 
 
 def test_rebinding_from_the_stand_in_to_an_adapter(refused):
-    works("w1", "AB", A="a")
-    rebind = {"B": identity("Mix.B", "B")["instance"]}
+    works("w1", "AB", A="a", B="b")
+    rebind = {"B": identity("b", "B")["instance"]}
     advice = f"--rebind B={rebind['B']}"
     refused(advice, "w1", "AB", A="a", B=Adapter())
     refused(f"{advice}.*delete the data", "w1", "AB", A="a", B="other")
     refused(advice, "w2", "AB", A="a", B=Adapter())
     refused(advice, "w2", "AB", rebind={"B": "another"}, A="a", B=Adapter())
-    with pytest.raises(ConfigError, match="also say where it runs"):
+    with pytest.raises(ConfigError, match="say where B runs"):
         works("w2", "AB", rebind=rebind, A="a")
 
     async def main():
-        async with node("w1", "AB", A="a") as running:
+        async with node("w1", "AB", A="a", B="b") as running:
             await work(node("w2", "AB", rebind=rebind, A="a", B=Adapter()))
             with pytest.raises(HostError, match="now used with an adapter"):
                 await running.call(mix().Go(), mix().Done)
@@ -215,8 +202,8 @@ def test_rebinding_from_the_stand_in_to_an_adapter(refused):
     asyncio.run(main())
     works("w1", "AB", rebind=rebind, A="a", B=Adapter())
     works("w1", "AB", A="a", B=Adapter())
-    refused("used with an adapter", "w3", "AB", A="a")
-    refused("used with an adapter", "w3", "AB", rebind=rebind, A="a", B="Mix.B")
+    refused("used with an adapter", "w3", "AB", A="a", B="b")
+    refused("used with an adapter", "w3", "AB", rebind=rebind, A="a", B="b")
 
 
 def test_a_rebinding_is_logged_and_so_is_one_without_effect(capfd):
@@ -298,7 +285,7 @@ def test_the_command_stops_on_a_restored_service(tmp_path):
     asyncio.run(enqueue("lost"))
     copy("backup.db", "jobs.db")
     command = "node", "job_queue", "--id", "f", "--role", "Front", "--data", "f"
-    result = run(*command, "--service", "Database=sqlite:///jobs.db", "--stop-on-older-state")
+    result = run(*command, "--service", "Database=sqlite:///jobs.db")
     assert (result.code, "has gone back to an older state" in result.err) == (2, True)
 
 
@@ -306,7 +293,7 @@ def test_the_command_names_a_wrong_rebinding(tmp_path):
     command = "node", "job_queue", "--id", "w", "--role", "Worker", "--data", tmp_path / "w"
     for arguments, message in (
         (("--rebind", "Payment=adapter"), "no service is called `Payment`"),
-        (("--rebind", "Payments=adapter"), "`--service Payments=URL`"),
+        (("--rebind", "Payments=adapter", "--service", "Database=sqlite:///d"), "Payments=URL`"),
         (("--rebind", "Payments=a", "--rebind", "Payments=b"), "names one service twice"),
     ):
         result = run(*command, *arguments)

@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import shlex
+import sqlite3
+import subprocess
 import traceback
+from contextlib import closing
 from functools import cache
 
 import pytest
@@ -105,18 +109,53 @@ def test_processes_come_and_go_without_a_cluster(tmp_path, monkeypatch):
 
 
 def test_a_node_refuses_another_instance_of_its_service(tmp_path):
-    async def open_(name, url=None):
-        services = url and {"Table": f"sqlite:///{tmp_path / url}"}
+    async def open_(name, url):
+        services = {"Table": f"sqlite:///{tmp_path / url}"}
         async with start(COMMIT, name, data=tmp_path / name, services=services):
             pass
 
-    asyncio.run(open_("w1"))
-    assert (tmp_path / "TableCommit.Table.db").exists()
+    asyncio.run(open_("w1", "table.db"))
+    (tmp_path / "other.db").touch()
     asyncio.run(open_("w2", "other.db"))
     for url in ("other.db", "typo.db"):
         with pytest.raises(ServiceError):
             asyncio.run(open_("w1", url))
     assert not (tmp_path / "typo.db").exists()
+
+
+@pytest.mark.parametrize(("directory", "wrong"), [(".", "tabel.db"), ("scripts", "table.db")])
+def test_a_wrong_path_gives_no_empty_service(tmp_path, monkeypatch, directory, wrong):
+    commit = load(COMMIT)
+
+    def publish(name, file):
+        services = {"Table": f"sqlite:///{file}"}
+        with start(commit, name, data=tmp_path / name, services=services) as node:
+            return node.call(commit.Publish(), commit.Committed).version
+
+    monkeypatch.chdir(tmp_path)
+    assert publish("w1", "table.db") == 0
+    (tmp_path / "scripts").mkdir()
+    monkeypatch.chdir(directory)
+    with pytest.raises(ServiceError, match=r"table\.db has this service") as refusal:
+        publish("w2", wrong)
+    assert publish("w2", tmp_path / "table.db") == 1
+    subprocess.run(shlex.split(str(refusal.value).split("`")[1]), check=True)
+    assert publish("w3", wrong) == 0
+
+
+@pytest.mark.parametrize("mode", ["delete", "wal"])
+def test_an_applications_file_keeps_its_journal_mode(tmp_path, mode):
+    """Before SQLite 3.51.3, WAL mode can lose the commits of the application's own writers."""
+    module, file = built(COUNTER), tmp_path / "shop.db"
+    with closing(sqlite3.connect(file, isolation_level=None)) as own:
+        own.execute("CREATE TABLE orders (id)")
+        with writer(module, tmp_path / "w1", f"sqlite:///{file}") as node:
+            assert node.call(module.Add("k"), module.Added).total == 1
+            own.execute("INSERT INTO orders VALUES (1)")
+            assert own.execute("PRAGMA journal_mode").fetchall() == [("delete",)]
+            own.execute(f"PRAGMA journal_mode = {mode}").fetchall()
+            assert node.call(module.Add("k"), module.Added).total == 2
+            assert own.execute("PRAGMA journal_mode").fetchall() == [(mode,)]
 
 
 def test_a_forgotten_adapter_is_not_replaced_by_sqlite(tmp_path):
@@ -125,10 +164,12 @@ def test_a_forgotten_adapter_is_not_replaced_by_sqlite(tmp_path):
             pass
 
     asyncio.run(open_("w1", Store=Store()))
-    with pytest.raises(ServiceError, match="has used an adapter"):
+    with pytest.raises(ConfigError, match="say where Store runs"):
         asyncio.run(open_("w1"))
+    with pytest.raises(ServiceError, match="has used an adapter"):
+        asyncio.run(open_("w1", Store=f"sqlite:///{tmp_path / 'store.db'}"))
     assert not list(tmp_path.glob("*.db"))
-    asyncio.run(open_("w2"))
+    asyncio.run(open_("w2", Store=f"sqlite:///{tmp_path / 'store.db'}"))
     with pytest.raises(ServiceError, match="has used the instance"):
         asyncio.run(open_("w2", Store=Store()))
 
@@ -142,9 +183,6 @@ def test_mistakes_in_the_services_of_start(tmp_path):
         asyncio.run(open_(services="sqlite:///table.db"))
     with pytest.raises(ConfigError, match="not None"):
         asyncio.run(open_(services={"Table": None}))
-    asyncio.run(open_(services={"Table": f"sqlite:///{tmp_path / 'table.db'}"}))
-    with pytest.raises(ServiceError, match="no URL is given for Table"):
-        asyncio.run(open_())
 
 
 def test_a_url_in_the_place_of_a_name_is_not_shown(tmp_path):
@@ -224,9 +262,9 @@ def test_a_node_keeps_what_it_has_seen_and_reports_an_older_state(tmp_path, monk
                 await asyncio.sleep(0.001)
         for _ in range(2):
             with pytest.raises(ServiceError, match="a is before b"):
-                await older_states(stop_on_older_state=True)
-        assert await older_states() == 1
-        assert await older_states(stop_on_older_state=True) == 0
+                await older_states()
+        assert await older_states(stop_on_older_state=False) == 1
+        assert await older_states() == 0
         (data / SEEN).write_text("damaged")
         assert await older_states() == 0
 
@@ -372,7 +410,7 @@ def test_a_cluster_file_names_the_services(tmp_path):
         ("[services]\nTable = 3", "should be a URL"),
         ('[services]\nTable = "mysql://me:secret@127.0.0.1/x"', "its URL should be one of"),
         ('[nodes.t]\nrole = "Table"\naddress = "127.0.0.1:0"', "a service is no node"),
-        ('[nodes.a]\nrole = "Writer"\naddress = "192.0.2.1:1"', "cannot share a SQLite file"),
+        ('[nodes.a]\nrole = "Writer"\naddress = "192.0.2.1:1"', "say where Table runs"),
     ],
 )
 def test_a_wrong_cluster_file_stops_the_start(tmp_path, more, message):
@@ -439,16 +477,19 @@ def test_so_does_a_role_whose_names_reach_such_a_node():
 )
 def test_a_service_refuses_a_second_cluster(tmp_path, more, reason):
     module = built(f"{COUNTER}{more}\n")
+    services = {"Store": f"sqlite:///{tmp_path / 'store.db'}"}
 
     async def open_(name):
         roles = {name: "Other", "w0": "Writer"}.items()
         nodes = "".join(f'[nodes.{n}]\nrole = "{r}"\naddress = "127.0.0.1:0"\n' for n, r in roles)
         (file := tmp_path / f"{name}.toml").write_text(f'protocol = "Tally"\n{nodes}')
-        async with start(module, name, file, tmp_path / name):
+        async with start(module, name, file, tmp_path / name, services=services):
             pass
 
     async def main():
-        async with start(module, "w1", role="Writer", data=tmp_path / "w1") as alone:
+        async with start(
+            module, "w1", role="Writer", data=tmp_path / "w1", services=services
+        ) as alone:
             await open_("a")
             with pytest.raises(ServiceError, match=reason):
                 await open_("b")
@@ -467,7 +508,8 @@ def test_constants_without_a_cluster(tmp_path):
     )
 
     async def add(name, **constants):
-        async with start(module, name, data=tmp_path / name, constants=constants) as node:
+        given = {"services": {"Store": f"sqlite:///{tmp_path / 's.db'}"}, "constants": constants}
+        async with start(module, name, data=tmp_path / name, **given) as node:
             return (await node.call(module.Add("k"), module.Added)).total
 
     assert asyncio.run(add("w1", step=5, own=1)) == 5

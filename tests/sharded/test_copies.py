@@ -5,6 +5,7 @@ import pty
 import shutil
 import socket
 import sys
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -96,20 +97,19 @@ def unclear(copied, monkeypatch):
     os.rename("one", "two")
 
 
-def test_an_unclear_origin_warns_clients_and_stops_destructive_commands(unclear, caplog):
+def test_an_unclear_origin_stops_clients_and_destructive_commands(unclear):
     with Store(COPY) as store:
-        assert everything(store) == LATER
-        assert "it is unclear whether the directory" in caplog.text
+        for use in partial(everything, store), partial(fill, store, FULL), store.rebalance:
+            with pytest.raises(Damaged, match="it is unclear whether the directory"):
+                use()
         with pytest.raises(DataLoss, match="may be a copy"):
             store.restore("monday.jsonl", accept_loss=True)
     restore = ["--directory", COPY, "restore", "monday.jsonl", "--accept-loss"]
     assert main(restore) == main(["--directory", COPY, "remove", "b"]) == 2
-    assert held_by(COPY) == LATER
+    assert held_by(COPY, accept_unclear=True) == LATER
     assert main([*restore, "--accept-unclear"]) == 0
     assert main(["--directory", COPY, "confirm"]) == 0
-    caplog.clear()
     assert held_by(COPY) == FULL
-    assert "unclear" not in caplog.text
 
 
 def test_a_refused_restore_on_an_unclear_copy_pauses_no_original_group(unclear, calls):
@@ -157,7 +157,7 @@ def test_each_destructive_command_asks_if_the_origin_is_unclear(unclear, command
     elif command.startswith("abandon"):
         os.remove(next(Path("two").glob("*a.db")))
     elif command.startswith("repair"):
-        with Store(COPY) as store:
+        with Store(COPY, accept_unclear=True) as store:
             copy_database("two/directory.db", "before.db")
             store.add("c", "sqlite:///c.db")
         copy_database("before.db", "two/directory.db")
@@ -176,11 +176,11 @@ def test_the_question_at_a_terminal(unclear, monkeypatch, capsys, typed, code, h
         monkeypatch.setattr(sys, "stdin", terminal)
         assert main(["--directory", COPY, "restore", "monday.jsonl", "--accept-loss"]) == code
     assert capsys.readouterr().err.count("Do you want to run `restore` anyway? [y/N]") == 1
-    assert held_by(COPY) == held
+    assert held_by(COPY, accept_unclear=True) == held
 
 
 @pytest.mark.slow
-def test_on_postgresql_a_clone_is_detached_and_a_failover_needs_no_step(monkeypatch, caplog):
+def test_on_postgresql_a_clone_is_detached_and_a_failover_needs_no_step(monkeypatch):
     monkeypatch.setenv("PGPASSWORD", PASSWORD)
     with PostgreSQL() as server, PgBouncer(server) as pooler:
         original = server.database()
@@ -202,7 +202,6 @@ def test_on_postgresql_a_clone_is_detached_and_a_failover_needs_no_step(monkeypa
             with Store(on(standby, original)) as store:
                 store.set_url("a", on(standby, original))
                 assert everything(store) == LATER
-    assert "unclear" not in caplog.text
 
 
 @pytest.mark.slow

@@ -212,6 +212,25 @@ def test_no_page_is_dropped_while_a_standby_of_its_target_lacks_it(store, calls,
                 assert everything(later) == FULL
 
 
+@pytest.mark.ci
+def test_no_page_moves_to_a_group_with_a_standby_that_its_user_cannot_see(store):
+    with PostgreSQL() as primary, PostgreSQL(primary) as standby:
+        primary.sql(f"CREATE ROLE plain LOGIN PASSWORD '{PASSWORD}'")
+        primary.sql("CREATE DATABASE b OWNER plain")
+        wait_until(lambda: primary.sql(STREAMING))
+        with pytest.raises(UsageError, match="GRANT pg_read_all_stats"):
+            store.add("b", primary.url("b", user="plain"))
+        assert [(group.slots, group.arriving) for group in store.status()] == [(4, 0), (0, 0)]
+        assert everything(store) == FULL
+        primary.sql("GRANT pg_read_all_stats TO plain")
+        store.remove("a")
+        primary.kill()
+        standby.sql("SELECT pg_promote(true, 120)")
+        store.set_url("b", standby.url("b", user="plain"), accept_loss=True)
+        store.repair(accept_loss=True)
+        assert everything(store) == FULL
+
+
 @pytest.mark.slow
 def test_a_plain_user_waits_for_a_listed_standby_that_hangs():
     with PostgreSQL() as primary, PostgreSQL(primary) as standby:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import logging
+import os
 from collections.abc import Mapping
-from contextlib import AbstractContextManager, suppress
+from contextlib import AbstractContextManager, ExitStack, suppress
 from functools import partial
 from itertools import product
 from typing import Final, Self
@@ -44,6 +45,9 @@ class Databases:
       start of the transaction's `with` block. A block that takes longer may be aborted.
     - With `create=False`, the tables of the decisions must already exist, or using the object
       raises `UsageError`. By default they are created.
+    - From its first `transaction` until `close`, each process sweeps in the background. With
+      `sweep=False` it does not, and you must run a sweeper yourself.
+    - With `accept_unclear=True`, transactions run even if a database may be a copy.
 
     The object connects at its first use. `close`, or the end of a `with`, closes its connections.
     """
@@ -56,11 +60,16 @@ class Databases:
         grace: float = GRACE,
         retention: float = RETENTION,
         create: bool = True,
+        sweep: bool = True,
+        accept_unclear: bool = False,
     ) -> None:
         self._grace = _seconds("grace", grace)
         self._retention = _seconds("retention", retention)
         self._log = Log(decisions, may_create=create)
         self._sites = Sites(urls, self._log)
+        self._sweeps = sweep
+        self._accepts_unclear = accept_unclear
+        self._sweeping: dict[int, ExitStack] = {}  # by process, since no thread survives a fork
 
     def transaction(self, *connections: object) -> AbstractContextManager[Transaction]:
         """Return a block whose work on these connections commits in all databases, or in none.
@@ -72,7 +81,15 @@ class Databases:
         """
         if not connections:
             raise UsageError("give `transaction` the connections or sessions that the block uses")
-        return Writer(self._sites, self._log).block(connections)
+        return Writer(self._sites, self._log, self._connected).block(connections)
+
+    def _connected(self) -> None:
+        """Prepare for a block, which may need rows that a dead process has left locked."""
+        if not self._accepts_unclear:
+            self._log.require_no_doubts()
+        stack = ExitStack()
+        if self._sweeps and self._sweeping.setdefault(os.getpid(), stack) is stack:
+            stack.enter_context(self.sweeping())
 
     def outcome(self, id: str) -> Outcome:
         """Return the final outcome of a transaction. If it is still undecided, this aborts it.
@@ -163,7 +180,8 @@ class Databases:
         self._log.accepted = self._log.partners.doubts.copy()
 
     def close(self) -> None:
-        """Close the connections that this object has opened."""
+        """End the sweeping that a transaction has started, and close this object's connections."""
+        self._sweeping.pop(os.getpid(), ExitStack()).close()
         self._log.close()
         self._sites.close()
 

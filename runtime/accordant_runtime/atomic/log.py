@@ -16,7 +16,6 @@ lock on its row would not do, since overlapping proposals could keep `advance` w
 
 from __future__ import annotations
 
-import logging
 import secrets
 from collections.abc import Collection, Mapping
 from contextlib import suppress
@@ -45,7 +44,6 @@ DECISIONS: Final = "(decisions)"
 """The log's label among its partners. No site has such a name."""
 
 _TITLE: Final = "the database of the decisions"
-_logger: Final = logging.getLogger("accordant_runtime.atomic")
 
 _TABLES: Final = [f"prepared_commit__{name}" for name in ("horizon", "decisions", "sites")]
 _HORIZON, _DECISIONS, _SITES = (f"$schema.{table}" for table in _TABLES)
@@ -108,7 +106,7 @@ class Log:
         self._pinned: Mapping[str, str] = {}
         self._is_recorded = False
         self._sighting: Sighting | None = None
-        self.partners = Partners(_warn)
+        self.partners = Partners()
         self.accepted: Mapping[str, str] = {}
 
     # --- the operations of the spec ---
@@ -185,6 +183,15 @@ class Log:
             doubt = assessment.doubt(member)
             if standing.is_copy or self.accepted.get(member.label) != doubt:
                 raise Mismatch(f"{doubt}. {_advice()}")
+
+    def require_no_doubts(self) -> None:
+        """Raise `Mismatch` if a database that is connected may be a copy."""
+        try:
+            doubts = self.partners.remaining_doubts(self.accepted)
+        except Mixed as error:
+            doubts = [str(error)]
+        if doubts:
+            raise Mismatch(f"{doubts[0]}. {_advice()}")
 
     def require_knowledge(self, tx: Any) -> None:
         """Raise `Mismatch` if a transaction's id shows that it began with a later log."""
@@ -384,16 +391,6 @@ def _advice() -> str:
         f"`{spelled('commit detach')}` makes copies independent. If an original has failed over, "
         "or has moved while nothing was in doubt, see that the old one takes no writes, and run "
         f"`{spelled('commit confirm')}`"
-    )
-
-
-def _warn(doubt: str) -> None:
-    _logger.warning(
-        "%s. If it is a copy, it must not be used with originals; run `%s` on copies of all the "
-        "databases. If it is the original, run `%s`",
-        doubt,
-        spelled("commit detach"),
-        spelled("commit confirm"),
     )
 
 

@@ -34,7 +34,8 @@ _FLUSHES: Final = 100
 class Writer:
     """It is also its node's adapter, since it has the connections that can prepare."""
 
-    def __init__(self, sites: Sites, log: Log) -> None:
+    def __init__(self, sites: Sites, log: Log, on_connected: Callable[[], None]) -> None:
+        self._on_connected = on_connected
         self.id = ""
         self.sites = sites
         self.signals = Signals()
@@ -79,6 +80,7 @@ class Writer:
     def enlist(self, login: Login, driver: Driver) -> OpenBranch:
         """Make a connection's open transaction a branch."""
         site = self.sites.reached_by(login).name
+        self._on_connected()  # the site may just have been found elsewhere
         self._refuse_second(site)
         self._branches[site] = OpenBranch(self.id, login.role, driver)
         return self._branches[site]
@@ -125,6 +127,7 @@ class Writer:
 
     def _begin(self, connections: Sequence[object]) -> None:
         self.sites.connect()
+        self._on_connected()
         [begun] = self._node.request(spec.Begin(time.time_ns() // 1_000_000))
         self.id = names.transaction_id(self._log.instance, begun.tx)
         self._participants = [self._participant(connection) for connection in connections]

@@ -15,7 +15,7 @@ A TOML file that all nodes of a cluster share:
     ca = "certs/ca.pem"
     directory = "certs"             # <node>.pem and <node>-key.pem of each node
 
-    [services]                      # where each service of the spec runs; by default on SQLite
+    [services]                      # where each service of the spec runs
     Table = "postgresql://app@db/app"
 
     [nodes.s1]
@@ -134,8 +134,8 @@ class ClusterConfig:
     """A cluster file: the protocol's name, its parameters, and the nodes in order.
 
     `zero` has, by role, the nodes that own the least values, if the file names any
-    (host/membership/zero_owner.py). With `require_init`, nodes start only from data that was
-    created before (host/creation.py). `shared` are the shared constants, as in the file. `removed`
+    (host/membership/zero_owner.py). `require_init` says whether a start may create a node's
+    data (host/creation.py). `shared` are the shared constants, as in the file. `removed`
     are the nodes that have left, which are not among `nodes`. `path` is the file, if the config was
     read from one. `services` has their URLs. A config that is `alone` has one node, and knows no
     others (host/membership/without_cluster.py).
@@ -146,7 +146,7 @@ class ClusterConfig:
     parameters: Mapping[str, int] = field(default_factory=dict)
     tls: TlsFiles | None = None
     zero: Mapping[str, NodeId] = field(default_factory=dict)
-    require_init: bool = False
+    require_init: bool | None = None
     shared: Mapping[str, Any] = field(default_factory=dict)
     removed: Mapping[NodeId, NodeConfig] = field(default_factory=dict)
     path: Path | None = field(default=None, compare=False)
@@ -526,7 +526,7 @@ class _NodeTable(_Table):
 
 class _File(_Table):
     protocol: str
-    require_init: bool = False
+    require_init: bool | None = None
     zero: dict[str, str] = {}
     parameters: dict[str, Annotated[int, msgspec.Meta(ge=0)]] = {}
     constants: dict[str, Any] = {}

@@ -2,8 +2,8 @@
 
 A node cannot tell an empty directory that is new from one that has replaced a lost disk, and its
 peers can only if they have met the old disk (`disk_checks.py`). Starting from nothing would forget
-votes and acknowledged writes. So with `require_init` in the cluster file, a start never creates
-data.
+votes and acknowledged writes. So with `require_init = true` in the cluster file, a start never
+creates data. Without that key it does, but takes the precautions of membership/first_start.py.
 """
 
 from __future__ import annotations

@@ -16,6 +16,7 @@ import ssl
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from contextvars import Context, copy_context
+from functools import partial
 from pathlib import Path
 from random import Random
 from types import TracebackType
@@ -52,7 +53,7 @@ from accordant_runtime.host.clients.sessions import Sessions
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.creation import ORIGIN, open_data
 from accordant_runtime.host.events import DELIVER, OUTCOME, REQUEST, Taken
-from accordant_runtime.host.membership import anonymous, joining, zero_owner
+from accordant_runtime.host.membership import anonymous, first_start, joining, zero_owner
 from accordant_runtime.host.membership.directory import effective
 from accordant_runtime.host.membership.identity import identity, shared
 from accordant_runtime.host.membership.members import Members, Removed
@@ -71,6 +72,7 @@ from accordant_runtime.host.options import DEFAULT_OPTIONS as DEFAULT_OPTIONS
 from accordant_runtime.host.options import Options as Options
 from accordant_runtime.host.restarts import PAUSED, beginning, paused_state, resume
 from accordant_runtime.host.security.credentials import Credentials
+from accordant_runtime.host.security.password import password_of
 from accordant_runtime.host.staging import Staging
 from accordant_runtime.host.steps import Steps
 from accordant_runtime.host.timing.drift import DriftMonitor
@@ -199,6 +201,7 @@ class Host:
         """Whether the program has learned that the node has failed."""
         self.copies = Copies(data, options.trace, self._stand)
         self._taken: CountFile | None = None
+        self.witnesses: first_start.Witnesses | None = None
         self.output_number = 0
         self.code: Role
         """The generated code of the node."""
@@ -307,6 +310,8 @@ class Host:
             place = self.id, self._file, self._data, self.logger
             await joining.join(module, *place, insist=told, open_store=self._open_store)
         self._configure(effective(module, self._file, self._data, self.id))
+        if not alone and joining.is_empty(self._data):
+            first_start.begin(self._file, self.id, self._data)
         own = identity(module, self._cluster_config, self.id)
         self._store = store = self._open(own)
         self.copies.store = store
@@ -370,6 +375,7 @@ class Host:
             server_tls,
             dial_tls,
             once={class_ for class_, link in links(module).items() if link.once},
+            password=password_of(self._application),
         )
         self._peers.dialects.load(
             module, self._cluster_config, self.id, owners, notes, lambda: self._codec, self.logger
@@ -406,6 +412,8 @@ class Host:
         self._add_services(self._peers, steps, self._staging, notes, clock)
         self._application_started = True
         await lifecycle.start(self._application, self)
+        if not alone:
+            self._await_witnesses(self._peers, steps)
         steps.begin()
         self.submissions.begin()
         if self._failure is None:
@@ -421,12 +429,17 @@ class Host:
                 commits=store.commits,
                 tls=self._tls is not None,
             )
-            if not self._cluster_config.require_init and not alone:
-                self.logger.warning(
-                    "an empty data directory is accepted",
-                    risk="a node that starts on an empty disk can lose acknowledged writes",
-                    advice="put `require_init = true` at the top of the cluster file",
-                )
+
+    def _await_witnesses(self, peers: Peers, steps: Steps) -> None:
+        """Take no step on data that a start has created, until all replicas have accepted it."""
+        first_start.record(self._file, self.id, self._data)
+        replicas = first_start.other_replicas(self.module, self._cluster_config, self.id)
+        self.witnesses = first_start.Witnesses(
+            self._data, replicas, peers, partial(self._stand, False), self.logger
+        )
+        if self.witnesses.missing:
+            peers.services.append(self.witnesses)
+            steps.stand(True)
 
     def _open_members(self, owners: zero_owner.Owners) -> None:
         """Read what the node's data says of the other nodes and their disks."""
@@ -676,7 +689,7 @@ class Host:
     def _stand(self, still: bool) -> None:
         """Take no steps any more, or go on."""
         if self._steps is not None:
-            self._steps.stand(still)
+            self._steps.stand(still or bool(self.witnesses and self.witnesses.missing))
 
     def _halt(self) -> None:
         """Take no step any more, and let nothing out."""

@@ -60,8 +60,11 @@ class Options:
     changed, and its error shows the old one. Map the service's name to that old id. The same goes
     for a lost table of submitted requests or of versions, under the name that the error shows.
     """
-    stop_on_older_state: bool = False
-    """Stop the node if a service has gone back to an older state than the node has seen."""
+    stop_on_older_state: bool = True
+    """Stop the node if a service has gone back to an older state than the node has seen.
+
+    To accept the loss, as after a restore from a backup, start the node once with False.
+    """
     queue_limit: int = 1000
     """How many calls with `queue=True` may wait for one `by` key. More raise `Unavailable`."""
     stop_timeout: float | None = None
@@ -124,6 +127,8 @@ class Options:
     """Values for the spec's settings. They override those of the cluster file."""
     on_adapter_error: Callable[[BaseException], object] | None = field(default=None, repr=False)
     """A function that gets each exception of an adapter or its factory. It must not block."""
+    accept_unclear: bool = False
+    """Use a service even if it is unclear whether its database is a copy."""
     scan_keys: bool = False
     """Scan even large services again for keys that nodes of 0.6.0 or earlier have written.
 

@@ -13,6 +13,7 @@ from typing import Final
 
 from accordant_runtime.host.application import Node
 from accordant_runtime.host.config import ConfigError
+from accordant_runtime.host.security.password import PASSWORD_VARIABLE
 from accordant_runtime.kv import snapshots
 from accordant_runtime.kv.clients import Clients
 from accordant_runtime.kv.information import information
@@ -22,7 +23,6 @@ from accordant_runtime.kv.remote import pack_replies, read_reads, read_replies
 from accordant_runtime.replicated.log.expirations import Expirations
 from accordant_runtime.replicated.log.service import Service
 
-PASSWORD_VARIABLE: Final = "ACCORDANT_KV_PASSWORD"
 LOG_VARIABLE: Final = "ACCORDANT_KV_LOG_BYTES"
 
 
@@ -72,6 +72,11 @@ class KeyValue(Service[Machine]):
             )
         else:
             await self.clients.listen(node.clients_address)
+
+    @property
+    def node_password(self) -> str | None:
+        """What the node also demands at its own address, where the same data can be had."""
+        return self.options.password
 
     @property
     def port(self) -> int:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from argparse import ArgumentParser, ArgumentTypeError
+from argparse import ArgumentParser, ArgumentTypeError, BooleanOptionalAction
 from collections.abc import Callable
 from pathlib import Path
 from typing import Final
@@ -24,7 +24,7 @@ GROUPS: Final = {
     "logs and traces": "--log-level --trace --show-keys",
     "new nodes": "--init --join",
     "upgrades": "--rollback --unproved-upgrade --accept-violation --spec",
-    "recovery": "--restore --force-new-cluster --rebind --stop-on-older-state",
+    "recovery": "--restore --force-new-cluster --rebind --stop-on-older-state --accept-unclear",
 }
 """The groups of the help. They include the options that only `accordant node` has."""
 
@@ -56,9 +56,7 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         action="append",
         metavar="NAME=URL",
         help="where a service runs, as in Store=sqlite:///shop.db; for its group `a`, write "
-        "Store.a=URL (repeatable; default: as in the cluster file). Without a URL, a node "
-        "with --data uses the SQLite file PROTOCOL.NAME.db, if all nodes are on one machine. "
-        "That file is next to the cluster file, or else next to the data directory",
+        "Store.a=URL (repeatable; default: as in the cluster file)",
     )
     add(
         "--call-timeout",
@@ -83,10 +81,14 @@ def add_options(parser: ArgumentParser, module: Callable[[str], Path] = Path) ->
         metavar="NAME=NUMBER",
         help="this node's value for a setting of the spec (repeatable)",
     )
-    flag(
+    add(
         "--stop-on-older-state",
-        "stop if a service has gone back to an older state, as after a restore from a backup",
+        action=BooleanOptionalAction,
+        default=True,
+        help="stop if a service has gone back to an older state (the default); to accept the loss "
+        "after a restore from a backup, start the node once with --no-stop-on-older-state",
     )
+    flag("--accept-unclear", "use a service even if it is unclear whether its database is a copy")
     add(
         "--stop-timeout",
         type=_seconds,

@@ -100,6 +100,7 @@ def _run(
     if len(settings.rebind) < len(options.rebind or ()):
         raise ConfigError("--rebind names one service twice")
     settings = replace(settings, stop_on_older_state=options.stop_on_older_state)
+    settings = replace(settings, accept_unclear=options.accept_unclear)
     settings = replace(settings, settings=_settings(options.setting or ()))
     if options.call_timeout is not None:
         settings = replace(settings, call_timeout=options.call_timeout)
@@ -225,7 +226,7 @@ def _override(
     check_names(module, config, settings)
     role = config.nodes[id].role
     located = {
-        name: locate(module, name, config, settings, data, None)[:2]
+        name: locate(module, name, config, settings, data, None)
         for name in labels_for(module, role, config, settings)
     }
     unproved = asyncio.run(find_unproved(module, cluster, located, logger))

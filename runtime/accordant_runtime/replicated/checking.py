@@ -15,7 +15,7 @@ import sys
 import time
 import traceback
 import warnings
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from functools import cache
@@ -77,12 +77,19 @@ class _Imported(BaseException):
     """Ends the import of a script that calls `check` at its top level."""
 
 
-def check(class_: Callable[[], object], calls: Any = None, *, examples: int = 50) -> None:
+def check(
+    class_: Callable[[], object],
+    calls: Any = None,
+    *,
+    examples: int = 50,
+    harmless: Collection[str] = (),
+) -> None:
     """Raise `CheckFailed` if replicas of a class can differ, in their results or their state.
 
     `calls` is a list of calls such as `("place", "tea")` or `mock.call.place(item="tea")`, or a
     Hypothesis strategy for one call. By default they are drawn from the methods' annotations.
-    `examples` is the number of drawn sequences. Raises `ClassError` if the class cannot be tested.
+    `examples` is the number of drawn sequences. Raises `ClassError` if the class cannot be tested,
+    or if `start` would refuse it with the same `harmless`.
 
     It also finds reads that change the state, values that cannot be saved, and results that depend
     on a clock, randomness or the order of a set.
@@ -102,9 +109,7 @@ def check(class_: Callable[[], object], calls: Any = None, *, examples: int = 50
             problem = _search(comparison, newest, calls, examples)
     if problem:
         raise CheckFailed(problem)
-    for place, name, instead in newest.hazards():
-        advice = f"replicas diverge if it affects their state; use {instead}"
-        warnings.warn(f"{name} at {place} is not deterministic: {advice}", stacklevel=2)
+    newest.refuse_hazards(harmless)
     if untested := sorted(name for name, returned in comparison.returned.items() if not returned):
         advice = "pass `calls` with arguments that fit"
         warnings.warn(f"every call of {', '.join(untested)} raised; {advice}", stacklevel=2)

@@ -163,6 +163,20 @@ class Class:
         slots = {name: getattr(instance, name) for name in self._slots if hasattr(instance, name)}
         return {**getattr(instance, "__dict__", {}), **slots}
 
+    def refuse_hazards(self, harmless: Collection[str]) -> None:
+        """Raise `ClassError` if replicas may diverge by something that is not called `harmless`."""
+        problems = {
+            name: f"{name} at {place} is not deterministic; use {instead}"
+            for place, name, instead in self.hazards()
+        }
+        for name in self.unsaved():
+            problems[name] = (
+                f"the class attribute {name} is not in snapshots; create it in __init__, or name "
+                "it in capitals if it never changes"
+            )
+        if names := [name for name in problems if name not in harmless]:
+            raise ClassError("\n".join([*map(problems.__getitem__, names), if_harmless(names)]))
+
     def hazards(self) -> list[tuple[str, str, str]]:
         """Return where the methods that change the state use a clock or randomness."""
         members = bytecode.members(self.kind)
@@ -435,6 +449,11 @@ def _saved_at(instance: object, path: _Path) -> dict[str, bytes] | None:
 
 def _leads_to(attributes: Mapping[str, object], owner: object) -> bool:
     return any(value is owner for value in shapes.walk(attributes.values(), type(owner)))
+
+
+def if_harmless(names: list[str]) -> str:
+    """Return how to run a class in spite of what these names stand for."""
+    return f"If that affects neither the state nor any result, pass `harmless={names!r}`"
 
 
 def versions(make: Callable[[], object], dropped: Collection[str] = ()) -> dict[int, Class]:

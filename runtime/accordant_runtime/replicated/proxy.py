@@ -50,6 +50,7 @@ def start(
     repair_from: str | None = None,
     skip_calls: Mapping[int, str] | None = None,
     drop_attributes: Collection[str] = (),
+    harmless: Collection[str] = (),
     module: ModuleLike = "raft",
     options: Options = DEFAULT_OPTIONS,
     tuning: Tuning | None = None,
@@ -68,6 +69,9 @@ def start(
     docs/protocols/embedding.md#replicated-classes explains `repair_from`, `skip_calls` and
     `drop_attributes`.
 
+    A class is refused if it uses a clock, randomness, or state that no snapshot holds. If that
+    affects neither its state nor its results, list the name that the error shows in `harmless`.
+
     Raises `ClassError`, `ConfigError` or `LoadError`. Entering the block can raise `StorageError`.
     """
     skip = {} if skip_calls is None else skip_calls
@@ -77,11 +81,13 @@ def start(
         raise ConfigError(
             f"skip_calls: expected entries and methods, as in {{17: 'add'}}: {skip!r}"
         )
-    if not isinstance(drop_attributes, list | tuple | set | frozenset) or not all(
-        isinstance(name, str) for name in drop_attributes
-    ):
-        raise ConfigError(f"drop_attributes: {drop_attributes!r} is not a list of names")
+    for option, names in ("drop_attributes", drop_attributes), ("harmless", harmless):
+        if not isinstance(names, list | tuple | set | frozenset) or not all(
+            isinstance(name, str) for name in names
+        ):
+            raise ConfigError(f"{option}: {names!r} is not a list of names")
     classes, code = versions(object if class_ is None else class_, drop_attributes), load(module)
+    classes[max(classes)].refuse_hazards(harmless)
     if isinstance(cluster, Mapping):
         role = next(iter(code.ROLES))
         nodes = {id: NodeConfig(id, role, parse_address(at, id)) for id, at in cluster.items()}
@@ -94,7 +100,7 @@ def start(
     if repair_from is not None and repair_from not in config.nodes:
         raise ConfigError(f"repair_from: no node is called `{repair_from}`")
     tuning = replace(tuning or Tuning(), patience=timeout)
-    service = ObjectService(classes, tuning, repair_from, dict(skip))
+    service = ObjectService(classes, tuning, repair_from, dict(skip), harmless)
     logger, options = node_logger(node, log_level), replace(options, join=join or options.join)
     if drop_attributes:
         logger.warning("stored attributes are dropped", attributes=sorted(drop_attributes))

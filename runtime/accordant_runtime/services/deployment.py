@@ -14,16 +14,12 @@ See docs/reference/runtime/running-services.md.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from typing import Final
 
 from msgspec.structs import replace
 
 from accordant_runtime.services.connection import ADAPTED, ServiceError
 from accordant_runtime.services.identity import INSTANCE_OF, Identity, described
 from accordant_runtime.services.places import is_adapter
-
-_HAS_URL: Final = "URL given for "
-"""With a service's name, the entry which says that some node was told where that service runs."""
 
 
 class Deployment:
@@ -66,9 +62,10 @@ class Deployment:
     def check(self) -> None:
         """Raise `ServiceError` unless all that was found belongs together."""
         self._instances()
-        for service, instance in self._own.items():
-            if instance is None and service not in self._named:
-                self._check_stand_in(service)
+
+    def is_rebound(self, service: str) -> bool:
+        """Whether the operator is replacing a service's instance."""
+        return service in self._rebind
 
     def recorded(self, identity: Identity) -> Identity:
         """Return an identity with all that is known; `ServiceError` if it contradicts that."""
@@ -80,10 +77,9 @@ class Deployment:
         if len(self._own) > 1:
             entries |= {INSTANCE_OF + name: one for name, one in self._instances(identity).items()}
         for name, place in self._named.items():
-            if name not in self._own:
-                entries[_HAS_URL + name] = "yes"
-                if is_adapter(place):  # the instance behind a URL is known only to its callers
-                    entries.setdefault(INSTANCE_OF + name, ADAPTED)
+            # The instance behind a URL is known only to its callers.
+            if name not in self._own and is_adapter(place):
+                entries.setdefault(INSTANCE_OF + name, ADAPTED)
         return replace(identity, founding=entries)
 
     def _instances(self, *more: Identity) -> dict[str, str]:
@@ -94,8 +90,6 @@ class Deployment:
             for name, instance in self._record(identity).items():
                 if name in self._own and self._own[name] != instance:
                     other = f"this node has {described(self._own[name])}"
-                    if name not in self._named:
-                        other = f"this node was given no `--service {name}=…`"
                     raise _mixed(identity.service, name, instance, other)
                 if instances.setdefault(name, instance) != instance:
                     other = f"{witnesses[name]} with {described(instances[name])}"
@@ -110,21 +104,6 @@ class Deployment:
 
     def _is_replaced(self, service: str, instance: str) -> bool:
         return self._rebind.get(service) == instance
-
-    def _check_stand_in(self, service: str) -> None:
-        """Refuse to create the default SQLite file if the service probably runs elsewhere."""
-        for name, identity in self._stored.items():
-            if _HAS_URL + service in identity.founding:
-                reason = f"another node that uses this {name} was told where {service} runs"
-            elif name in self._named and INSTANCE_OF + name not in identity.founding:
-                reason = f"{name} is from an earlier Accordant, which kept no record of {service}"
-            else:
-                continue
-            raise ServiceError(
-                f"{service} has no URL, and no new SQLite file is made for it, since {reason}. "
-                f"Give the same as the other nodes have, with `--service {service}=URL` or in "
-                "`services`; for a new file, that is sqlite:///FILE"
-            )
 
 
 def how_to_rebind(service: str, instance: str) -> str:

@@ -63,8 +63,11 @@ class Store:
         *,
         timeout: float = 30.0,
         passwords: Mapping[str, str] | None = None,
+        accept_unclear: bool = False,
     ) -> None:
-        self._unopened = AsyncStore(directory, timeout=timeout, passwords=passwords)
+        self._unopened = AsyncStore(
+            directory, timeout=timeout, passwords=passwords, accept_unclear=accept_unclear
+        )
         # By process. A child keeps its parent's, since freeing them would close the connections.
         self._threads: dict[int, _Thread] = {}
         self._locks: dict[int, Any] = {}

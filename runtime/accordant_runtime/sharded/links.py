@@ -60,23 +60,16 @@ class _Events:
 
 def new_partners() -> PartnerConnections:
     """Return what keeps a client from using copies together with originals."""
+    return PartnerConnections(_title, advice_on_copies())
 
-    def warn(doubt: str) -> None:
-        log.warning(
-            "%s. If it is a copy, this client may be changing the original store; stop it, and run "
-            "`%s`. If it is the original, first run `set-url GROUP URL --accept-unclear` for each "
-            "group whose URL has changed, and then `%s`",
-            doubt,
-            spelled("store detach"),
-            spelled("store confirm"),
-        )
 
-    advice = (
+def advice_on_copies() -> str:
+    """Return what to do about a database that is or may be a copy."""
+    return (
         f"If the whole store was copied, `{spelled('store detach')}` makes that copy independent. "
         "If a database has moved or failed over, see that the old one takes no writes. Then give "
         f"each group's new URL to `set-url`, and run `{spelled('store confirm')}`"
     )
-    return PartnerConnections(warn, _title, advice)
 
 
 def _title(declaration: Declaration) -> str:

@@ -107,6 +107,7 @@ async def move(session: Session, slot: int, target: str) -> None:
     require_assertions()
     (await session.current()).member(target)
     if has_ended(last := await session.route(slot)):
+        await session.require_visible_standbys(target)
         await answered(lambda: session.require_room(last.target, target, slot), session.timeout)
     patience = Patience(session.timeout)
     before = None

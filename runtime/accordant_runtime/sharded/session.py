@@ -11,8 +11,9 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from functools import partial
 from math import inf
 from time import monotonic
@@ -48,6 +49,17 @@ _REPORT_AFTER: Final = 2.0
 _WITHOUT_WITNESS: Final = 60.0
 """Seconds for which a witness that has failed is not asked, since each attempt delays a call."""
 _ON_PAGES: Final = frozenset({"freeze", "install", "drop", "scan"})
+_DESPITE_DOUBTS: Final = ContextVar("despite doubts", default=False)
+
+
+@contextmanager
+def despite_doubts() -> Iterator[None]:
+    """Let a command use what may be a copy, since it only reports, or has that in its plan."""
+    token = _DESPITE_DOUBTS.set(True)
+    try:
+        yield
+    finally:
+        _DESPITE_DOUBTS.reset(token)
 
 
 class NoLayout(UsageError):
@@ -64,7 +76,8 @@ class Session:
 
     layout: Layout
 
-    def __init__(self, urls: Urls, timeout: float) -> None:
+    def __init__(self, urls: Urls, timeout: float, *, accepts_unclear: bool = False) -> None:
+        self._accepts_unclear = accepts_unclear
         self.urls = urls
         self.timeout = timeout
         self.partners = links.new_partners()
@@ -193,13 +206,16 @@ class Session:
         layout = await self.read()
         self._called_at.clear()
         self._witness_failed_at = -inf
-        if self.doubts():
+        await self._reconsider()
+        for name in self._links:
+            self._relink(name, layout.groups[name])
+
+    async def _reconsider(self) -> None:
+        if self.doubts():  # an operator may have ended them
             try:
                 await self.partners.reconsider()
             except CopyRefused as error:
                 raise Damaged(str(error)) from None
-        for name in self._links:
-            self._relink(name, layout.groups[name])
 
     def _relink(self, name: str, member: Member, noted: str | None = None) -> None:
         old = self._links[name]
@@ -276,8 +292,19 @@ class Session:
 
     def doubts(self) -> dict[str, str]:
         """Say, by label, why a database in use may be a copy, unless that has been accepted."""
-        doubts = self.partners.partners.doubts.copy()
+        doubts = {} if self._accepts_unclear else self.partners.partners.doubts.copy()
         return {label: doubts[label] for label in sorted(doubts.keys() - self.accepted_doubts)}
+
+    async def require_no_doubts(self, *labels: str) -> None:
+        """Raise `Damaged` if a database may be a copy: any, or one with these labels."""
+
+        def relevant() -> list[str]:
+            return [text for label, text in self.doubts().items() if label in labels or not labels]
+
+        if not _DESPITE_DOUBTS.get() and relevant():
+            await self._reconsider()
+            for doubt in relevant():
+                raise Damaged(f"{doubt}. {links.advice_on_copies()}")
 
     def _link(self, group: str) -> Link:
         member = self.layout.groups.get(group)
@@ -322,17 +349,26 @@ class Session:
             await self._wait_for_standbys(group)
         return result
 
-    async def _wait_for_standbys(self, group: str) -> None:
-        """Wait until a group's standbys have all that it has now. Raises `Unavailable`."""
+    def _standbys_of(self, group: str) -> Standbys | None:
         url = self.urls.private(group, self.layout.member(group).url)
         if scheme(url) not in ("postgresql", "postgres"):
-            return
+            return None
         from accordant_runtime.sharded.standbys import Standbys  # which needs psycopg
 
         if url not in self._standbys:
             self._standbys[url] = Standbys(group, url)
-        standbys = self._standbys[url]
-        if (position := await in_thread(standbys.position)) is not None:
+        return self._standbys[url]
+
+    async def require_visible_standbys(self, group: str) -> None:
+        """Raise `UsageError` if a move to a group could not wait for its standbys."""
+        if standbys := self._standbys_of(group):
+            with suppress(Unavailable):  # the move looks again before each page
+                await in_thread(standbys.position)
+
+    async def _wait_for_standbys(self, group: str) -> None:
+        """Wait until a group's standbys have all that it has now. Raises `StoreError`."""
+        standbys = self._standbys_of(group)
+        if standbys and (position := await in_thread(standbys.position)) is not None:
             await answered(partial(in_thread, partial(standbys.require, position)), self.timeout)
             # After a failover these may be the standbys of a primary that lacks the page.
             await self._call("set_pause", (group, *links.READ_PAUSE))
@@ -341,6 +377,8 @@ class Session:
         group = str(arguments[0])
         link = self._link(group)
         try:
+            await link.open()
+            await self.require_no_doubts(self.directory.declaration.label, link.declaration.label)
             seconds = self.timeout if operation in _ON_PAGES else 0.0
             result = await link.call(operation, arguments, seconds)
         except StoreError:

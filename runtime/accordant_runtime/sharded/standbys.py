@@ -17,8 +17,7 @@ from accordant_runtime.services.engines.postgresql import open_database, parse_u
 from accordant_runtime.services.engines.postgresql_hosts import each_host
 from accordant_runtime.services.engines.postgresql_link import Link
 from accordant_runtime.services.sql.transaction import Failure
-from accordant_runtime.sharded.errors import Unavailable
-from accordant_runtime.sharded.links import log
+from accordant_runtime.sharded.errors import Unavailable, UsageError
 
 _AWAITED: Final = 60.0
 """Seconds for which a standby that has disconnected still counts, since it may be restarting."""
@@ -44,7 +43,7 @@ _RECEIVED: Final = """SELECT
 
 
 class Standbys:
-    """The standbys of the `group` at a `url`. Its methods block, and raise `Unavailable`."""
+    """The standbys of the `group` at a `url`. Its methods block, and raise `StoreError`."""
 
     def __init__(self, group: str, url: str) -> None:
         self._group = group
@@ -52,7 +51,6 @@ class Standbys:
         self._server = open_database(url, ["accordant"])
         self._lock = threading.Lock()
         self._seen: dict[int, float] = {}  # when so many were last connected
-        self._has_warned = False
 
     def position(self) -> int | None:
         """Return the end of the primary's write-ahead log, unless it has no standbys."""
@@ -79,13 +77,13 @@ class Standbys:
         senders = self._query(_SENDERS)
         positions = [int(position) for position in senders if position]
         if len(positions) < len(senders):
-            positions += self._of_listed_hosts(len(senders) - len(positions))
-        if len(positions) < len(senders) and not self._has_warned:
-            self._has_warned = True
-            log.warning(
-                "moves cannot wait for a standby of the group %s; list it in the group's URL, or "
-                "grant pg_read_all_stats to the user",
-                self._group,
+            # A listed host may be one whose slot shows it too, so the two lists cannot be added up.
+            positions = self._of_listed_hosts(len(senders))
+        if len(positions) < len(senders):
+            raise UsageError(
+                f"the group {self._group} has a standby that its user cannot see, so a failover "
+                "could lose the keys that move there. Run `GRANT pg_read_all_stats TO` that user, "
+                "or list all standbys in the group's URL; then repeat the command"
             )
         now = monotonic()
         self._seen[len(senders)] = now

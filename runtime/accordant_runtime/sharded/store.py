@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, aclosing
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import aclosing, asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Self
@@ -25,14 +25,13 @@ from accordant_runtime.sharded import (
     values,
 )
 from accordant_runtime.sharded.errors import UsageError
-from accordant_runtime.sharded.links import log
 from accordant_runtime.sharded.locking import Lock
 from accordant_runtime.sharded.plans import Approval
 from accordant_runtime.sharded.protocol import spec
 from accordant_runtime.sharded.results import MISSING, GroupStatus, Plan, Receipt, Totals
 from accordant_runtime.sharded.routing import Keys
 from accordant_runtime.sharded.scanning import contents
-from accordant_runtime.sharded.session import Session
+from accordant_runtime.sharded.session import Session, despite_doubts
 from accordant_runtime.sharded.urls import Urls
 from accordant_runtime.sharded.values import checked_name, content_of
 from accordant_runtime.sharded.waiting import each
@@ -43,6 +42,7 @@ class AsyncStore:
 
     It connects at its first use. An operation makes no new attempt after `timeout` seconds without
     progress. `passwords` maps a group's name to its password. Any method can raise `StoreError`.
+    It refuses a database that may be a copy, unless you pass `accept_unclear=True`.
 
     A method that can lose data first computes a `Plan`. If that has losses, it raises `DataLoss`,
     unless you give it `accept_loss=True`, or the `plan` itself or its id. It passes the plan to
@@ -57,18 +57,21 @@ class AsyncStore:
         *,
         timeout: float = 30.0,
         passwords: Mapping[str, str] | None = None,
+        accept_unclear: bool = False,
     ) -> None:
         if not isinstance(timeout, int | float) or not timeout > 0:
             raise UsageError("the timeout must be a number of seconds above 0")
         self._urls = Urls(directory, passwords or {})
         self._timeout = timeout
+        self._accepts_unclear = accept_unclear
         self._opened: tuple[asyncio.AbstractEventLoop, Session] | None = None
 
     @property
     def _session(self) -> Session:
         loop = asyncio.get_running_loop()
         if self._opened is None:
-            self._opened = loop, Session(self._urls, self._timeout)
+            session = Session(self._urls, self._timeout, accepts_unclear=self._accepts_unclear)
+            self._opened = loop, session
         if self._opened[0] is not loop:
             raise UsageError("this AsyncStore is open in another event loop; use `Store` there")
         return self._opened[1]
@@ -77,8 +80,18 @@ class AsyncStore:
     def _keys(self) -> Keys:
         return Keys(self._session)
 
-    def _locked(self, command: str) -> AbstractAsyncContextManager[Lock]:
-        return Lock(self._session, command).held()
+    @asynccontextmanager
+    async def _locked(self, command: str) -> AsyncIterator[Lock]:
+        await self._session.connect_all()
+        await self._session.require_no_doubts()
+        async with Lock(self._session, command).held() as lock:
+            yield lock
+
+    @asynccontextmanager
+    async def _planning(self, command: str) -> AsyncIterator[Lock]:
+        with despite_doubts():
+            async with Lock(self._session, command).held() as lock:
+                yield lock
 
     async def __aenter__(self) -> Self:
         return self
@@ -249,12 +262,13 @@ class AsyncStore:
 
         It is a loss if the database there lacks recent writes. No other group loses anything.
         """
-        async with self._locked("set-url") as lock:
+        async with self._planning("set-url") as lock:
             await relocating.set_url(lock, group, url, Approval(accept_loss, plan, show), progress)
 
     async def status(self) -> list[GroupStatus]:
         """Try a read and a write in each group, and return their states."""
-        return await health.status(self._session)
+        with despite_doubts():
+            return await health.status(self._session)
 
     async def metrics(self) -> str:
         """Return the `status` and this client's calls, in the text format of Prometheus.
@@ -272,7 +286,8 @@ class AsyncStore:
 
     async def check(self, *, progress: Callable[[int, int], object] | None = None) -> list[str]:
         """Compare all groups with the directory; return the problems with advice, or `[]`."""
-        return await checking.check(self._session, progress)
+        with despite_doubts():
+            return await checking.check(self._session, progress)
 
     async def repair(
         self,
@@ -286,7 +301,7 @@ class AsyncStore:
 
         It also calls off the moves that are stuck.
         """
-        async with reserves.released_if_full(self._session), self._locked("repair") as lock:
+        async with reserves.released_if_full(self._session), self._planning("repair") as lock:
             return await repairing.repair(lock, (), Approval(accept_loss, plan, show), progress)
 
     async def abandon(
@@ -298,7 +313,7 @@ class AsyncStore:
         progress: Callable[[int, int], object] | None = None,
     ) -> int:
         """Give up groups that are lost for good, and then do as `repair` does."""
-        async with self._locked("abandon") as lock:
+        async with self._planning("abandon") as lock:
             return await repairing.repair(lock, groups, Approval(accept_loss, plan, show), progress)
 
     async def detach(
@@ -309,21 +324,14 @@ class AsyncStore:
         `urls` has the URL of each group's copy, except for files in the directory's folder. Raises
         `UsageError` if a database is an original, or may be one and you do not accept that.
         """
+        return await copies.detach(self._session, urls or {}, _accepting("detach", accept_unclear))
 
-        def accept(doubts: Sequence[str]) -> None:
-            if doubts and not accept_unclear:
-                raise UsageError("\n".join([*doubts, "To detach anyway, pass accept_unclear=True"]))
+    async def confirm(self, *, accept_unclear: bool = False) -> None:
+        """Record that the directory and its groups are the originals.
 
-        return await copies.detach(self._session, urls or {}, accept)
-
-    async def confirm(self) -> None:
-        """Record that the directory and its groups are the originals, which ends the warnings."""
-
-        def warn(doubts: Sequence[str]) -> None:
-            for doubt in doubts:
-                log.warning("%s", doubt)
-
-        await copies.confirm(self._session, warn)
+        Raises `UsageError` if an original elsewhere may take writes, and you do not accept that.
+        """
+        await copies.confirm(self._session, _accepting("confirm", accept_unclear))
 
     async def backup(
         self, file: str | os.PathLike[str], *, progress: Callable[[int, int], object] | None = None
@@ -351,7 +359,7 @@ class AsyncStore:
         """
         wanted, totals = backup_file.read(Path(file))
         await self.create()
-        async with self._locked("restore") as lock:
+        async with self._planning("restore") as lock:
             await restoring.restore(lock, wanted, Approval(accept_loss, plan, show), progress)
         return totals
 
@@ -367,4 +375,13 @@ class AsyncStore:
 
         The store then holds what it did before. It is a loss if the restore has kept nothing.
         """
-        return await restoring.abort(self._session, Approval(accept_loss, plan, show), progress)
+        with despite_doubts():
+            return await restoring.abort(self._session, Approval(accept_loss, plan, show), progress)
+
+
+def _accepting(action: str, is_accepted: bool) -> Callable[[Sequence[str]], None]:
+    def accept(doubts: Sequence[str]) -> None:
+        if doubts and not is_accepted:
+            raise UsageError("\n".join([*doubts, f"To {action} anyway, pass accept_unclear=True"]))
+
+    return accept

@@ -47,6 +47,12 @@ class ClientsNotServed(AccessDenied):
     cause: Final = "no_clients"
 
 
+class PasswordNeeded(AccessDenied):
+    """The node's application has a password, which the client has not proved to know."""
+
+    cause: Final = "password"
+
+
 class Unavailable(ClientError, ConnectionError):
     """The node cannot be reached or is overloaded. The operation was not started."""
 

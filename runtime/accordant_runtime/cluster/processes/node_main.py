@@ -113,6 +113,7 @@ class Controlled:
         self.answers: dict[str, object] = {}
         self.awaited: Collection[str] = getattr(self._inner, "awaited", ())
         self.operations = getattr(self._inner, "operations", {})
+        self.node_password = getattr(self._inner, "node_password", None)
         self.peers_changed = getattr(self._inner, "peers_changed", lambda: None)
         self.line: Line
 
@@ -186,6 +187,7 @@ class Child:
             options=Options(
                 trace=None if launch.trace is None else Path(launch.trace),
                 learn_addresses=False,  # they would bypass the links
+                stop_on_older_state=False,  # tests restore services, and read the log
             ),
             open_store=self._disk.open,
             logger=node_logger(launch.id, launch.log_level),

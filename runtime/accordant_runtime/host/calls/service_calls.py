@@ -98,7 +98,7 @@ class ServiceCalls:
         self._declarations: dict[str, Declaration] = {}
         self._spellings: dict[Connection, ServiceSpellings | None] = {}
         self._grouped = grouped_services(host.module)
-        self._partners = new_partners(host.logger)
+        self._partners = new_partners(host.options)
         self._groups = ServiceGroups(host, self._connections, self._partners)
         self._agreed: Mapping[str, str] = {}
         self._given: Mapping[str, object] = {}  # the places of all services
@@ -138,11 +138,9 @@ class ServiceCalls:
         self._given = given = {**config.services, **given_places(module, options)}
         wanted = []
         for label in labels_for(module, host.role, config, options):
-            place, directory, stand_in = locate(
-                module, label, config, options, data, host.working_directory
-            )
+            place, directory = locate(module, label, config, options, data, host.working_directory)
             self.places[label] = place, directory
-            wanted.append(self._wanted(label, place, directory, stand_in))
+            wanted.append(self._wanted(label, place, directory))
         await self._allow_unproved(wanted)
         named = {label: place for label, place in given.items() if not group_of(label)}
         deployment = Deployment(services(module), named, options.rebind)
@@ -184,17 +182,15 @@ class ServiceCalls:
         others = []
         for name in sorted(named):
             if name not in self.places and named[name] is not None:
-                place, directory, _ = locate(
+                place, directory = locate(
                     host.module, name, config, host.options, data, host.working_directory
                 )
                 caller = Caller(host.id, host.logger, directory)
-                others.append(Wanted(self._declare(name, self._agreed), place, caller, None))
+                others.append(Wanted(self._declare(name, self._agreed), place, caller))
         directory = host.working_directory or Path.cwd()
         await AdapterVersions(wanted, others, host.options, directory, tables, host.logger).check()
 
-    def _wanted(
-        self, label: str, place: object, directory: Path, stand_in: Path | None = None
-    ) -> Wanted:
+    def _wanted(self, label: str, place: object, directory: Path) -> Wanted:
         host = self._host
         assert self._seen is not None
         used = self._used.get(INSTANCE + label)
@@ -213,7 +209,7 @@ class ServiceCalls:
         )
         self._older_states.setdefault(label, 0)
         self._declarations[label] = self._declare(label, self._agreed)
-        return Wanted(self._declarations[label], place, caller, stand_in)
+        return Wanted(self._declarations[label], place, caller)
 
     def _log_rebinding(self, replaced: set[str]) -> None:
         logger = self._host.logger
@@ -303,8 +299,8 @@ class ServiceCalls:
         if self._host.options.stop_on_older_state:
             raise ServiceError(
                 f"{service} has gone back to an older state: {reason}. Bring the later state back, "
-                "or accept this one: start the node once without `--stop-on-older-state` or "
-                "`stop_on_older_state`"
+                "or accept the loss: start the node once with `--no-stop-on-older-state` or "
+                "`HostOptions(stop_on_older_state=False)`"
             )
 
     def check_size(self, request: Message) -> None:

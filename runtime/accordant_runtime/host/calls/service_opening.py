@@ -23,7 +23,6 @@ from accordant_runtime.groups import by_label, group_of, grouped_services, servi
 from accordant_runtime.host.calls.known_tables import names_table
 from accordant_runtime.host.config import ClusterConfig, ConfigError
 from accordant_runtime.host.options import Options
-from accordant_runtime.host.security.tls import is_loopback
 from accordant_runtime.host.upgrades.service_overrides import warn_of_overrides
 from accordant_runtime.services import places
 from accordant_runtime.services.connection import (
@@ -36,9 +35,9 @@ from accordant_runtime.services.connection import (
 from accordant_runtime.services.copies.connections import PartnerConnections
 from accordant_runtime.services.declaration import Declaration
 from accordant_runtime.services.deployment import Deployment, how_to_rebind
+from accordant_runtime.services.engines.sqlite_neighbours import refuse_second_file
 from accordant_runtime.services.identity import INSTANCE_OF, OtherState, admit
 from accordant_runtime.services.sql.database_urls import as_url
-from accordant_runtime.storage.memory import NO_DIRECTORY
 
 _PATIENCE: Final = 15.0
 """Seconds for which a node that starts repeats an update of an identity."""
@@ -46,12 +45,11 @@ _PATIENCE: Final = 15.0
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """A service to open. `stand_in` is its default SQLite file, if it has been given no place."""
+    """A service to open."""
 
     declaration: Declaration
     place: object
     caller: Caller
-    stand_in: Path | None
 
     @property
     def name(self) -> str:
@@ -105,8 +103,8 @@ def locate(
     options: Options,
     data: Path,
     working_directory: Path | None,
-) -> tuple[object, Path, Path | None]:
-    """Return a service's place, the directory from which a relative path starts, and `stand_in`.
+) -> tuple[object, Path]:
+    """Return a service's place, and the directory from which a relative path starts.
 
     What is given to one node goes before the cluster file. Raises `ConfigError`.
     """
@@ -114,40 +112,26 @@ def locate(
     if name in given:
         if given[name] is None:
             raise ConfigError(f"{name} needs a URL or an adapter, not None")
-        return given[name], working_directory or Path.cwd(), None
-    directory = data.absolute().parent if config.path is None else config.path.parent
+        return given[name], working_directory or Path.cwd()
     if name in config.services:
-        return config.services[name], directory, None
-    if data == NO_DIRECTORY:
-        raise ConfigError(
-            f'say where {name} runs: `services={{"{name}": "sqlite:///FILE"}}`, or `--service '
-            f"{name}=URL`. Only a node with a data directory has a default"
-        )
-    if name in options.rebind:
-        raise ConfigError(f"to rebind {name}, also say where it runs now: `--service {name}=URL`")
-    if not config.alone and not all(is_loopback(n.address) for n in config.nodes.values()):
-        raise ConfigError(
-            f"nodes on several machines cannot share a SQLite file; say where {name} runs in the "
-            f'cluster file: [services] {name} = "postgresql://…"'
-        )
-    file = f"{module.PROTOCOL}.{name}.db"
-    return f"sqlite:///{file}", directory, directory / file
+        return config.services[name], (config.path or data.absolute()).parent
+    raise ConfigError(
+        f"say where {name} runs: give its URL or adapter with `--service {name}=URL`, with "
+        f'`services={{"{name}": …}}` in Python, or under [services] in the cluster file'
+    )
 
 
-def new_partners(logger: Any) -> PartnerConnections:
+def new_partners(options: Options) -> PartnerConnections:
     """Return what keeps a node from using copies of services together with originals."""
-
-    def warn(doubt: str) -> None:
-        advice = f"if it is the original, run `{spelled('copies confirm')}`"
-        logger.warning("service may be a copy", reason=doubt, advice=advice)
-
     advice = (
         "Give the URLs of only the originals, or of only their copies; "
         f"`{spelled('copies detach')}` makes copies independent. If the service has moved or "
         f"failed over, see that the old database takes no writes, and run "
         f"`{spelled('copies confirm')}`"
     )
-    return PartnerConnections(warn, lambda declaration: declaration.label, advice)
+    return PartnerConnections(
+        lambda declaration: declaration.label, advice, refuses_doubts=not options.accept_unclear
+    )
 
 
 async def open_services(
@@ -166,6 +150,9 @@ async def open_services(
         wanted = await _all_inspected(wanted, deployment, partners)
         deployment.check()
         connect = partial(partners.connect, was_read=True)
+    for one in wanted:
+        if one.caller.instance is None and not deployment.is_rebound(one.name):
+            refuse_second_file(one.declaration, one.place, one.caller.directory)
     # An adapter that cannot be made is found before any state is created.
     for one in sorted(wanted, key=lambda one: not places.is_adapter(one.place)):
         with _advice(one):
@@ -182,9 +169,6 @@ async def open_services(
         one.declaration.founding = one.declaration.founding | instances
         logger.info("service opened", service=one.name, instance=opened[one.name].instance)
         await warn_of_overrides(one.declaration, opened[one.name], logger)
-        if one.stand_in is not None:
-            file = str(one.stand_in)
-            logger.warning("service has no URL, so it is on SQLite", service=one.name, file=file)
 
 
 async def _all_inspected(
@@ -242,8 +226,6 @@ def _advice(wanted: Wanted) -> Iterator[None]:
         yield
     except ServiceError as error:
         text = str(error)
-        if wanted.stand_in is not None:
-            text = f"no URL is given for {wanted.name}, so it is {wanted.stand_in}. {text}"
         if isinstance(error, OtherState) and wanted.caller.instance is not None:
             text = (
                 f"{text}. {how_to_rebind(wanted.name, wanted.caller.instance)}. To start again "

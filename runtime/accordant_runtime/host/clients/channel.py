@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import ssl
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from itertools import count
 from typing import Any, Final, cast
 
@@ -15,6 +17,12 @@ from accordant_runtime.contract import NodeId
 from accordant_runtime.host.application import RequestError
 from accordant_runtime.host.config import Address
 from accordant_runtime.host.network.peers import HANDSHAKE_SECONDS, tune
+from accordant_runtime.host.security.password import (
+    PASSWORD_VARIABLE,
+    Exchange,
+    OtherPassword,
+    Password,
+)
 from accordant_runtime.host.security.tls import certified, rejection
 from accordant_runtime.wire import calls
 from accordant_runtime.wire.calls import AccessDenied, ClientError, Disconnected, Unavailable
@@ -24,6 +32,7 @@ _ERRORS: Final[dict[str, type[AccordantError]]] = {
     "request": RequestError,
     **{class_.code: class_ for class_ in ClientError.__subclasses__()},
 }
+_CAUSES: Final = {one.cause: one for one in (calls.ClientsNotServed, calls.PasswordNeeded)}
 
 
 class Channel(asyncio.Protocol):
@@ -57,15 +66,40 @@ class Channel(asyncio.Protocol):
 
         `spec` is the hash of the client's module. A `joiner` asks as a node, also without TLS.
         Raises `Unavailable` if another attempt may succeed, and otherwise another `ClientError`.
+        If the node asks for a password, that is taken from the environment.
         """
+        hello = {"spec": spec, "joiner": joiner}
+        try:
+            return await cls._open(address, tls, node, hello, None)
+        except calls.PasswordNeeded:
+            if not (text := os.environ.get(PASSWORD_VARIABLE)):
+                raise
+        return await cls._open(address, tls, node, hello, Password(text))
+
+    @classmethod
+    async def _open(
+        cls,
+        address: Address,
+        tls: ssl.SSLContext | None,
+        node: NodeId | None,
+        hello: dict[str, Any],
+        password: Password | None,
+    ) -> Channel:
         where = str(address) if node is None else f"{node} at {address}"
         channel, loop = cls(where), asyncio.get_running_loop()
         try:
             async with asyncio.timeout(HANDSHAKE_SECONDS):
-                await loop.create_connection(lambda: channel, address.host, address.port, ssl=tls)
-                await channel._greet(tls is not None, node, {"spec": spec, "joiner": joiner})
+                connect = partial(loop.create_connection, host=address.host, port=address.port)
+                if password is None:
+                    await connect(lambda: channel, ssl=tls)
+                else:
+                    _, exchange = await connect(Exchange, ssl=tls)
+                    await exchange.prove(password, node or "", channel)
+                await channel._greet(tls is not None, node, hello)
         except BaseException as error:
             channel.abort()
+            if isinstance(error, OtherPassword):
+                raise AccessDenied(str(error)) from None
             if isinstance(error, ssl.SSLCertVerificationError):
                 reason = error.verify_message
                 raise AccessDenied(f"the certificate of {where} is not trusted: {reason}") from None
@@ -157,8 +191,8 @@ class Channel(asyncio.Protocol):
                 on_item(reply["item"])
             return
         del self._pending[id]
-        if reply.get("cause") == calls.ClientsNotServed.cause:
-            result.set_exception(calls.ClientsNotServed(reply.get("message")))
+        if class_ := _CAUSES.get(reply.get("cause", "")):
+            result.set_exception(class_(reply.get("message")))
         elif "error" in reply:
             result.set_exception(_ERRORS.get(reply["error"], ClientError)(reply.get("message")))
         else:

@@ -1,7 +1,8 @@
 """The node's end of the client protocol (wire/calls.py): who a client is, and what it may do.
 
 Under TLS the certificate decides. Without TLS, a caller on this machine is an administrator, as it
-could pose as any peer anyway, and any other caller is a client. Clients are served only by a node
+could pose as any peer anyway, and any other caller is a client. If the application has a password,
+nobody gets this far without it (host/security/password.py). Clients are served only by a node
 that was started with `serve_clients`: their certificates may have been issued for the application.
 The application's own operations are open to them in any case.
 """

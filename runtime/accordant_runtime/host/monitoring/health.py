@@ -52,6 +52,8 @@ def health(host: Any, loop: asyncio.AbstractEventLoop, *, keys: bool) -> Health:
         problems.append(f"the node's event loop did not respond within {_PATIENCE:g} s")
     else:
         problems += host.service_calls.problems()
+        if host.witnesses and host.witnesses.missing:
+            problems.append(host.witnesses.problem)
         if host.submissions.problem is not None:
             problems.append(f"submitted requests cannot be run: {host.submissions.problem}")
     counts = host.submissions.counts

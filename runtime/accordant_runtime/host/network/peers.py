@@ -34,6 +34,12 @@ from accordant_runtime.host.network.listening import accept
 from accordant_runtime.host.network.listening import tune as tune
 from accordant_runtime.host.network.peer import Limits, Peer
 from accordant_runtime.host.network.peer_interfaces import Receiver, Roster, Service
+from accordant_runtime.host.security.password import (
+    Exchange,
+    OtherPassword,
+    Password,
+    PasswordError,
+)
 from accordant_runtime.host.security.tls import Alerting, certified
 from accordant_runtime.host.upgrades.older_peers import AGAIN, Dialects
 from accordant_runtime.wire.calls import CLIENT
@@ -401,6 +407,7 @@ class Peers:
         dial_tls: ssl.SSLContext | None,
         *,
         once: Collection[type] = (),
+        password: Password | None = None,
     ) -> None:
         """`once` are the messages whose copies count."""
         self.services: list[Service] = []
@@ -411,6 +418,7 @@ class Peers:
         self._addresses: dict[NodeId, tuple[Address, ...]] = {n: (a,) for n, a in addresses.items()}
         self._dialing: dict[NodeId, asyncio.Task[None]] = {}
         self.adopt: Callable[[asyncio.Transport, bytes], None] | None = None  # takes clients
+        self._password = password
         self._once = once
         self.loop = loop
         self.receiver = receiver
@@ -497,10 +505,12 @@ class Peers:
         try:
             if connection.peer is None:
                 async with asyncio.timeout(HANDSHAKE_SECONDS):
-                    await self.loop.create_connection(
-                        partial(_same, connection), address.host, address.port, ssl=self._dial_tls
-                    )
+                    await self._connect(connection, peer.id, address)
             await asyncio.shield(connection.closed)
+        except OtherPassword as error:
+            if self.refusals.get(peer.id) != str(error):
+                self.refusals[peer.id] = str(error)
+                self.logger.error("refused by peer", peer=peer.id, reason=str(error))
         finally:
             # When dialing is over, a connection to a peer still serves until `close`.
             if connection.peer is None:
@@ -508,6 +518,14 @@ class Peers:
         if peer.id in self.fallbacks:
             return None
         return connection.peer is not None and not connection.refused
+
+    async def _connect(self, connection: Connection, peer: NodeId, address: Address) -> None:
+        connect = partial(self.loop.create_connection, host=address.host, port=address.port)
+        if self._password is None or self._dial_tls is not None:
+            await connect(partial(_same, connection), ssl=self._dial_tls)
+        else:
+            _, exchange = await connect(Exchange)
+            await exchange.prove(self._password, peer, connection)
 
     def send(self, sends: list[Any], encode: Callable[[Message], bytes | Large]) -> None:
         """Send what steps have to send, effects `Send`; a message to several is encoded once."""
@@ -594,16 +612,20 @@ class Peers:
 
     async def _admit(self, connection: Connection, accepted: socket.socket, address: Any) -> None:
         tls = self.server_tls and Alerting(self.server_tls, accepted)
+        exchange = Exchange()
         try:
             await self.loop.connect_accepted_socket(
-                partial(_same, connection),
+                lambda: connection if self._password is None else exchange,
                 accepted,
                 ssl=tls,
                 ssl_handshake_timeout=None if tls is None else HANDSHAKE_SECONDS,
             )
+            if self._password is not None:
+                await exchange.demand(self._password, self.hello("").sender, connection)
         except OSError as error:  # `SSLError` is one
             if connection in self.strangers:  # else it had to make room
-                self._turn_away("tls", address, str(error) or type(error).__name__)
+                kind = "password" if isinstance(error, PasswordError) else "tls"
+                self._turn_away(kind, address, str(error) or type(error).__name__)
                 connection.abort()
 
     def _turn_away(self, reason: str, address: Any, text: str) -> None:

@@ -2,7 +2,7 @@
 
 Those are the variables that the code of a class can reach without an instance: globals, class
 attributes, closures, default arguments and attributes of functions. Their contents are compared
-before and after a call. This only leads to a warning; checking.py tests whether it does harm.
+before and after a call. A node then stops; checking.py tests whether it does harm.
 """
 
 from __future__ import annotations

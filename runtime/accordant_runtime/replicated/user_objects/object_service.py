@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from contextvars import Context
 from functools import cache, partial
@@ -20,7 +20,7 @@ import msgspec
 
 from accordant_runtime.host.application import HostError, Node
 from accordant_runtime.payloads import PayloadError, encode
-from accordant_runtime.replicated.classes import Class, mismatch
+from accordant_runtime.replicated.classes import Class, if_harmless, mismatch
 from accordant_runtime.replicated.divergence.audit import Audit
 from accordant_runtime.replicated.divergence.budget import Budget
 from accordant_runtime.replicated.divergence.replay import ADVICE, Replay
@@ -118,7 +118,9 @@ class ObjectService(Service[ObjectMachine]):
         options: Tuning,
         repair_from: str | None = None,
         skip: Mapping[int, str] | None = None,
+        harmless: Collection[str] = (),
     ) -> None:
+        self._harmless = harmless
         self._format = ObjectSnapshots(classes, skip)
         super().__init__(options, self._format)
         self.classes = classes
@@ -163,12 +165,6 @@ class ObjectService(Service[ObjectMachine]):
         self._format.allowed = not replay.replaying
         if self.machine.class_.dropped:
             self._compact_from = self._base + 1
-        for place, name, instead in self.classes[max(self.classes)].hazards():
-            advice = f"replicas diverge if this affects their state; use {instead}"
-            node.logger.warning("not deterministic", call=name, place=place, advice=advice)
-        for name in self.classes[max(self.classes)].unsaved():
-            advice = "create it in __init__, or name it in capitals if it never changes"
-            node.logger.warning("class attribute not in snapshots", attribute=name, advice=advice)
         if (chosen := self._repair_from) is not None:
             advice = f"{chosen} must be a running member, started with `repair_from={chosen!r}`"
             node.logger.warning("waiting for a repair", repair_from=chosen, advice=advice)
@@ -381,16 +377,14 @@ class ObjectService(Service[ObjectMachine]):
             self._noted_changes = machine.changes
             with self._budget.spending(), suppress(PayloadError):  # the next check reports it
                 replay.note(machine)
-        self._warn()
+        self._refuse_outside_state()
 
-    def _warn(self) -> None:
-        """Log once each variable that a call has changed although no snapshot holds it."""
+    def _refuse_outside_state(self) -> None:
+        """Stop the node if a call has changed a variable that no snapshot holds."""
         for name, place in (one for outside in self._outsides for one in outside.found.items()):
-            if name not in self._warned:
-                self._warned.add(name)
-                advice = "a restart resets it; if results or state depend on it, keep it in `self`"
-                event = "a call changed state that is not in snapshots"
-                self.node.logger.warning(event, name=name, place=place, advice=advice)
+            if name not in self._harmless:
+                problem = f"{place} has changed {name}, which a restart resets; keep it in `self`"
+                self.node.fail(ReplicaError(f"{problem}. {if_harmless([name])}"))
 
     def _note(self) -> bool:
         """Store the digests of the present state; False if it has none."""
@@ -437,7 +431,7 @@ class ObjectService(Service[ObjectMachine]):
         self._ticking = self.loop.call_later(TICK, self._tick)
         self._tell()
         self._judge()
-        self._warn()
+        self._refuse_outside_state()
         self._replay.outcomes.forget(self._base)
         if self._compact_from > self._base and self._format.allowed:
             self.replica.relieve()  # so that no node needs the entries before it again

@@ -43,10 +43,7 @@ def run(options: Namespace) -> int:
     decide = decisions.detachment if options.command == "detach" else decisions.confirmation
     decision = decide(found)
     decisions.require_acceptance(
-        decision.doubts,
-        options.command,
-        is_accepted=options.accept_unclear,
-        warns=options.command == "confirm",  # scripts may run that without the flag
+        decision.doubts, options.command, is_accepted=options.accept_unclear
     )
     carry_out(found, decision)
     done = "detached" if options.command == "detach" else "confirmed"

@@ -65,20 +65,22 @@ def source_of(declaration: Declaration, place: object, caller: Caller) -> Source
 class PartnerConnections:
     """Stands in for the functions of places.py, in one event loop.
 
-    `title` names a service in messages, and a refusal ends with the `advice`.
+    `title` names a service in messages, and a refusal ends with the `advice`. If it
+    `refuses_doubts`, it also refuses a service that may be a copy.
     """
 
     def __init__(
-        self, warn: Callable[[str], None], title: Callable[[Declaration], str], advice: str
+        self, title: Callable[[Declaration], str], advice: str, *, refuses_doubts: bool = False
     ) -> None:
-        self.partners = Partners(warn)
+        self.partners = Partners()
+        self._refuses_doubts = refuses_doubts
         self._title = title
         self._advice = advice
         self._used: set[str] = set()
 
     def for_trial(self) -> PartnerConnections:
         """Return what admits a connection as this does, and neither remembers nor records it."""
-        trial = PartnerConnections(lambda _: None, self._title, self._advice)
+        trial = PartnerConnections(self._title, self._advice, refuses_doubts=self._refuses_doubts)
         trial.partners = self.partners.for_trial()
         return trial
 
@@ -176,6 +178,8 @@ class PartnerConnections:
             self.partners.admit(Member(declaration.label, title, source, view, is_hub, is_created))
         except Mixed as error:
             raise CopyRefused(f"{declaration.name}: {error}. {self._advice}") from None
+        for doubt in self.partners.doubts.copy().values() if self._refuses_doubts else ():
+            raise CopyRefused(f"{declaration.name}: {doubt}. {self._advice}")
 
     def _store_news(self) -> None:
         """If that fails, the next process that connects will write them."""

@@ -105,21 +105,16 @@ def move(members: Sequence[Member], label: str) -> Decision:
     return _with_originals(members, [one for one in members if one.label == label])
 
 
-def require_acceptance(
-    doubts: Sequence[str], action: str, *, is_accepted: bool, warns: bool = False
-) -> None:
+def require_acceptance(doubts: Sequence[str], action: str, *, is_accepted: bool) -> None:
     """Ask at the terminal whether to do an `action` despite some doubts. Raises `Refused`.
 
-    Without a terminal it refuses, unless it only `warns`.
+    Without a terminal it refuses.
     """
     if is_accepted or not doubts:
         return
     text = "\n".join(doubts)
     if sys.stdin is None or not sys.stdin.isatty():
-        if not warns:
-            raise Refused(f"{text}\nTo {action} anyway, repeat the command with {FLAG}")
-        sys.stderr.writelines(f"warning: {doubt}\n" for doubt in doubts)
-        return
+        raise Refused(f"{text}\nTo {action} anyway, repeat the command with {FLAG}")
     sys.stderr.write(f"{text}\nDo you want to {action} anyway? [y/N] ")
     sys.stderr.flush()
     if sys.stdin.readline().strip().lower() not in ("y", "yes"):

@@ -8,7 +8,7 @@ from typing import Final
 FLAG: Final = "--accept-unclear"
 
 DETACH: Final = "make copies of all the databases a system of their own"
-CONFIRM: Final = "record that these databases are the originals, which ends the warnings"
+CONFIRM: Final = "record that these databases are the originals"
 
 
 def add_flag(parser: ArgumentParser) -> None:

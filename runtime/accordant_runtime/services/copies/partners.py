@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -34,17 +34,16 @@ class Mixed(AccordantError):
 class Partners:
     """The members that a process has admitted; for any thread.
 
-    `doubts` says, by label, why a member that is in use may be a copy. `warn` gets each new one.
+    `doubts` says, by label, why a member that is in use may be a copy.
     An operator has `moved` the next member with one of these labels, or even `confirmed` it
     although its original may take writes. Looks may also use the `logins`.
     """
 
-    def __init__(self, warn: Callable[[str], None]) -> None:
+    def __init__(self) -> None:
         self.doubts: dict[str, str] = {}
         self.confirmed: set[str] = set()
         self.moved: set[str] = set()
         self.logins: list[Source] = []
-        self._warn = warn
         self._tried_for: Partners | None = None
         self._members: dict[str, Member] = {}
         self._news: dict[str, Record] = {}
@@ -56,7 +55,7 @@ class Partners:
 
         Only a doubt about a hub or about a move comes back.
         """
-        trial = Partners(lambda _: None)
+        trial = Partners()
         trial._tried_for = self
         trial._members = self._members.copy()
         trial._silent = self._silent
@@ -87,6 +86,15 @@ class Partners:
             known = self._members.copy()
             for member in _refreshed([known[label] for label in known if label in self.doubts]):
                 self._compare(member)
+
+    def remaining_doubts(self, accepted: Collection[str] = ()) -> list[str]:
+        """Return the doubts about members that are not `accepted`. Raises `Mixed`.
+
+        If there are any it looks again, since an operator may have confirmed the members.
+        """
+        if self.doubts.keys() - accepted:
+            self.reconsider()
+        return [doubt for label, doubt in self.doubts.copy().items() if label not in accepted]
 
     def forget(self, label: str) -> None:
         """Disregard a member that is not used after all. It does not block."""
@@ -141,18 +149,13 @@ class Partners:
                 is_doubted = finding.standing >= Standing.UNCLEAR and finding.found is Found.LOCKED
             if is_doubted and not assessment.are_all_on_one_copy:
                 doubt = assessment.doubt(member)
-                self._note_doubt(member.label, doubt)
+                self.doubts[member.label] = doubt
                 if (member.is_hub or is_moved) and self._tried_for is not None:
-                    self._tried_for._note_doubt(member.label, doubt)
+                    self._tried_for.doubts[member.label] = doubt
             elif member is members[0] or not member.is_hub:
                 self.doubts.pop(member.label, None)
         if len(members) > 1:  # alone, it has not been compared with what its partners know
             self._plan_records(assessment)
-
-    def _note_doubt(self, label: str, doubt: str) -> None:
-        if label not in self.doubts:
-            self._warn(doubt)
-        self.doubts[label] = doubt
 
     def _plan_records(self, assessment: Assessment) -> None:
         members = assessment.members

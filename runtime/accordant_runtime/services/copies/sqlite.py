@@ -59,8 +59,12 @@ class SQLiteSource(Source):
             InIdentity(self._table).amend(database, change)
 
     def _identity(self, path: Path) -> Identity | None:
-        # Without a log the file is complete, and any other mode would create a log beside it.
-        mode = "mode=ro" if os.path.exists(f"{path}-wal") else "immutable=1"
+        if os.path.exists(f"{path}-wal"):
+            mode = "mode=ro"
+        elif os.access(path, os.W_OK) and os.access(path.parent, os.W_OK):
+            mode = "mode=rw"  # it waits for a writer, and removes any log that it has created
+        else:
+            mode = "immutable=1"
         with (
             ForkGuard(lambda: True, lambda: None).using(),
             closing(sqlite3.connect(f"{path.as_uri()}?{mode}", timeout=1, uri=True)) as file,

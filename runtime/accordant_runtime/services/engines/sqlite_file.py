@@ -1,4 +1,4 @@
-"""An SQLite file in WAL mode that processes share, used so that it loses no commit.
+"""An SQLite file that processes share, used so that it loses no commit.
 
 SQLite before 3.51.3 has the WAL-reset bug (https://sqlite.org/wal.html#walresetbug). A checkpoint
 reads how long the log is. If a commit then restarts the log, the checkpoint still records the old
@@ -12,8 +12,9 @@ have such a library, so both halves of the race are ruled out here, whatever our
   file, no checkpoint can copy or record anything. So after a restart it stays open until we have
   had the checkpoint lock, which shows that no checkpoint from before the restart is still running.
 
-A rollback journal would avoid the bug too. But it needs several syncs per commit, lets any reader
-hold up the service, and cannot be chosen while another program has the file open in WAL mode.
+That does not protect an application's own connections from each other. So a file that has other
+tables than ours keeps its rollback journal, until its owner chooses WAL mode. The journal has no
+such bug, but it needs several syncs per commit, and lets any reader hold up the service.
 
 A process loses all its locks on a file when it closes any descriptor of it. So only SQLite may open
 an existing database or its `-shm` file. The log has no locks.
@@ -43,11 +44,14 @@ _HEADER: Final = 32
 _MOUNTS: Final = Path("/proc/self/mountinfo")
 _PRAGMAS: Final = (
     f"busy_timeout = {_WAIT * 1000:.0f}",
-    "journal_mode = WAL",
-    "synchronous = FULL",
+    "synchronous = EXTRA",  # which is FULL in WAL mode, and also syncs the deletion of a journal
     "fullfsync = ON",
     "wal_autocheckpoint = 0",
     f"journal_size_limit = {LOG_LIMIT}",  # so the file is larger only while the log is
+)
+_FOREIGN_TABLE: Final = (
+    "SELECT 1 FROM sqlite_master WHERE type = 'table' "
+    "AND name NOT GLOB '*__*' AND name NOT GLOB '*$*' AND name NOT GLOB 'sqlite_*' LIMIT 1"
 )
 _creating: Final = Lock()
 
@@ -89,21 +93,33 @@ class SharedFile:
     """An existing file, open for one thread. Statements run on `connection`, after `begin`.
 
     Methods raise `sqlite3.Error`, `OSError` and `Conflict`. `locations` are those of the log and
-    its index. It takes over a `given` connection to the file, which an application has opened.
+    its index, if any. It takes over a `given` connection, which an application has opened.
     """
 
     def __init__(self, path: Path, given: sqlite3.Connection | None = None) -> None:
-        self._path = real = Path(os.path.realpath(path))
+        self._path = Path(os.path.realpath(path))
         self._header: bytes | None = None
+        self._log: int | None = None
+        self.locations = Locations()
         with ExitStack() as stack:
             self.connection = stack.enter_context(closing(self._connect(given)))
+            if not self.connection.execute(_FOREIGN_TABLE).fetchall():
+                self.connection.execute("PRAGMA journal_mode = WAL").fetchall()
             self._reader = stack.enter_context(closing(self._connect()))
-            self._log = os.open(f"{real}-wal", os.O_RDONLY)
-            stack.callback(os.close, self._log)
-            self.locations = Locations(Path(f"{real}-wal"), Path(f"{real}-shm"))
-            # SQLite may just have recovered a commit that a killed process had not yet synced.
-            sync(self._log)
+            self._resources = stack
+            if _has_log(self.connection):
+                self._follow_log()
             self._resources = stack.pop_all()
+
+    def _follow_log(self) -> None:
+        log = Path(f"{self._path}-wal")
+        _has_log(self._reader)  # it learns of the log with a read
+        descriptor = os.open(log, os.O_RDONLY)
+        self._resources.callback(os.close, descriptor)
+        self.locations = Locations(log, Path(f"{self._path}-shm"))
+        # SQLite may just have recovered a commit that a killed process had not yet synced.
+        sync(descriptor)
+        self._log = descriptor
 
     def _connect(self, given: sqlite3.Connection | None = None) -> sqlite3.Connection:
         uri = f"{self._path.as_uri()}?mode=rw"
@@ -114,10 +130,6 @@ class SharedFile:
         try:
             for pragma in _PRAGMAS:
                 connection.execute(f"PRAGMA {pragma}").fetchall()
-            # After a read, nobody can take the file out of WAL mode while this connection is open.
-            connection.execute("PRAGMA schema_version").fetchall()
-            if connection.execute("PRAGMA journal_mode").fetchall() != [("wal",)]:
-                raise Conflict(f"{self._path} does not stay in WAL mode")
         except BaseException:
             connection.close()
             raise
@@ -132,6 +144,12 @@ class SharedFile:
         """Begin a transaction that has the write lock."""
         self._stop_reading()
         self.connection.execute("BEGIN IMMEDIATE")
+        if self._log is None:
+            if not _has_log(self.connection):
+                self._reader.execute("BEGIN")  # it must take no lock, which would block the commit
+                return
+            self._follow_log()  # the file's owner has chosen WAL mode meanwhile
+        assert self._log is not None
         if os.fstat(self._log).st_size > LOG_LIMIT:
             with suppress(sqlite3.OperationalError):  # as on a full disk; calls can go on
                 _checkpoint(self._reader)
@@ -169,7 +187,8 @@ class SharedFile:
     def _stop_reading(self) -> None:
         if not self.is_reading:
             return
-        if os.pread(self._log, _HEADER, 0) != self._header:  # a restart writes a new salt there
+        # A restart writes a new salt into the header.
+        if self._log is not None and os.pread(self._log, _HEADER, 0) != self._header:
             deadline = time.monotonic() + _WAIT
             # This checkpoint is safe without the write lock, since the reader spans it.
             while not _checkpoint(self.connection):
@@ -177,6 +196,12 @@ class SharedFile:
                     raise Conflict(f"{self._path}: a checkpoint does not end; is a process paused?")
                 time.sleep(0.001)
         self._reader.rollback()
+
+
+def _has_log(connection: sqlite3.Connection) -> bool:
+    """Whether the file is in WAL mode. If so, nobody can change that while `connection` is open."""
+    connection.execute("PRAGMA schema_version").fetchall()
+    return connection.execute("PRAGMA journal_mode").fetchall() == [("wal",)]
 
 
 def _checkpoint(connection: sqlite3.Connection) -> bool:

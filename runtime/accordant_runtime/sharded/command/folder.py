@@ -121,15 +121,11 @@ class FolderStore(AsyncStore):
             await membership.enlist(lock, group, absolute(url, self.folder))
 
     def default_url(self, group: str) -> str | None:
-        """Return a file in the folder for a new group, unless the first can join the directory."""
+        """Return a file in the folder for a new group, if the store already depends on one."""
         groups = self.session.layout.groups
         urls = self._urls.directory, *(member.url for member in groups.values())
-        if group in groups or not self.folder.is_dir():
+        if group in groups or not self.folder.is_dir() or "sqlite" not in map(scheme, urls):
             return None
-        if "sqlite" not in map(scheme, urls):
-            if not groups and scheme(self._urls.directory) != "raft":
-                return None
-            log.warning("the group %s is a SQLite file, which other machines cannot reach", group)
         return absolute(f"sqlite:///group-{group}.db", self.folder)
 
     def save(self) -> None:
