@@ -4,6 +4,9 @@ A database can number such rows. It does not know which numbers callers have nam
 the number of a deleted row out again. So the value is not assumed to be unused, as it is elsewhere.
 It only differs from the keys that the service has when the operation begins, and from the other
 numbers that the operation draws. `Declaration.run` in the runtime tests exactly that.
+
+A map whose entries start at `some 0` does not store those that were never written. So the test
+also passes a key whose entry has the initial value, and the model must allow it.
 """
 
 from __future__ import annotations
@@ -36,8 +39,12 @@ def is_new(
             rows = checked.Read(checked.SelfNode(table.role, span), table, span)
             if isinstance(table.type, types.SetType):
                 yield checked.Member(number, rows, span)
-            else:
-                yield checked.IsSome(terms.looked_up(rows, [number]), span)
+                continue
+            row = terms.looked_up(rows, [number])
+            parts: list[Expression] = [checked.IsSome(row, span)]
+            if table.initial is not None and not isinstance(table.initial, checked.NoneValue):
+                parts.append(terms.negated(terms.equals(row, table.initial)))
+            yield terms.all_of(parts, span)
         yield from (terms.equals(number, other) for other in others)
 
     span = number.span
