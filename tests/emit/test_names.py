@@ -150,3 +150,33 @@ def test_no_generated_name_is_hidden() -> None:
     )
     defined = [node.name for node in tree.body if isinstance(node, ast.ClassDef | ast.FunctionDef)]
     assert len(defined) == len(set(defined))
+
+
+def with_operations(*operations: str) -> str:
+    declared = "".join(f"    operation {name}(): n += 1\n" for name in operations)
+    return f"protocol P\nservice S:\n    n: int\n{declared}"
+
+
+@pytest.mark.parametrize(
+    "operations", [("class", "class_"), ("__init__",), ("__slots__",), ("__own",), ("_SERVICE",)]
+)
+def test_an_operation_that_cannot_be_a_method_is_refused(operations: tuple[str, ...]) -> None:
+    with pytest.raises(SpecError, match=rf"`{operations[0]}` .* Python"):
+        compiled_text(with_operations(*operations))
+
+
+def test_each_operation_has_its_own_method() -> None:
+    methods = {"class": "class_", "class__": "class__", "_own": "_own", "own": "own", "int": "int"}
+    text = emit(compiled_text(with_operations(*methods)), spec_path="x.accord", proved=False)
+    called: list[str] = []
+    service = loaded_text(text, "methods").SOperations(lambda name, _: called.append(name))
+    for method in methods.values():
+        getattr(service, method)()
+    assert called == [*methods]
+
+
+def test_each_service_has_its_own_classes() -> None:
+    spec = with_operations("add") + "service AsyncS:\n    n: int\n    operation add(): n += 1\n"
+    module = loaded_text(emit(compiled_text(spec), spec_path="x.accord", proved=False), "classes")
+    services = [getattr(value, "_SERVICE", None) for value in vars(module).values()]
+    assert (services.count("S"), services.count("AsyncS")) == (2, 2)

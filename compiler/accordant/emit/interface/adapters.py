@@ -68,16 +68,16 @@ def adapters(protocol: checked.Protocol, names: Names, free: Callable[[str], str
     return ["", "", "# --- what an adapter of a service implements ---", *lines] if lines else []
 
 
-def operation_classes(
-    protocol: checked.Protocol, names: Names, free: Callable[[str], str]
-) -> list[str]:
+def operation_classes(protocol: checked.Protocol, names: Names) -> list[str]:
     """Return `SOperations` and `AsyncSOperations` for each service with public operations."""
-    lines: list[str] = []
+    lines, classes = list[str](), Scope(names.globals)  # `S` and `AsyncS` want the same name
     for role in protocol.roles:
         public = {one.operation for one in protocol.public if one.service == role.type.name}
         methods = [one for one in _methods(protocol, role, names) if one.operation in public]
         for prefix in ("", "Async") if methods else ():
-            name = free(f"{prefix}{names.role(role.type)}Operations")
+            name = classes.give(
+                (prefix, role.type.name), f"{prefix}{names.role(role.type)}Operations"
+            )
             lines += ["", "", *_operation_class(name, role.type.name, methods, bool(prefix))]
     return ["", "", "# --- the operations that other code may call ---", *lines] if lines else []
 

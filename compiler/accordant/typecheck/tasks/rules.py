@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import keyword
+import re
 from collections.abc import Iterator
 from typing import Final, TypeAlias, TypeGuard
 
@@ -13,6 +15,9 @@ from accordant.typecheck.names.mentions import nodes
 from accordant.typecheck.tree import checked, types
 
 _Problem: TypeAlias = tuple[str, Span, str]
+
+_SPECIAL: Final = re.compile("_[_A-Z]")
+"""Python's special and private names, and those of a generated class, such as `_SERVICE`."""
 
 _PASSIVE: Final = "a service only answers calls: model what else acts on it as a role with a task"
 _TOTAL: Final = "an operation always answers: use `if`, and return a value that reports the failure"
@@ -69,6 +74,7 @@ def _of_service(service: tree.RoleDeclaration) -> Iterator[_Problem]:
             yield "a service can't have states", span, _FORBIDDEN[tree.Become][1]
     for procedure in (one for one in service.procedures if one.asynchronous):
         yield "a service can't have async procedures", procedure.name.span, _ATOMIC
+    yield from _of_method_names(service)
     for node in nodes((service.operations, service.procedures)):
         if type(node) in _FORBIDDEN:
             word, help_ = _FORBIDDEN[type(node)]
@@ -81,6 +87,18 @@ def _of_service(service: tree.RoleDeclaration) -> Iterator[_Problem]:
         elif not service.group and _is_self(node):
             help_ = "to know the caller, make it a parameter, and pass `self` in the call"
             yield "a service has no `self`", node.span, help_
+
+
+def _of_method_names(service: tree.RoleDeclaration) -> Iterator[_Problem]:
+    """Operations are methods, which users call and adapters implement. So none is renamed."""
+    names = {operation.name.text for operation in service.operations}
+    for name in (operation.name for operation in service.operations):
+        if _SPECIAL.match(name.text):
+            help_ = "rename it: begin with a letter"
+            yield f"`{name.text}` is reserved in the service's Python classes", name.span, help_
+        elif keyword.iskeyword(name.text) and f"{name.text}_" in names:
+            message = f"`{name.text}` and `{name.text}_` would be the same method in Python"
+            yield message, name.span, "rename one of the operations"
 
 
 def _is_self(node: object) -> TypeGuard[tree.NameExpression]:
