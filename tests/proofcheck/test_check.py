@@ -72,6 +72,27 @@ TRUE = {
                 added += 1
         safety counted: sum(n.count for n: N) = added
         """,
+    "count of rows": """
+        protocol Board
+        opaque Id
+        opaque Lane
+        opaque Text
+        record Card(lane: Lane, order: int, title: Text)
+        service S:
+            cards: map Id to option Card
+            function length(lane: Lane): int = size({c in cards where cards[c].lane = lane})
+            public operation add(lane: Lane, title: Text):
+                let id = fresh Id
+                cards[id] := some Card(lane, length(lane), title)
+            public operation raise_all(id: Id):
+                if id not in cards: return
+                let count = length(cards[id].lane)
+                for c in {c in cards where cards[c].lane = cards[id].lane}:
+                    if cards[c].order + 1 < count: cards[c].order += 1
+        safety dense:
+            forall a in S.cards:
+                S.cards[a].order < size({c in S.cards where S.cards[c].lane = S.cards[a].lane})
+        """,
     "sum of a list": """
         protocol Payments
         request Pay(amount: int)
@@ -174,7 +195,9 @@ def statuses(text, proof, declarations="", solver=None):
     return {verdict.name: verdict.status for verdict in checked.parts["spec"]}
 
 
-@pytest.mark.default_cases("lists-installed", "sum against a total-installed", "sums-installed")
+@pytest.mark.default_cases(
+    "lists-installed", "sum against a total-installed", "sums-installed", "count of rows-installed"
+)
 @pytest.mark.parametrize("solver", [None, Z3], ids=["installed", "Z3"])
 @pytest.mark.parametrize("name", TRUE)
 def test_a_certificate_from_either_solver_is_confirmed_by_both(name, solver):
@@ -190,6 +213,7 @@ def test_a_certificate_from_either_solver_is_confirmed_by_both(name, solver):
     [
         ("lists", "log + [x]", "[x] + log"),
         ("sums", "added += 1", "added += 2"),
+        ("count of rows", "order + 1 <", "order <"),
         ("sizes", "< 3", "< 4"),
         ("counted quorums", "> size(N)", ">= size(N)"),
     ],

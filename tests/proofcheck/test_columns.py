@@ -3,6 +3,7 @@
 from itertools import product
 from random import Random
 
+import pytest
 from accordant.model import term as t
 from accordant.proofcheck.columns import by_columns
 from accordant.proofcheck.terms import substitute
@@ -37,6 +38,10 @@ def value(term, state, scope):
         scopes = (scope | dict(zip(term.variables, row, strict=True)) for row in rows)
         combine = all if term.kind == "forall" else any
         return combine(value(term.body, state, inner) for inner in scopes)
+    if isinstance(term, t.Sum):
+        rows = product(VALUES, repeat=len(term.variables))
+        scopes = (scope | dict(zip(term.variables, row, strict=True)) for row in rows)
+        return sum(value(term.body, state, inner) for inner in scopes)
     parts = [value(part, state, scope) for part in t.children(term)]
     match term:
         case t.Apply(symbol=symbol) if symbol in RELATIONS:
@@ -45,8 +50,10 @@ def value(term, state, scope):
             return bool(state[f"presence of {symbol.name}"][key]) and columns == stored
         case t.Apply():
             return state[term.symbol.name][parts[0]] if parts else 0
-        case t.Truth():
+        case t.Truth() | t.Number():
             return term.value
+        case t.Ite():
+            return parts[1] if parts[0] else parts[2]
         case t.Not():
             return not parts[0]
         case t.And():
@@ -60,13 +67,30 @@ def value(term, state, scope):
     raise AssertionError(term)
 
 
-def test_random_formulas_keep_their_values():
+def count(random):
+    """Return a count of rows, which a step may have updated in several cases."""
+    own = [t.Var(f"v{n}", SORT) for n in range(3)]
+    first, second = (formula(random, own, random.randrange(3)) for _ in range(2))
+    guard = formula(random, own[: random.randint(1, 3)], 1)
+    cases = [t.conjunction((guard, first)), t.conjunction((t.negation(guard), second))]
+    condition = random.choice([t.ite(guard, first, second), t.disjunction(cases), first])
+    return t.Sum(tuple(own), t.ite(condition, t.ONE, t.ZERO))
+
+
+@pytest.mark.parametrize("made", [lambda random: formula(random, [], 5), count], ids=["any", "sum"])
+def test_random_formulas_keep_their_values(made):
     random = Random(1)
     names = [f"{part} of {name}" for part in ("presence", "column 1", "column 2") for name in "RS"]
     for _ in range(300):
-        written = substitute(formula(random, [], 5), {})
+        written = substitute(made(random), {})
         rewritten = by_columns(written, {*RELATIONS})
         assert t.symbols_of(rewritten).isdisjoint(RELATIONS)
         for _ in range(6):
             state = {name: random.choices(VALUES, k=len(VALUES)) for name in names}
             assert value(rewritten, state, {}) == value(written, state, {}), written
+
+
+def test_a_count_of_rows_becomes_a_sum_over_their_keys():
+    own = tuple(t.Var(f"x{n}", SORT) for n in range(3))
+    written = t.Sum(own, t.ite(t.Apply(RELATIONS[0], own), t.ONE, t.ZERO))
+    assert by_columns(written, {*RELATIONS}).variables == own[:1]

@@ -33,3 +33,25 @@ def test_a_wide_union_in_a_set(wrong):
     assert VOTE in text
     text = text.replace(VOTE, f"self.votes.add({wrong})") if wrong else text
     assert (validate(text, one.protocol, one.model).status == "validated") == (wrong is None)
+
+
+OPTIONAL = f"""protocol P
+opaque K
+opaque V
+record R(n: int, {", ".join(f"f{number}: option V" for number in range(12))})
+service S:
+    rows: map K to option R
+    operation put(k: K, r: R):
+        if r.n >= 0: rows[k] := some r
+"""
+PUT = "self.rows[k] = r"
+
+
+@pytest.mark.parametrize("wrong", [False, True])
+def test_a_row_with_many_optional_fields(wrong):
+    one = compile_text(OPTIONAL)
+    text = emit(one.protocol, spec_path="p.accord", proved=False)
+    assert PUT in text
+    fields = "".join(f"r.f{number}, " for number in range(11))
+    text = text.replace(PUT, f"self.rows[k] = R(r.n, {fields}None)") if wrong else text
+    assert validate(text, one.protocol, one.model).status == ("differs" if wrong else "validated")

@@ -69,6 +69,7 @@ class _Attempt(NamedTuple):
     `lists`: the laws of lists to use. `wide`: with all axioms.
     `sums`: the stage of the laws about sums. `product`: into how many clauses a formula may be
     multiplied out. `rows`: with the cases of each updated row, and only if there is one.
+    `columns`: with options as functions.
     """
 
     how: Tactic | int
@@ -78,6 +79,7 @@ class _Attempt(NamedTuple):
     seed: int = 0
     product: int = 0
     rows: bool = False
+    columns: bool = False
 
 
 _ATTEMPTS: Final = (
@@ -94,6 +96,12 @@ _ATTEMPTS: Final = (
     _Attempt(1_500_000, wide=True, sums=1, seed=1),
     _Attempt(3_000_000, "order", seed=2),
 )
+
+_OVER_ROWS: Final = (
+    _Attempt(300_000, columns=True),
+    _Attempt(1_500_000, sums=1, seed=1, columns=True),
+)
+"""These come first for sums beside rows. Otherwise a sum has a variable for each column."""
 
 
 @dataclass(frozen=True)
@@ -143,6 +151,10 @@ class Finder:
         elif uses_lists(encoder, formulas):  # before model-based instantiation, which is slow
             first = next(i for i, a in enumerate(general) if not isinstance(a.how, Tactic))
             attempts.insert(first, LIST_ATTEMPTS[0])
+        elif has_sums and not self._rows.isdisjoint(core.uses):
+            attempts[:0] = _OVER_ROWS
+            if self.solver == "cvc5":  # the sums may be irrelevant
+                yield replace(core, columns=True)
         attempts = [*dict.fromkeys(attempts)]
         if obligation.name in self.undecided:
             self._hard_claims.add(obligation.claim)
@@ -257,6 +269,7 @@ class Finder:
         evidence = replace(core, uses=tuple(n for n in uses if not n.endswith(_BUILT_IN)))
         if isinstance(attempt, ListAttempt):
             return ListSearch(encoder, obligation, evidence, attempt).run(until)
+        evidence = replace(evidence, columns=attempt.columns)
         signature, fixed = encoder.signature, {}
         if has_sums:
             formulas = encoder.query(obligation, evidence).formulas

@@ -17,25 +17,29 @@ from collections.abc import Iterator, Set
 
 from accordant.model import term as t
 from accordant.model.term import Symbol, Term
+from accordant.proofcheck.one_point import eliminated
 from accordant.proofcheck.terms import rewritten, substitute
 
 
 def by_columns(formula: Term, relations: Set[Symbol]) -> Term:
     """Return a closed formula with numbered variables, without some relations."""
+    # A split would make two sums of one, which the laws then cannot compare with another.
+    has_sums = any(isinstance(part, t.Sum) for part in t.subterms(formula))
 
     def rule(part: Term) -> Term | None:
         if isinstance(part, t.Apply) and part.symbol in relations:
             row = t.Apply(part.symbol, tuple(rewritten(one, rule) for one in part.arguments))
             equations = map(t.equal, _given(row), _stored(row))
             return t.conjunction((_is_present(row), *equations))
-        if isinstance(part, t.Quantified):
+        if isinstance(part, t.Quantified) and not has_sums:
             body = part.body if part.kind == "forall" else t.negation(part.body)
             for row in _determining(body, part.variables, relations):
                 whole = _split(part.variables, body, row, rewritten(row, rule))
                 return rewritten(whole if part.kind == "forall" else t.negation(whole), rule)
         return None
 
-    return substitute(rewritten(formula, rule), {})
+    plain = rewritten(formula, rule)
+    return substitute(eliminated(plain) if has_sums else plain, {})
 
 
 def _split(variables: tuple[t.Var, ...], body: Term, row: t.Apply, equations: Term) -> Term:

@@ -237,6 +237,17 @@ class Schema:
             return [c for pair in zip(type_.parts, parts, strict=True) for c in self.columns(*pair)]
         return [value if found else self.blank(type_)]
 
+    def column_types(self, type_: Type) -> list[Type]:
+        """Return the types of the model's columns of a value."""
+        if isinstance(type_, OptionType):
+            return [BOOLEAN, *self.column_types(type_.content)]
+        if isinstance(type_, UnionType):
+            tag = _tag(type_.name, len(type_.cases))
+            return [tag, *(one for case in type_.cases for one in self.column_types(case))]
+        if isinstance(type_, ProductType) and not type_.ordered:
+            return [one for part in type_.parts for one in self.column_types(part)]
+        return [type_]
+
     def _unless_blank(self, there: Term, type_: Type, value: Value) -> list[Value]:
         pairs = zip(self.columns(type_, value), self.columns(type_, NOTHING), strict=True)
         return [merge(there, *pair) for pair in pairs]

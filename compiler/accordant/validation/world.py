@@ -253,8 +253,17 @@ def assembled(
 
 def related(schema: Schema, type_: Type, of: Type, holds: Callable[[list[Value]], Value]) -> Value:
     """Return the set or option with the elements of type `of` whose columns satisfy a relation."""
-    row, element, valid = algebra.generic(of)
-    there = both(valid, within(element, of), functions.truth(holds(schema.columns(of, element))))
     if isinstance(type_, SetType):
-        return Set(of, row, there)
+        row, element, valid = algebra.generic(of)
+        there = functions.truth(holds(schema.columns(of, element)))
+        return Set(of, row, both(valid, within(element, of), there))
+    # The variables are the model's own columns, so that its equations determine them. Each value
+    # has exactly one padded row of those.
+    flat = ProductType(tuple(schema.column_types(of)))
+    row, whole, valid = algebra.generic(flat)
+    assert isinstance(whole, Product)
+    columns = [*whole.parts]
+    element = schema.value(of, iter(columns))
+    valid = both(valid, schema.is_padded(of, columns), within(element, of))
+    there = both(valid, functions.truth(holds(columns)))
     return merge(logic.exists(row, there), substituted(element, logic.witness(row, there)), NONE)
