@@ -76,6 +76,17 @@ def test_too_many_awaits_are_refused_before_they_are_lowered():
         compiled(awaits(501))
 
 
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [(fields(101), "copy more than 10,000 fields"), (cases(501), "more than 1,000 statements")],
+    ids=["fields", "cases"],
+)
+def test_long_code_is_refused_before_it_is_checked(monkeypatch, text, message):
+    monkeypatch.delattr("accordant.typecheck.code.assignments._new_value")
+    with pytest.raises(SpecError, match=message):
+        compiled(text)
+
+
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("before", "after"), [("(", " + 0)"), ("{", "}"), ("- ", ""), ("1 if true else ", "")]

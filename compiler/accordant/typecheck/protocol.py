@@ -42,6 +42,7 @@ from accordant.typecheck.names.symbols import Symbols
 from accordant.typecheck.names.uses import Uses
 from accordant.typecheck.rules.active_domain import with_guards
 from accordant.typecheck.rules.finiteness import check_finiteness, uses_integers
+from accordant.typecheck.rules.lengths import check_lengths
 from accordant.typecheck.rules.neighbours import check_formula_counting, check_initial_counting
 from accordant.typecheck.tasks.names import with_call_type
 from accordant.typecheck.tasks.rules import check_declarations, check_fresh
@@ -95,16 +96,17 @@ def survey(
     unresolved = Diagnostics()
     resolved = resolve(protocol, source, unresolved, known)
     protocol = with_call_type(resolved.protocol)
-    too_deep = Diagnostics()
-    check_nesting(protocol, too_deep, HOPELESS)
+    too_large = Diagnostics()
+    check_nesting(protocol, too_large, HOPELESS)
+    check_lengths(protocol, too_large)
     try:
-        if not too_deep.has_errors:
+        if not too_large.has_errors:
             return _surveyed(protocol, source, diagnostics, unresolved, resolved)
     except RecursionError:
-        check_nesting(protocol, too_deep, DEEPEST)
-        if not too_deep.has_errors:
+        check_nesting(protocol, too_large, DEEPEST)
+        if not too_large.has_errors:
             raise
-    unresolved.items += too_deep.items
+    unresolved.items += too_large.items
     return _surveyed(replace(protocol, declarations=()), source, diagnostics, unresolved, resolved)
 
 

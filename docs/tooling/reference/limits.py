@@ -37,12 +37,22 @@ _GREATEST = "accordant.modelcheck.instances.enumeration.GREATEST"
 _SECTIONS = (
     _Section(
         "Specs",
-        "A spec beyond one of these limits gets an error that says what to change.",
+        "A spec beyond one of these limits gets an error that says what to change. In a formula, "
+        "each conditional write to a variable is nested in the next. The code after an early "
+        "`return` is nested in the generated module, where Python allows about 90 levels.",
         (
             _Limit("levels of nesting in the text", "accordant.syntax.depth.DEEPEST"),
             _Limit(
                 "levels of nesting, with functions and definitions expanded",
                 "accordant.typecheck.names.nesting.DEEPEST",
+            ),
+            _Limit(
+                "statements and `case`s of one handler, procedure or operation",
+                "accordant.typecheck.rules.lengths.MOST_STATEMENTS",
+            ),
+            _Limit(
+                "fields that its assignments copy; `r.f := x` copies all fields of `r`",
+                "accordant.typecheck.rules.lengths.MOST_COPIES",
             ),
             _Limit("levels of nested loops", "accordant.typecheck.code.loops.DEEPEST"),
             _Limit(

@@ -18,7 +18,9 @@ def compared_types(role: checked.Role) -> list[str]:
     for handler in role.handlers:
         for statement in all_statements(executable(handler.body)):
             roots += own_expressions(statement)
-    compared = (one for root in roots for node in everything(root) for one in _compared_by(node))
+    nodes = [node for root in roots for node in everything(root)]
+    compared = {one for node in nodes for one in _compared_by(node)}
+    compared.update(key for type_ in {node.type for node in nodes} for key in _keys(type_))
     keys = (key for one in role.variables if one.kind != "ghost" for key in _keys(one.type))
     return sorted(_opaque_names(compared) - _opaque_names(keys))
 
@@ -31,7 +33,7 @@ def _compared_by(node: checked.Expression) -> Iterator[types.Type]:
         case checked.Member():
             yield node.element.type
         case _:
-            yield from _keys(node.type)
+            pass
 
 
 def _may_have_payload(node: checked.Expression) -> bool:
