@@ -1,9 +1,10 @@
-"""Time limits.
+"""Limits on time, work and memory.
 
 A `Deadline` is cooperative: a search looks at it, stops, and reports how far it came. `limited`
 enforces a limit on code that does not look. `GRACE` seconds after the limit, a watchdog thread
 signals the main thread, whose handler raises an exception that only `limited` catches. So a phase
 needs no check of its own to obey the limit, and cannot mistake the interruption for an answer.
+The same watchdog interrupts work that takes too much memory; see `memory`.
 
 Python runs signal handlers only in the main thread and between calls into C. Code that calls a
 solver should pass it `time_left()`; if a call does not return, `last_resort` is what remains.
@@ -31,6 +32,9 @@ from accordant_common import PACKAGES
 from accordant_common.errors import AccordantError
 from accordant_common.frames import reserve_stack
 
+from accordant.heuristics import note_lack_of_memory
+from accordant.memory import GAUGE, Exhausted
+
 GRACE: Final = 2.0
 """Seconds after a limit in which cooperative code can finish its own, more detailed report."""
 
@@ -39,6 +43,9 @@ STUCK: Final = 10.0
 
 _OPTIONAL: Final = 0.25
 _RETRY: Final = 0.01
+_READING: Final = 0.1
+"""Seconds between two readings of the memory."""
+
 _ROUNDING: Final = 2.0**22
 _OWN: Final = frozenset((*PACKAGES, ""))  # compiled formulas have no name
 _WAITS: Final = frozenset(("select", "wait", "_try_wait", "join", "_wait_for_tstate_lock"))
@@ -49,6 +56,10 @@ _Result = TypeVar("_Result")
 
 class OutOfTime(AccordantError):
     """A limit on time or work was reached before there was an answer."""
+
+
+class OutOfMemory(OutOfTime, MemoryError):
+    """Work was stopped for lack of memory. What goes on after a time limit goes on after this."""
 
 
 class Meter:
@@ -265,14 +276,12 @@ def last_resort(action: Callable[[], None] | None) -> Iterator[None]:
 def limited(seconds: float | None, work: Callable[[], _Result]) -> _Result:
     """Return the result of `work`; raise `OutOfTime` if it overruns this or an enclosing limit.
 
-    Objects that the work was changing may then be inconsistent, and must not be used again.
+    That is an `OutOfMemory` if it takes too much memory. In both cases, objects that the work was
+    changing may be inconsistent, and must not be used again.
     """
     with budget(seconds) as deadline:
-        if (
-            deadline.remaining + GRACE > threading.TIMEOUT_MAX
-            or threading.current_thread() is not threading.main_thread()
-            or not hasattr(signal, "pthread_kill")
-        ):
+        is_main = threading.current_thread() is threading.main_thread()
+        if not is_main or not hasattr(signal, "pthread_kill"):
             return work()
         watchdog = _Watchdog(Deadline(deadline.remaining + GRACE))
         outer, token = signal.signal(signal.SIGVTALRM, watchdog), _watchdog.set(watchdog)
@@ -283,6 +292,9 @@ def limited(seconds: float | None, work: Callable[[], _Result]) -> _Result:
             if isinstance(outer, _Watchdog):
                 outer.postpone()
             raise OutOfTime from None
+        except (Exhausted, MemoryError):
+            note_lack_of_memory()
+            raise OutOfMemory("the memory limit was reached") from None
         finally:
             watchdog.stop()
             _watchdog.reset(token)
@@ -378,7 +390,7 @@ def in_threads(count: int, works: Sequence[Callable[[], _Result]]) -> list[_Resu
 
 
 class _Watchdog(threading.Thread):
-    """Signals the main thread repeatedly from `due` on, and is the handler of that signal."""
+    """Signals the main thread from `due` on, or while memory is short. It is also the handler."""
 
     def __init__(self, due: Deadline) -> None:
         super().__init__(name="time limit", daemon=True)
@@ -388,11 +400,18 @@ class _Watchdog(threading.Thread):
 
     def run(self) -> None:
         waited = 0.0  # not by the clock: a process that was suspended is not stuck
-        while not self._finished.wait(max(_RETRY, self._due.remaining)):
-            signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGVTALRM)
-            waited += 0.0 if self._paused else _RETRY
+        while not self._finished.wait(self._pause()):
+            is_late = self._due.remaining <= 0
+            if not is_late:
+                GAUGE.read()
+            if is_late or GAUGE.is_exhausted:
+                signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGVTALRM)
+            waited += _RETRY if is_late and not self._paused else 0.0
             if waited > STUCK and self._last_resort is not None:
                 self._last_resort()
+
+    def _pause(self) -> float:
+        return _RETRY if GAUGE.is_exhausted else max(_RETRY, min(_READING, self._due.remaining))
 
     def postpone(self) -> None:
         """Leave time to report on inner work that was interrupted."""
@@ -412,6 +431,9 @@ class _Watchdog(threading.Thread):
         self._paused = own is not self
         if own._due.remaining <= 0 and frame is not None and _may_interrupt(frame):
             raise _Expired
+        if GAUGE.is_exhausted and frame is not None and _may_interrupt(frame):
+            GAUGE.allow_more()
+            raise Exhausted
 
 
 def _may_interrupt(frame: FrameType) -> bool:
@@ -421,7 +443,7 @@ def _may_interrupt(frame: FrameType) -> bool:
     """
     error = sys.exception()
     while error is not None:
-        if isinstance(error, _Expired | _Cancelled | KeyboardInterrupt):
+        if isinstance(error, _Expired | _Cancelled | Exhausted | KeyboardInterrupt):
             return False
         error = error.__context__
     package = frame.f_globals.get("__name__", "").partition(".")[0]

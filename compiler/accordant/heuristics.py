@@ -1,4 +1,4 @@
-"""What happens if a search for a bug or for lemmas has a bug itself.
+"""What happens if a search for a bug or for lemmas has a bug itself, or runs out of memory.
 
 Such a search only gives hints, which are checked. So if it fails, the other searches and the proof
 still lead to right verdicts, and the user gets these with a note. But if the evaluator disagrees
@@ -15,6 +15,8 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 
 from accordant_common.errors import AccordantError
+
+from accordant.memory import VARIABLE, Exhausted
 
 _notes: ContextVar[dict[str, str] | None] = ContextVar("notes on failed searches", default=None)
 
@@ -44,7 +46,11 @@ def heuristic(name: str) -> Iterator[None]:
     """Leave the body if it fails unexpectedly, provided that somebody reports `failed_searches`."""
     try:
         yield
-    except (ReplayError, AccordantError, OSError, MemoryError):
+    except (Exhausted, MemoryError):
+        if _notes.get() is None:
+            raise
+        note_lack_of_memory()
+    except (ReplayError, AccordantError, OSError):
         raise
     except Exception as error:
         if (notes := _notes.get()) is None or is_strict():
@@ -55,6 +61,20 @@ def heuristic(name: str) -> Iterator[None]:
                 "it. This is a bug in Accordant; please report it with the spec and "
                 + _saved(error)
             )
+
+
+def note_lack_of_memory() -> None:
+    """Note that some work was stopped, which the report may otherwise blame on a time limit."""
+    note = (
+        "a search was stopped for lack of memory, and the run went on without it; more time will "
+        f"not help, but more free memory or a higher {VARIABLE} may"
+    )
+    adopt({"memory": note})
+
+
+def has_lacked_memory() -> bool:
+    """Whether the `failed_searches` have that note."""
+    return "memory" in (_notes.get() or ())
 
 
 def adopt(notes: Mapping[str, str]) -> None:

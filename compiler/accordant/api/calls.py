@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
 
 from accordant_common.errors import AccordantError
 
-from accordant.api.process import check_cache_limit, rare_collections
+from accordant.api.process import check_limits, rare_collections
 from accordant.api.results import Progress, Result, result_of
 from accordant.document.status import UNFINISHED
 from accordant.errors import InternalError, UsageError
@@ -120,7 +120,7 @@ def calling(
     with _LOCK, rare_collections(), using_cores(jobs):
         before = os.environ.get("ACCORDANT_CACHE")
         try:
-            check_cache_limit()
+            check_limits()
             if not isinstance(cache, bool):
                 os.environ["ACCORDANT_CACHE"] = str(cache)
             yield call

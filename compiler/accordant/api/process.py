@@ -8,12 +8,14 @@ from contextlib import contextmanager
 
 from accordant.cache.store import size_limit
 from accordant.errors import UsageError
+from accordant.memory import given_limit
 
 
-def check_cache_limit() -> None:
-    """Raise `UsageError` if `ACCORDANT_CACHE_MB` is not valid."""
+def check_limits() -> None:
+    """Raise `UsageError` if `ACCORDANT_CACHE_MB` or `ACCORDANT_MEMORY_MB` is not valid."""
     try:
         size_limit()
+        given_limit()
     except ValueError as error:
         raise UsageError(str(error)) from None
 

@@ -118,7 +118,7 @@ def report_errors(error: SpecError) -> int:
 
 
 def _run(arguments: Sequence[str] | None) -> int:
-    from accordant.api.process import check_cache_limit
+    from accordant.api.process import check_limits
     from accordant.command.options import command_line
     from accordant.command.publish import run_published
     from accordant.deadline import OutOfTime
@@ -133,7 +133,7 @@ def _run(arguments: Sequence[str] | None) -> int:
         options = command_line(with_products=False).parse_args(arguments)
         if getattr(options, "cache", None) is not None:
             os.environ["ACCORDANT_CACHE"] = str(options.cache)  # for our processes as well
-        check_cache_limit()
+        check_limits()
         run: Callable[[argparse.Namespace], int] = options.run
         # A command that runs until it is stopped must still end when its reader has gone.
         with nullcontext() if "endless" in options else errors_deferred():

@@ -14,11 +14,12 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Self, TypeVar
 
 from accordant_common.processes import Aside, pipe_for_answers
 
-from accordant.deadline import Deadline, enter_phase, unless
+from accordant.deadline import Deadline, enter_phase, limited, unless
 from accordant.heuristics import adopt, failed_searches, heuristic
 from accordant.model.system import Model
 from accordant.modelcheck.instances.needs import Needs
@@ -220,11 +221,13 @@ def main() -> None:
             pickle.dump(answer, target)
         target.flush()
 
+    def search(question: Question, notes: dict[str, str]) -> None:
+        for name, found in answers(question):
+            send(*notes.items(), (name, found if isinstance(found, NotReached) else by_name(found)))
+
     with suppress(EOFError, BrokenPipeError):
         question: Question = pickle.load(sys.stdin.buffer)
         with using_cores(question.jobs - 1), failed_searches() as notes:
             with heuristic(_NAME):
-                for name, found in answers(question):
-                    answer = found if isinstance(found, NotReached) else by_name(found)
-                    send(*notes.items(), (name, answer))
+                limited(None, partial(search, question, notes))  # for the limit on memory
             send(*notes.items())

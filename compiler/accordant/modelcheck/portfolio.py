@@ -397,7 +397,13 @@ class Search:
     def _shortened(self, met: Reachable, name: str | None, deadline: Deadline) -> Reachable:
         """Return a random execution, unless an exhaustive search finds one as short."""
         self.on_violation()
-        met, found = self._rounded(met), None
+        with heuristic("the shortening of a counterexample"):
+            met = self._rounded(met)
+            return self._searched_shorter(met, name, deadline)
+        return met
+
+    def _searched_shorter(self, met: Reachable, name: str | None, deadline: Deadline) -> Reachable:
+        found: Reachable | None = None
         names = None if name is None else (name,)
         if deadline.work_left < _COMPILATION * len(self.model.actions):
             return _no_longer(self._swept(names, 0.0), met)  # only if it is known already

@@ -248,6 +248,10 @@ class Turn:
         return dataclasses.replace(seen, work=meter().done - before)
 
 
+def _ending(error: OutOfTime) -> Ending:
+    return "memory" if isinstance(error, MemoryError) else "time"
+
+
 def _unless_stopped(known: Seen, until: float | None, run: Callable[[], Seen]) -> Seen:
     """Return the result of `run`, or what is `known` if the time ends or the user interrupts it."""
     try:
@@ -495,8 +499,8 @@ def _look(
     try:
         make = partial(searched, model, scope, options.claims, reduced=options.reduced)
         instance = limited(deadline.remaining, make)
-    except OutOfTime:
-        return Seen(Visited(scope, 0, 0, 0, False), "time")
+    except OutOfTime as error:
+        return Seen(Visited(scope, 0, 0, 0, False), _ending(error))
     found: Broken | None = None
     ending: Ending = "done"
     states = distinct = depth = 0
@@ -508,8 +512,8 @@ def _look(
             visit, without = limited(
                 deadline.seconds_left, partial(_visit, instance, start, options)
             )
-        except OutOfTime:
-            ending = "time"
+        except OutOfTime as error:
+            ending = _ending(error)
             break
         if options.saved is not None and options.resume:
             visit.restore(options.saved)
@@ -518,9 +522,9 @@ def _look(
         visit.deadline = deadline
         run = partial(_run, visit, watch)
         try:  # the engine keeps to its time slices, and what it has found is worth saving
-            ending, found = run() if without is None else limited(deadline.seconds_left, run)
-        except OutOfTime:
-            ending = "time"
+            ending, found = limited(None if without is None else deadline.seconds_left, run)
+        except OutOfTime as error:
+            ending = _ending(error)
         progress = visit.progress
         stopped = ending in ("time", "interrupted") and options.saved is not None
         saved = stopped and visit.save(options.saved or Path())

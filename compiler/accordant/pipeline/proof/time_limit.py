@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from accordant.deadline import time_left
+from accordant.heuristics import has_lacked_memory
 from accordant.model.system import Model, Property
 from accordant.prove.observer import Observer
 from accordant.verdict import (
@@ -108,7 +109,8 @@ class EarlyLiveness:
 
 def out_of_time(report: Report, phase: str) -> Report:
     """Return the report with a finding that keeps it from passing, whatever else it says."""
-    message = f"the time limit was reached ({phase})"
+    limit = "memory" if has_lacked_memory() and time_left() > 0 else "time"
+    message = f"the {limit} limit was reached ({phase})"
     finding = Finding("note", "out_of_time", report.model.name, message, None)
     return replace(report, findings=(*report.findings, finding))
 
