@@ -76,14 +76,15 @@ def test_unproved_is_said_in_the_module(work: Path) -> None:
 
 
 @pytest.mark.ci
-def test_one_refusal_keeps_no_other_back(work: Path) -> None:
+def test_one_refusal_keeps_all_modules_back(work: Path) -> None:
     (work / "generated").mkdir()
     (work / "generated/forgetful.py").write_text("old")
     result = run("build", "forgetful.accord", "once.accord")
     assert (result.code, re.findall(r"(?m)^\S.*", result.out)) == (
         2,
-        ["generated/once.py: written"],
+        ["generated/once.py: not written, since the build does not pass"],
     )
+    assert not (work / "generated/once.py").exists()
     assert result.err.count("is not proved") == 1
     assert (work / "generated/forgetful.py").read_text() == "old"
     (work / "generated/once.py").write_text("other")

@@ -10,6 +10,7 @@ import pytest
 from accordant.deadline import OutOfTime, time_left
 from accordant.pipeline.proof.liveness_claims import Liveness
 from accordant.verdict import EventualityResult, Unknown
+from accordant_runtime.caveats import caveats
 
 from tests.command.running import run
 
@@ -66,6 +67,8 @@ def test_a_named_claim_stays_open_only_with_the_option(undecided):
     header = "Proved: yes, except for 1 liveness claim.\nLeft open: `finishes` is neither proved"
     assert header in MODULE.read_text("utf-8")
     assert undecided[0] <= 300 / 2
+    [caveat] = caveats(accordant.load(MODULE))
+    assert caveat == "the claim `finishes` is neither proved nor refuted"
 
     same = accordant.build("spec.accord", check=True, leave_open="finishes", jobs=1)
     assert (same.status, same.ok, same.open, same.left_open) == ("current", True, (), ("finishes",))

@@ -179,7 +179,7 @@ def test_each_spec_has_the_default_limit_for_all_of_its_phases(specs, monkeypatc
     assert [round(seconds, -2) for seconds in left] == [200, 200]
 
 
-def test_a_spec_that_is_finished_in_time_is_built(specs, monkeypatch, wait, capsys):
+def test_no_module_is_written_if_the_time_runs_out_for_one(specs, monkeypatch, wait, capsys):
     # The clock jumps past the usual grace, so the watchdog would race with the cached proof.
     monkeypatch.setattr(deadline, "GRACE", 100_000)
     real = proof.run_stages
@@ -193,8 +193,7 @@ def test_a_spec_that_is_finished_in_time_is_built(specs, monkeypatch, wait, caps
     monkeypatch.setattr(proof, "run_stages", slow)
     assert main(["build", *specs, "--timeout", "1000", "--jobs", "1"]) == 3
     assert "second.py: unknown: the time limit was reached" in capsys.readouterr().out
-    assert "Validated: yes." in Path("generated/first.py").read_text()
-    assert "Validated: NO" in Path("generated/second.py").read_text()
+    assert not Path("generated").exists()
 
 
 @pytest.mark.parametrize(
@@ -202,11 +201,11 @@ def test_a_spec_that_is_finished_in_time_is_built(specs, monkeypatch, wait, caps
     [("certify", "checking the proof"), ("interpret", "running the interpreter")],
 )
 def test_an_interrupted_check_passes_nothing(specs, monkeypatch, capsys, function, doing):
-    hang_in(monkeypatch, f"pipeline.independent_checks.{function}")
+    hang_in(monkeypatch, f"pipeline.checks.independent_checks.{function}")
     message = f"the time limit was reached while {doing}"
     assert main(["build", specs[0], "--jobs", "1"]) == 3
     assert message in capsys.readouterr().out
-    assert "Proof checked: NO (the time limit" in Path("generated/first.py").read_text()
+    assert not Path("generated").exists()
     assert main(["verify", specs[0], "--recheck", "--certificate", "proof", "--jobs", "1"]) == 3
     assert message in capsys.readouterr().out
     assert not Path("proof").exists()
@@ -222,9 +221,11 @@ def test_a_module_that_is_not_generated_in_time_is_refused(specs, monkeypatch, c
 def test_a_build_whose_proof_checker_runs_out_of_time_does_not_pass(specs, monkeypatch):
     monkeypatch.setattr(independent_checks, "_SHARE", 0)
     result = accordant.build(specs[0], jobs=1)
-    assert (result.status, result.exit_code, result.validated) == ("written", 3, True)
+    assert (result.status, result.exit_code, result.validated) == ("not written", 3, False)
     assert result.out_of_time is result.data["out_of_time"] is True
-    assert "Proof checked: NO." in result.path.read_text()
+    assert not result.path.exists()
+    with pytest.raises(accordant.UsageError, match="not written"):
+        accordant.load(result)
     assert "the time limit was reached before the proof was rechecked" in result.junit()
 
 

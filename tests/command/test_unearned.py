@@ -268,17 +268,14 @@ def test_each_spec_takes_the_sizes_that_it_has():
     assert "with 4 Peer" in told.out
 
 
-def test_build_writes_a_proved_module_and_names_what_is_open(within_thresholds):
+def test_build_writes_no_module_and_names_what_is_open(within_thresholds):
     path = written(ONLY_WITH_FOUR + "safety few: forall n: Node: n.done implies total Node < 4\n")
     told = run("build", path)
     assert told.code == 3
     assert "finishes is undecided" in told.out
-    text = Path("generated/spec.py").read_text("utf-8")
-    assert "Proved: yes.\nOpen: `finishes` is neither confirmed nor refuted." in text
-    assert run("validate", "generated/spec.py").code == 0
-    assert run("build", path, "--dry-run").code == 3
+    assert not Path("generated").exists()
     result = accordant.build(path)
-    assert (result.status, result.open, result.ok) == ("written", ("finishes",), False)
+    assert (result.status, result.open, result.ok) == ("not written", ("finishes",), False)
     assert run("build", path, "--size=Node=4", "--output=refuted").code == 2
     assert not Path("refuted/spec.py").exists()
 

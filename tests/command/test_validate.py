@@ -339,7 +339,7 @@ def test_a_miscompiled_module_is_not_written(monkeypatch):
     monkeypatch.setattr(building, "emit", wrong)
     Path("twin.accord").write_text(ONCE)
     result = run("build", "once.accord", "twin.accord")
-    assert (result.code, MODULE.exists(), Path("generated/twin.py").exists()) == (70, False, True)
+    assert (result.code, MODULE.exists(), Path("generated/twin.py").exists()) == (70, False, False)
     assert "compiler bug" in result.err
     assert "`accordant build --unproved` still writes the module" in result.err
     assert run("build", "--unproved", "once.accord").code == 0
@@ -353,6 +353,10 @@ def test_a_bug_in_the_validator_does_not_withhold_the_module(monkeypatch):
     result = run("build", "once.accord", "--no-cache")
     assert (result.code, "internal error in the validator" in result.out) == (0, True)
     assert "Validated: NO" in header()
+    assert result.out.endswith("generated/once.py: warning: not validated: all parts\n")
+    Path("twin.accord").write_text(ONCE)
+    last = run("build", "once.accord", "twin.accord", "--no-cache").out.splitlines()[-1]
+    assert last.endswith("not validated: generated/once.py, generated/twin.py")
 
 
 def test_a_time_limit_is_stated_and_never_cached(monkeypatch, work):
@@ -371,16 +375,17 @@ def test_a_time_limit_is_stated_and_never_cached(monkeypatch, work):
     real = validator.validate
     answering(monkeypatch, late)
     result = building_late()
-    assert (result.code, "raise it with --timeout" in result.out) == (3, True)
-    assert header().endswith("Validated: NO (the time limit was reached).")
-    assert building_late("--dry-run").code == 3
-    edit(MODULE, GUARD, "")
-    assert building_late("--dry-run").code == 1
+    assert (result.code, MODULE.exists()) == (3, False)
+    assert result.out.endswith("reached before the code was validated; raise it with --timeout\n")
     monkeypatch.setattr(validator, "validate", real)
     assert building_late().code == 0
     assert "Validated: yes." in header()
     answering(monkeypatch, late)
     assert building_late("--dry-run", "--no-cache").code == 3
+    edit(MODULE, GUARD, "")
+    assert building_late("--dry-run", "--no-cache").code == 1
+    old = MODULE.read_text()
+    assert (building_late("--no-cache").code, MODULE.read_text()) == (3, old)
 
 
 def test_no_time_is_unknown(once):

@@ -236,7 +236,8 @@ def build(
     the solver gives up on a step, the module is still written. To require a proof of every step,
     check the result of `validate`.
 
-    With `check`, nothing is written. The result then says whether the existing module is current.
+    Nothing is written if a claim stays undecided, or if the time runs out. With `check`, nothing
+    is written either. The result then says whether the existing module is current.
 
     The liveness claims in `leave_open` may stay undecided. One that is refuted stops the build.
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from accordant.document.status import EXIT_CODES
+from accordant.errors import UsageError
 from accordant.options.kinds import one_of
 from accordant.options.settings import MODES
 from accordant.pipeline.calls import Extras
@@ -116,6 +117,14 @@ def part_of(result: Result) -> Part:
     tone: Tone = "good" if result.ok else "bad" if result.exit_code == 1 else "open"
     shown = None if spec is None else Spec(spec.path, spec.text)
     return part(result._document, tone, shown, None if steps is None else steps())
+
+
+def is_partly_checked(result: Result) -> bool:
+    """Whether a result is that of a module with an undecided recheck or validation."""
+    from accordant.document.modules import Build
+    from accordant.report.text.build import unconfirmed
+
+    return isinstance(result._document, Build) and bool(unconfirmed(result._document))
 
 
 def text_of(result: Result, width: int) -> str:
@@ -370,18 +379,18 @@ class BuildResult(Result):
     """The result of `build`. It can be used wherever the module's path is expected."""
 
     command = "build"
-    status: Literal["written", "current", "stale", "unknown"]
+    status: Literal["written", "not written", "current", "stale", "unknown"]
     path: Path
     source: str
     proved: bool
     checks: tuple[Check, ...]
     """Whether each part of the module implements the spec. It is empty for an unproved module."""
     open: tuple[str, ...]
-    """Undecided model-checked claims. The module is written, but the result does not pass."""
+    """Undecided model-checked claims. If there are any, the module is not written."""
     out_of_time: bool = False
     """Whether the time limit has stopped the proof checker or the validator.
 
-    If it has, the result does not pass.
+    If it has, the module is not written.
     """
     left_open: tuple[str, ...] = ()
     """The undecided claims that `leave_open` has named. The result passes despite them."""
@@ -389,8 +398,7 @@ class BuildResult(Result):
     @property
     def exit_code(self) -> int:
         """The exit code of the same command on the command line."""
-        is_undecided = self.open or self.out_of_time
-        return EXIT_CODES[self.status] or (EXIT_CODES["unknown"] if is_undecided else 0)
+        return EXIT_CODES[self.status] or (EXIT_CODES["unknown"] if self.open else 0)
 
     @property
     def validated(self) -> bool:
@@ -398,6 +406,8 @@ class BuildResult(Result):
         return bool(self.checks) and all(check.status == "validated" for check in self.checks)
 
     def __fspath__(self) -> str:
+        if self.status == "not written":  # an older module may be there
+            raise UsageError(self.text.rstrip())
         return str(self.path)
 
 

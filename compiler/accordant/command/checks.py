@@ -12,6 +12,7 @@ from accordant_common.errors import without_passwords
 
 from accordant.api.calls import run
 from accordant.api.functions import results_of_verify
+from accordant.api.results import is_partly_checked
 from accordant.command.arguments import settings_of
 from accordant.command.output import output
 from accordant.deadline import budget
@@ -53,7 +54,12 @@ def build(options: Namespace) -> int:
     """Run `accordant build`."""
     from accordant.pipeline.build import build
 
-    return _run(options, "build", build, options.files, settings.BuildSettings)
+    with output(options, "build") as shown, interruptible(), _whole_command(options):
+        run(build, options.files, settings_of(settings.BuildSettings, options), shown)
+    partly = [result.data["module"] for result in shown.results if is_partly_checked(result)]
+    if partly and len(shown.results) > 1 and not options.json:
+        print(f"warning: partly not rechecked or not validated: {', '.join(partly)}")
+    return shown.exit_code
 
 
 def validate(options: Namespace) -> int:

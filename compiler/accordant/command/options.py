@@ -200,11 +200,10 @@ def _pipeline_options(commands: argparse._SubParsersAction[Parser]) -> None:
         help="verify specs and generate their Python modules",
         description=(
             "Verify each spec, recheck the proof independently, generate its Python module, and "
-            "prove that the module implements the spec. A spec that is not proved is refused. If "
-            "only model-checked claims are undecided, the module is written and its header names "
-            "them. The module is also written if the spec is proved, but time runs out while the "
-            "proof or the module is checked. In both cases the exit code is 3. A liveness claim "
-            "that `--leave-open` names may stay undecided, with exit code 0."
+            "prove that the module implements the spec. A spec that is not proved is refused. The "
+            "exit code is 3 if a model-checked claim is undecided, unless `--leave-open` names it, "
+            "or if time runs out while the proof or the module is checked. No module is written "
+            "unless the exit code is 0."
         ),
         kinds=[settings.BuildSettings],
         html=False,

@@ -9,7 +9,7 @@ UNFINISHED: Final = "unfinished"
 EXIT_CODES: Final[Mapping[str, int]] = {
     **dict.fromkeys(("refuted", "vacuous", "unreachable handler", "not inductive"), 1),
     **dict.fromkeys(("violation", "deviates", "differs", "stale", "rejected", "not covered"), 1),
-    **dict.fromkeys(("unknown", "undecided", UNFINISHED), 3),
+    **dict.fromkeys(("unknown", "undecided", "not written", UNFINISHED), 3),
     **dict.fromkeys(("nothing claimed", "nothing checked"), 4),
     **dict.fromkeys(("safe after a full stop", "safe to roll"), 0),
     **dict.fromkeys(("kept", "as expected", "proved", "holds", "confirmed", "linearizable"), 0),

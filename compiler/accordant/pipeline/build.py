@@ -51,7 +51,7 @@ _EMITTING = "generating the module"
 
 
 def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build]:
-    """Build specs. Those that are proved are built even if others are refused."""
+    """Build specs. No module is written unless all of them pass."""
     settings, output, unproved, check = given.proof, given.output, given.unproved, given.check
     accounts = [Account(settings.timeout) for _ in paths]
     compiled = []
@@ -91,13 +91,15 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
                 refused[target] = _interrupted(one, error)
     wrong = [module.difference for module in modules.values() if module.difference]
     modules = {path: module for path, module in modules.items() if not module.difference}
-    if not check:
-        _check_targets({path: targets[path] for path in modules})
+    passes = not (wrong or refused) and all(module.passes for module in modules.values())
+    if passes and not check:
+        _check_targets(targets)
         write_modules({path: module.text for path, module in modules.items()})
-    results = [
-        _report(SpecRun(targets[path], settings, call), path, module, proofs.get(path), check)
-        for path, module in modules.items()
-    ]
+    results = []
+    for path, module in modules.items():
+        status = _compared(path, module) if check else "written" if passes else "not written"
+        run = SpecRun(targets[path], settings, call)
+        results.append(_report(run, path, module, proofs.get(path), status))
     if wrong:
         call.warn(Warnings.of(tuple(refused.values())))
         raise InternalError("\n".join(wrong))
@@ -106,15 +108,19 @@ def build(paths: Sequence[Path], given: BuildSettings, call: Call) -> list[Build
     return results
 
 
+def _compared(path: Path, module: _Module) -> str:
+    """Return whether the file at `path` is the module."""
+    present, code = _read(path) or "", wording.without_statement
+    if module.validation.out_of_time and code(present) == code(module.text):
+        return "unknown"
+    return "current" if present == module.text else "stale"
+
+
 def _report(
-    run: SpecRun[VerifySettings], path: Path, module: _Module, proof: _Proof | None, check: bool
+    run: SpecRun[VerifySettings], path: Path, module: _Module, proof: _Proof | None, status: str
 ) -> Build:
     one = run.spec
-    checks, late, status = module.validation.checks, module.validation.out_of_time, "written"
-    if check:
-        present, code = _read(path), wording.without_statement
-        status = "current" if present == module.text else "stale"
-        status = "unknown" if late and code(present or "") == code(module.text) else status
+    checks, late = module.validation.checks, module.validation.out_of_time
     undecided = () if proof is None else proof.undecided
     live = () if proof is None or proof.report is None else undecided_liveness(proof.report)
     known = known_names(one.model)
@@ -215,7 +221,7 @@ class _Proof:
 
     @property
     def undecided(self) -> tuple[str, ...]:
-        """The claims that keep the build from passing, although the module is written."""
+        """The claims that keep the build from passing."""
         names = () if self.report is None else self.report.open_claims
         return tuple(name for name in names if name not in self.left_open)
 
@@ -224,13 +230,15 @@ class _Proof:
 class _Module:
     """The text of a module and its validation. With a `difference`, it must not be written.
 
-    `check` has the results of the proof checker and the interpreter.
+    `check` has the results of the proof checker and the interpreter. It `passes` unless a claim
+    is undecided or the time ran out.
     """
 
     text: str
     validation: Validated
     difference: str = ""
     check: Checks | None = None
+    passes: bool = True
 
 
 def _checked(
@@ -244,6 +252,8 @@ def _checked(
     assert proof.report is not None
     if compare:
         return _validated(run, target, proof, rechecks.statement_in(_read(target) or ""))
+    if proof.undecided:
+        return _Module("", Validated(()), passes=False)
     from accordant.pipeline.checks.independent_checks import Contradicted, recheck
 
     try:
@@ -253,15 +263,11 @@ def _checked(
     except OutOfTime as error:
         if error is run.call.raised:
             raise
-        return _unvalidated(run.spec, target, proof, rechecks.INTERRUPTED, error)
-    stated = rechecks.statement(found.checker)
-    try:
-        module = _validated(run, target, proof, stated)
-    except OutOfTime as error:
-        if error is run.call.raised or not _has_late_checker(found):
-            raise
-        module = _unvalidated(run.spec, target, proof, stated, error)
-    return replace(module, check=found)
+        late = Validated((Check("", "all parts", "undecided", str(error)),), out_of_time=True)
+        return _Module("", late, passes=False)
+    if _has_late_checker(found):
+        return _Module("", Validated(()), check=found, passes=False)
+    return replace(_validated(run, target, proof, rechecks.statement(found.checker)), check=found)
 
 
 def _has_late_checker(check: Checks | None) -> bool:
@@ -269,14 +275,6 @@ def _has_late_checker(check: Checks | None) -> bool:
     if check is None:
         return False
     return any(one.cause == "out_of_time" for one in check.checker.undecided)
-
-
-def _unvalidated(
-    one: Compiled, target: Path, proof: _Proof, stated: str, error: OutOfTime
-) -> _Module:
-    """Return the module of a proved spec whose recheck has used up the time."""
-    text = _text(one, target, proof, stated + wording.statement((), late=True))
-    return _Module(text, Validated((Check("", "all parts", "undecided", str(error)),), True))
 
 
 def _validated(run: SpecRun[VerifySettings], target: Path, proof: _Proof, stated: str) -> _Module:
@@ -294,7 +292,7 @@ def _validated(run: SpecRun[VerifySettings], target: Path, proof: _Proof, stated
             raise
         reason = f"internal error in the validator: {InternalError.of(error)}"
         found = Validated((Check("", "all parts", "undecided", reason),))
-    statement = wording.statement(described(found.checks).checks, found.out_of_time)
+    statement = wording.statement(described(found.checks).checks)
     if found.status == "validated" and statement == wording.statement(()):
         return _Module(text, found)
     if found.status == "differs":  # lines are those of the module that the user can get
@@ -304,7 +302,7 @@ def _validated(run: SpecRun[VerifySettings], target: Path, proof: _Proof, stated
     found = found.shifted(final.count("\n") - text.count("\n"))
     parts = described(found.checks).checks
     wrong = wording.miscompiled(parts, str(target)) if found.status == "differs" else ""
-    return _Module(final, found, wrong)
+    return _Module(final, found, wrong, passes=not found.out_of_time)
 
 
 def _text(one: Compiled, target: Path, proof: _Proof, validation: str) -> str:
@@ -318,7 +316,6 @@ def _text(one: Compiled, target: Path, proof: _Proof, validation: str) -> str:
         model_checked=tuple(result.claim.name for result in results if result.status != "proved"),
         upgrades=proof.upgrades,
         validation=validation,
-        undecided=proof.undecided,
         left_open=proof.left_open,
         budgets={
             one.eventuality.name: one.verdict.budget

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import sys
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -9,6 +10,7 @@ from importlib import import_module
 from typing import Any, Final, TypeVar
 
 from accordant_runtime.calls import Values, needing_cluster
+from accordant_runtime.caveats import log_caveats
 from accordant_runtime.contract import Module
 from accordant_runtime.groups import grouped_services
 from accordant_runtime.host.config import ConfigError
@@ -74,7 +76,7 @@ def operations(
         if len(_services) >= _KEPT_SERVICES:
             _services.clear()
         service = _services[key] = _Service(module, name, tables, constants or {})
-    is_async = kind.__name__.startswith(f"Async{name}")
+    is_async = any(map(inspect.iscoroutinefunction, vars(kind).values()))
     is_django = all(is_of_django(rows.model) for rows in variables)
     way = _through_django if is_django else _through_sqlalchemy
     made: T = kind(way(service, session, is_async=is_async))
@@ -139,9 +141,12 @@ class _Service:
         declaration = Declaration(module, name, without_nodes(module, constants).cluster(module))
         self.name = name
         self.tables = tables
+        logger = node_logger(name, "warning")
+        if module not in _places:
+            log_caveats(module, logger)
         places = _places.setdefault(module, {})
         places[name] = tables
-        self._calls = DirectCalls(declaration, tables, places, node_logger(name, "warning"))
+        self._calls = DirectCalls(declaration, tables, places, logger)
         self._signatures = {
             one: _Signature(name, declaration.operations[one]) for one in offered(declaration)
         }

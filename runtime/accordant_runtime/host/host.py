@@ -24,6 +24,7 @@ from typing import Any, Final, cast
 
 from prometheus_client import CollectorRegistry
 
+from accordant_runtime.caveats import log_caveats
 from accordant_runtime.contexts import await_in, call_in_copy
 from accordant_runtime.contract import (
     Message,
@@ -159,6 +160,7 @@ class Host:
         if reconfigurable(module):
             self.registry.register(Lag(self, self.statistics))
         self.logger = logger or node_logger(id)
+        log_caveats(module, self.logger)
         self.service_calls = ServiceCalls(self, self._outcome)
         if self.service_calls.calls.sites:
             self.registry.register(self.service_calls)

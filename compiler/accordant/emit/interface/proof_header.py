@@ -23,26 +23,24 @@ def claims(protocol: checked.Protocol, model_checked: Collection[str] = ()) -> b
 def proof_text(
     protocol: checked.Protocol,
     model_checked: Collection[str],
-    undecided: Collection[str] = (),
     budgets: Mapping[str, str] = {},
     left_open: Collection[str] = (),
 ) -> str:
     """Return what is proved of a verified spec, given the claims that were only model checked."""
     proved = claims(protocol, model_checked)
     skipped = [property_.name for property_ in protocol.properties if property_.on_demand]
-    if not (model_checked or undecided or skipped or budgets or left_open):
+    if not (model_checked or skipped or budgets or left_open):
         return "yes" if proved else "nothing, since the spec claims nothing"
     excepted = ["linearizability"] * bool(model_checked)
     count = len(skipped) + len(left_open)
     excepted += [f"{count} liveness claim{'s' * (count > 1)}"] * bool(count)
     verdict = f"yes, except for {' and '.join(excepted)}" if excepted else "yes"
     lines = [verdict if proved else "nothing"]
-    if names := ", ".join(f"`{name}`" for name in model_checked if name not in undecided):
+    if names := ", ".join(f"`{name}`" for name in model_checked):
         lines.append(
             f"The linearizability of {names} is model checked in small instances, not proved"
         )
     lines += (f"`{name}` is model checked with {budget}" for name, budget in budgets.items())
-    lines += (f"Open: `{name}` is neither confirmed nor refuted" for name in undecided)
     lines += (f"Left open: `{name}` is neither proved nor refuted" for name in left_open)
     lines += (f"Not checked: `{name}` is `on demand`" for name in skipped)
     return ".\n".join(lines)

@@ -30,6 +30,8 @@ def of_build(document: Build) -> Iterator[Outcome]:
         yield from of_parts(document.validation.checks, module, "warning")
     if document.status == "current":
         yield Outcome(spec, "module", module, "passed", "up to date")
+    elif document.status == "not written":
+        yield Outcome(spec, "module", module, "unknown", "not written")
     elif document.status != "written":
         result: Result = "failed" if document.status == "stale" else "unknown"
         yield Outcome(spec, "module", module, result, comparison(document))

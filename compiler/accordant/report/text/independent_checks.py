@@ -15,9 +15,6 @@ _NAMED: Final = 2
 """How many of the claims that a certificate lacks are named in the verdict."""
 
 _SHOWN: Final = 5
-INTERRUPTED: Final = "Proof checked: NO (the time limit was reached).\n"
-"""The `statement` of a module whose checks have given no result."""
-
 _STATEMENT: Final = re.compile(r"(?m)^Proof checked: .*\n(?:  .*\n)*(?=Validated: )")
 
 

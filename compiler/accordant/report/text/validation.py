@@ -33,11 +33,9 @@ def trusted(checks: Sequence[Part]) -> list[str]:
     return [*TRUSTED, "the runtime's indexes"] if has_indexes else [*TRUSTED]
 
 
-def statement(checks: Sequence[Part], late: bool = False) -> str:
-    """Return the lines of a module's header. They do not say how far a `late` run came."""
+def statement(checks: Sequence[Part]) -> str:
+    """Return the lines of a module's header."""
     rest = _open(checks)
-    if late:
-        return "Validated: NO (the time limit was reached)."
     if rest and len(rest) == len(checks):
         result = "NO (no part was decided)."
     elif rest:
@@ -65,12 +63,10 @@ def validation_lines(document: Validation) -> Iterator[str]:
 
 
 def build_lines(validated: Validated, path: str) -> Iterator[str]:
-    """Yield the lines that `build` prints under a module that it has written."""
+    """Yield the lines that `build` prints under a module."""
     checks = validated.checks
     yield f"  {'not validated' if _open(checks) else 'validated'} ({_count(checks)})"
     yield from (line for check in _open(checks) for line in _entry(check, path))
-    if validated.out_of_time:
-        yield f"  note: {_LATE}. The header says so, and differs from that of a full build"
     yield _fill(_trusted("trusted:", checks), "  ")
 
 

@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
+from accordant_runtime.caveats import caveats
 from accordant_runtime.host.calls.running_tasks import RunningTask
 from accordant_runtime.threads import Future
 
@@ -34,6 +35,8 @@ class Health:
     """The age of the oldest of these, in seconds."""
     set_aside: int = 0
     """The number of submitted requests that were set aside after too many failures."""
+    caveats: tuple[str, ...] = ()
+    """What `build` has left unproved or unchecked in the node's module. It does not affect `ok`."""
 
     def __bool__(self) -> bool:
         return self.ok
@@ -66,6 +69,7 @@ def health(host: Any, loop: asyncio.AbstractEventLoop, *, keys: bool) -> Health:
         counts.open,
         counts.oldest,
         counts.set_aside,
+        caveats(host.module),
     )
 
 
