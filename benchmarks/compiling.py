@@ -33,7 +33,7 @@ KINDS: Final = {
 
 _OPERATION: Final = "service S:\n    m: map K to int\n    operation add(k: K, a: int):\n"
 # For each kind: its usual size, a spec, and for each gap in that a repeated text and a separator.
-PARTS: Final = {
+PARTS: Final[dict[str, tuple[int, str, *tuple[tuple[str, str], ...]]]] = {
     "ifs": (10, _OPERATION + "{0}", ("        if a > #: m[k] += 1", "\n")),
     "returns": (8, _OPERATION + "{0}", ("        if a = #: return\n        m[k] += 1", "\n")),
     "sum": (50, _OPERATION + "        m[k] += {0}", ("(1 if a = # else 0)", " + ")),
